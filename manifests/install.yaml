@@ -60,7 +60,7 @@ spec:
           jsonPath: .spec.clusterRef.name
           name: Cluster
           type: string
-        - description: Phase.
+        - description: Current phase.
           jsonPath: .status.phase
           name: Phase
           type: string
@@ -72,16 +72,16 @@ spec:
           jsonPath: .status.storedBytes
           name: Size
           type: integer
-        - description: Time since its creation.
+        - description: Time since the object was created.
           jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
-        - description: Where the file is.
+        - description: Location of the snapshot.
           jsonPath: .status.uri
           name: URI
           priority: 1
           type: string
-        - description: What it waits for, or why it failed.
+        - description: What the object is waiting for, or why it failed.
           jsonPath: .status.message
           name: Message
           priority: 1
@@ -89,7 +89,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: One snapshot of a cluster, in a store or on a volume. It stays when the cluster is deleted.
+          description: A single snapshot of a cluster, in an object store or on a volume. A backup is kept when its cluster is deleted.
           properties:
             apiVersion:
               type: string
@@ -98,10 +98,10 @@ spec:
             metadata:
               type: object
             spec:
-              description: "What to save, and where to. Cannot be changed: create another QuorateBackup."
+              description: What to back up, and where to store it. Cannot be updated.
               properties:
                 activeDeadlineSeconds:
-                  description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
+                  description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
                   format: int32
                   maximum: 86400
                   minimum: 30
@@ -136,10 +136,10 @@ spec:
                     - Delete
                   type: string
                 destination:
-                  description: "Where the snapshot goes: storeRef, pvc or volumeSnapshot."
+                  description: Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot.
                   properties:
                     path:
-                      description: Prefix of the key in the store; the name of the backup follows. Only with storeRef.
+                      description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -149,7 +149,7 @@ spec:
                         - message: 'must not have "." or ".." as a part: write the path out'
                           rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                     pvc:
-                      description: A PersistentVolumeClaim of the same namespace.
+                      description: A PersistentVolumeClaim in the same namespace to write the snapshot to.
                       properties:
                         claimName:
                           description: Name of the PersistentVolumeClaim.
@@ -160,7 +160,7 @@ spec:
                             - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                         subPath:
-                          description: "Folder on the volume; absent: its root."
+                          description: Directory on the volume. Defaults to the root of the volume.
                           maxLength: 512
                           minLength: 1
                           type: string
@@ -173,7 +173,7 @@ spec:
                         - claimName
                       type: object
                     storeRef:
-                      description: A QuorateBackupStore.
+                      description: The QuorateBackupStore to write the snapshot to.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -188,10 +188,10 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                     volumeSnapshot:
-                      description: A VolumeSnapshot of one member's volume, with the name of the backup. The storage takes it in seconds, and no file is written.
+                      description: Takes a VolumeSnapshot of one member's volume instead of writing a file. The VolumeSnapshot has the name of the backup.
                       properties:
                         className:
-                          description: "VolumeSnapshotClass; absent: the default one for the driver of the volume."
+                          description: Name of the VolumeSnapshotClass. Defaults to the default class of the volume's driver.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -208,7 +208,7 @@ spec:
                       rule: "!has(self.path) || has(self.storeRef)"
                 source:
                   default: PreferFollower
-                  description: "Which member the snapshot is read from: PreferFollower spares the leader."
+                  description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
                   enum:
                     - PreferFollower
                     - Leader
@@ -216,7 +216,7 @@ spec:
                   type: string
                 verify:
                   default: true
-                  description: Read the stored file back and check every byte before the backup is complete.
+                  description: Whether to read the stored file back and verify it before the backup is marked complete.
                   type: boolean
               required:
                 - clusterRef
@@ -231,10 +231,10 @@ spec:
               description: The state of the backup.
               properties:
                 authEnabled:
-                  description: Whether authentication was on. If so, a restored cluster has the passwords of that time.
+                  description: Whether authentication was enabled when the snapshot was taken. If so, a restored cluster has the passwords from that time.
                   type: boolean
                 clusterID:
-                  description: Id of the cluster, hexadecimal.
+                  description: ID of the cluster, in hexadecimal.
                   maxLength: 253
                   type: string
                 clusterUID:
@@ -242,11 +242,11 @@ spec:
                   maxLength: 253
                   type: string
                 completedAt:
-                  description: When it was complete or failed.
+                  description: When the backup completed or failed.
                   format: date-time
                   type: string
                 conditions:
-                  description: Complete, Failed, Reconciling, Stalled.
+                  description: "Conditions of the backup: Complete, Failed, Reconciling, and Stalled."
                   items:
                     description: One condition of the object.
                     properties:
@@ -255,7 +255,7 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                         maxLength: 32768
                         type: string
                       observedGeneration:
@@ -264,7 +264,7 @@ spec:
                         minimum: 0
                         type: integer
                       reason:
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                         maxLength: 1024
                         minLength: 1
                         type: string
@@ -293,22 +293,22 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 jobName:
-                  description: Job that makes the backup.
+                  description: Name of the Job that takes the backup.
                   maxLength: 253
                   type: string
                 jobTemplate:
-                  description: How the cluster shaped its Jobs when this backup began. The Job that deletes the file follows it when the cluster is gone.
+                  description: A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the file after the cluster is gone.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
                 lastCheck:
-                  description: The last check of whether the snapshot still exists. Only a schedule checks its backups.
+                  description: The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked.
                   properties:
                     error:
-                      description: Why this check got no answer.
+                      description: Why this check could not reach the storage.
                       maxLength: 32768
                       type: string
                     missing:
-                      description: Whether the snapshot was gone at the last check that got an answer.
+                      description: Whether the snapshot was missing at the most recent check that reached the storage.
                       type: boolean
                     time:
                       description: When the check ended.
@@ -319,11 +319,11 @@ spec:
                     - missing
                   type: object
                 member:
-                  description: Member that the snapshot was read from.
+                  description: The member that the snapshot was taken from.
                   maxLength: 253
                   type: string
                 message:
-                  description: What it waits for, or why it failed.
+                  description: What the backup is waiting for, or why it failed.
                   maxLength: 32768
                   type: string
                 observedGeneration:
@@ -350,7 +350,7 @@ spec:
                   maxLength: 253
                   type: string
                 sha256:
-                  description: SHA-256 of the stored file, hexadecimal.
+                  description: SHA-256 checksum of the stored file, in hexadecimal.
                   maxLength: 64
                   type: string
                 sizeBytes:
@@ -359,7 +359,7 @@ spec:
                   minimum: 0
                   type: integer
                 startedAt:
-                  description: When the backup began.
+                  description: When the backup started.
                   format: date-time
                   type: string
                 storedBytes:
@@ -368,15 +368,15 @@ spec:
                   minimum: 0
                   type: integer
                 takenAt:
-                  description: When the storage had taken the VolumeSnapshot. From then on it needs no member, also while it is being copied.
+                  description: When the storage system took the VolumeSnapshot. After this time, the backup no longer depends on the member, even if its data is still being copied.
                   format: date-time
                   type: string
                 uri:
-                  description: Where the snapshot is, such as s3://bucket/key, pvc://claim/path or volumesnapshot://name.
+                  description: Location of the snapshot, such as s3://bucket/key, pvc://claim/path, or volumesnapshot://name.
                   maxLength: 2048
                   type: string
                 verified:
-                  description: Whether the stored file was read back and is complete.
+                  description: Whether the stored file was read back and verified.
                   type: boolean
               type: object
           required:
@@ -413,7 +413,7 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: When.
+        - description: The schedule, in cron format.
           jsonPath: .spec.schedule
           name: Schedule
           type: string
@@ -421,7 +421,7 @@ spec:
           jsonPath: .spec.backupTemplate.spec.clusterRef.name
           name: Cluster
           type: string
-        - description: Whether it is suspended.
+        - description: Whether the schedule is suspended.
           jsonPath: .spec.suspend
           name: Suspend
           type: boolean
@@ -433,7 +433,7 @@ spec:
           jsonPath: .status.kept
           name: Kept
           type: integer
-        - description: Time since its creation.
+        - description: Time since the object was created.
           jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
@@ -442,7 +442,7 @@ spec:
           name: Next
           priority: 1
           type: string
-        - description: What it waits for, or why the last backup failed.
+        - description: What the schedule is waiting for, or why the last backup failed.
           jsonPath: .status.message
           name: Message
           priority: 1
@@ -450,7 +450,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: Makes QuorateBackups regularly, and deletes old ones.
+          description: Creates QuorateBackups on a schedule, and deletes old ones.
           properties:
             apiVersion:
               type: string
@@ -462,7 +462,7 @@ spec:
               description: When to back up, and what to keep.
               properties:
                 backupTemplate:
-                  description: The backup that is created each time.
+                  description: Template for the QuorateBackups that this schedule creates.
                   properties:
                     metadata:
                       description: Labels and annotations of the backups.
@@ -488,7 +488,7 @@ spec:
                       description: Spec of the backups.
                       properties:
                         activeDeadlineSeconds:
-                          description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
+                          description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
                           format: int32
                           maximum: 86400
                           minimum: 30
@@ -523,10 +523,10 @@ spec:
                             - Delete
                           type: string
                         destination:
-                          description: "Where the snapshot goes: storeRef, pvc or volumeSnapshot."
+                          description: Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot.
                           properties:
                             path:
-                              description: Prefix of the key in the store; the name of the backup follows. Only with storeRef.
+                              description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -536,7 +536,7 @@ spec:
                                 - message: 'must not have "." or ".." as a part: write the path out'
                                   rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                             pvc:
-                              description: A PersistentVolumeClaim of the same namespace.
+                              description: A PersistentVolumeClaim in the same namespace to write the snapshot to.
                               properties:
                                 claimName:
                                   description: Name of the PersistentVolumeClaim.
@@ -547,7 +547,7 @@ spec:
                                     - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                 subPath:
-                                  description: "Folder on the volume; absent: its root."
+                                  description: Directory on the volume. Defaults to the root of the volume.
                                   maxLength: 512
                                   minLength: 1
                                   type: string
@@ -560,7 +560,7 @@ spec:
                                 - claimName
                               type: object
                             storeRef:
-                              description: A QuorateBackupStore.
+                              description: The QuorateBackupStore to write the snapshot to.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -575,10 +575,10 @@ spec:
                               type: object
                               x-kubernetes-map-type: atomic
                             volumeSnapshot:
-                              description: A VolumeSnapshot of one member's volume, with the name of the backup. The storage takes it in seconds, and no file is written.
+                              description: Takes a VolumeSnapshot of one member's volume instead of writing a file. The VolumeSnapshot has the name of the backup.
                               properties:
                                 className:
-                                  description: "VolumeSnapshotClass; absent: the default one for the driver of the volume."
+                                  description: Name of the VolumeSnapshotClass. Defaults to the default class of the volume's driver.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -595,7 +595,7 @@ spec:
                               rule: "!has(self.path) || has(self.storeRef)"
                         source:
                           default: PreferFollower
-                          description: "Which member the snapshot is read from: PreferFollower spares the leader."
+                          description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
                           enum:
                             - PreferFollower
                             - Leader
@@ -603,7 +603,7 @@ spec:
                           type: string
                         verify:
                           default: true
-                          description: Read the stored file back and check every byte before the backup is complete.
+                          description: Whether to read the stored file back and verify it before the backup is marked complete.
                           type: boolean
                       required:
                         - clusterRef
@@ -614,44 +614,44 @@ spec:
                   type: object
                 concurrencyPolicy:
                   default: Forbid
-                  description: "If the previous backup is not finished: Forbid skips this one, Replace deletes the previous one."
+                  description: What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the previous one.
                   enum:
                     - Forbid
                     - Replace
                   type: string
                 immediate:
                   default: false
-                  description: Make the first backup at once instead of at the first scheduled time.
+                  description: If true, the first backup starts immediately instead of at the first scheduled time.
                   type: boolean
                 retention:
-                  description: "Which backups of this schedule are kept: those that any of the fields keeps; absent: all. A backup is deleted only after a newer one was verified."
+                  description: Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all backups are kept. A backup is deleted only after a newer one has been verified.
                   properties:
                     daily:
-                      description: The newest of each of the last days that have one.
+                      description: Keeps the newest backup of each day, for this many days. Days without a backup do not count.
                       format: int32
                       maximum: 1000
                       minimum: 1
                       type: integer
                     hourly:
-                      description: The newest of each of the last hours that have one.
+                      description: Keeps the newest backup of each hour, for this many hours. Hours without a backup do not count.
                       format: int32
                       maximum: 1000
                       minimum: 1
                       type: integer
                     keepLast:
-                      description: The newest backups.
+                      description: Keeps this many of the newest backups.
                       format: int32
                       maximum: 1000
                       minimum: 1
                       type: integer
                     monthly:
-                      description: The newest of each of the last months that have one.
+                      description: Keeps the newest backup of each month, for this many months. Months without a backup do not count.
                       format: int32
                       maximum: 1000
                       minimum: 1
                       type: integer
                     weekly:
-                      description: The newest of each of the last weeks that have one.
+                      description: Keeps the newest backup of each week, for this many weeks. Weeks without a backup do not count.
                       format: int32
                       maximum: 1000
                       minimum: 1
@@ -661,7 +661,7 @@ spec:
                     - message: "retention must say what is kept: set keepLast, hourly, daily, weekly or monthly, or remove retention to keep all"
                       rule: has(self.keepLast) || has(self.hourly) || has(self.daily) || has(self.weekly) || has(self.monthly)
                 schedule:
-                  description: 'Time of the backups: five fields as in cron, "0 */6 * * *", or @hourly, @daily, @weekly, @monthly, @yearly.'
+                  description: When to take backups, in cron format, such as "0 */6 * * *". You can also use @hourly, @daily, @weekly, @monthly, or @yearly.
                   maxLength: 128
                   type: string
                   x-kubernetes-validations:
@@ -673,14 +673,14 @@ spec:
                       rule: "!self.matches('^[^ ]+ +[^ ]+ +(3[01](,3[01])* +(0?2|FEB)(,(0?2|FEB))*|31(,31)* +(0?2|FEB|0?4|0?6|0?9|11|APR|JUN|SEP|NOV)(,(0?2|FEB|0?4|0?6|0?9|11|APR|JUN|SEP|NOV))*) +\\\\*$')"
                 startingDeadlineSeconds:
                   default: 1800
-                  description: How late a backup may begin. After that it is skipped.
+                  description: How many seconds after its scheduled time a backup can still start. A later backup is skipped.
                   format: int32
                   maximum: 604800
                   minimum: 10
                   type: integer
                 suspend:
                   default: false
-                  description: Make no backups for now.
+                  description: If true, no new backups are started.
                   type: boolean
                 timeZone:
                   default: Etc/UTC
@@ -709,7 +709,7 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 conditions:
-                  description: Ready, Reconciling, Stalled.
+                  description: "Conditions of the schedule: Ready, Reconciling, and Stalled."
                   items:
                     description: One condition of the object.
                     properties:
@@ -718,7 +718,7 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                         maxLength: 32768
                         type: string
                       observedGeneration:
@@ -727,7 +727,7 @@ spec:
                         minimum: 0
                         type: integer
                       reason:
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                         maxLength: 1024
                         minLength: 1
                         type: string
@@ -774,15 +774,15 @@ spec:
                   format: date-time
                   type: string
                 lastSuccessTime:
-                  description: When a backup was last complete.
+                  description: When a backup last completed successfully.
                   format: date-time
                   type: string
                 message:
-                  description: What the schedule waits for, or why the last backup failed.
+                  description: What the schedule is waiting for, or why the last backup failed.
                   maxLength: 32768
                   type: string
                 missed:
-                  description: Scheduled times without a backup since the last one.
+                  description: Number of scheduled times that have passed without a backup since the last one.
                   format: int32
                   minimum: 0
                   type: integer
@@ -830,7 +830,7 @@ spec:
   scope: Namespaced
   versions:
     - additionalPrinterColumns:
-        - description: Whether it can be used.
+        - description: Whether the store can be used.
           jsonPath: .status.conditions[?(@.type=="Ready")].status
           name: Ready
           type: string
@@ -842,11 +842,11 @@ spec:
           jsonPath: .spec.s3.endpoint
           name: Endpoint
           type: string
-        - description: Time since its creation.
+        - description: Time since the object was created.
           jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
-        - description: What is missing.
+        - description: Why the object is not ready.
           jsonPath: .status.message
           name: Message
           priority: 1
@@ -863,10 +863,10 @@ spec:
             metadata:
               type: object
             spec:
-              description: "Where snapshots are kept: s3, gcs or azure."
+              description: Where snapshots are stored. Set exactly one of s3, gcs, and azure.
               properties:
                 azure:
-                  description: A container of Azure Blob Storage. It decides on access tier, encryption and immutability.
+                  description: A container in Azure Blob Storage. The container's own settings determine the access tier, encryption, and immutability.
                   properties:
                     account:
                       description: Name of the storage account.
@@ -885,7 +885,7 @@ spec:
                         - message: "must be the name of a container: lowercase letters, digits and single hyphens"
                           rule: self.matches('^[a-z0-9]+(-[a-z0-9]+)*$')
                     credentialsSecretRef:
-                      description: "A Secret whose key AZURE_STORAGE_KEY holds an access key of the account; absent: the Jobs log in as their ServiceAccount."
+                      description: A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -900,14 +900,14 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                     endpoint:
-                      description: "URL of the account; absent: https://ACCOUNT.blob.core.windows.net."
+                      description: URL of the storage account. Defaults to https://ACCOUNT.blob.core.windows.net.
                       maxLength: 512
                       type: string
                       x-kubernetes-validations:
                         - message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
                           rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                     serviceAccountName:
-                      description: "ServiceAccount of the Jobs, if Microsoft Entra Workload ID lets it use the container; absent: one without rights."
+                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -919,7 +919,7 @@ spec:
                     - container
                   type: object
                 gcs:
-                  description: A bucket of Google Cloud Storage. It decides on storage class, encryption and retention.
+                  description: A bucket in Google Cloud Storage. The bucket's own settings determine the storage class, encryption, and retention.
                   properties:
                     bucket:
                       description: Name of the bucket.
@@ -930,7 +930,7 @@ spec:
                         - message: "must be the name of a bucket, without gs://: lowercase letters, digits, hyphens, underscores and dots"
                           rule: self.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                     credentialsSecretRef:
-                      description: "A Secret whose key credentials.json holds the key of a Google service account; absent: the Jobs log in as their ServiceAccount."
+                      description: A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -945,14 +945,14 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                     endpoint:
-                      description: "URL of the service; absent: Google's public one."
+                      description: URL of the service. Defaults to Google's public endpoint.
                       maxLength: 512
                       type: string
                       x-kubernetes-validations:
                         - message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
                           rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                     serviceAccountName:
-                      description: "ServiceAccount of the Jobs, if it may use the bucket; absent: one without rights."
+                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -960,7 +960,7 @@ spec:
                         - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                     workloadIdentityProvider:
-                      description: "Outside of GKE: the provider of Workload Identity Federation that knows this Kubernetes."
+                      description: The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE.
                       maxLength: 256
                       type: string
                       x-kubernetes-validations:
@@ -974,7 +974,7 @@ spec:
                       message: "gcs.workloadIdentityProvider is for Jobs that log in as their ServiceAccount: set serviceAccountName, and remove credentialsSecretRef"
                       rule: "!has(self.workloadIdentityProvider) || (has(self.serviceAccountName) && !has(self.credentialsSecretRef))"
                 s3:
-                  description: A bucket of Amazon S3 or a compatible store.
+                  description: A bucket in Amazon S3 or an S3-compatible store.
                   properties:
                     bucket:
                       description: Name of the bucket.
@@ -985,7 +985,7 @@ spec:
                         - message: "must be the name of a bucket: lowercase letters, digits, hyphens and dots"
                           rule: self.matches('^[a-z0-9][a-z0-9.-]*[a-z0-9]$')
                     caSecretRef:
-                      description: "A Secret whose key ca.crt holds the certificate authorities of the endpoint; absent: the public ones."
+                      description: A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate authorities.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -1001,13 +1001,13 @@ spec:
                       x-kubernetes-map-type: atomic
                     checksums:
                       default: WhenRequired
-                      description: "Kind of checksum: WhenRequired sends an MD5, which all stores know; WhenSupported a CRC32, as Amazon's own clients do."
+                      description: Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends CRC32, as Amazon's own clients do.
                       enum:
                         - WhenRequired
                         - WhenSupported
                       type: string
                     credentialsSecretRef:
-                      description: "A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN; absent: the credentials of the Job's environment."
+                      description: A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, the Job uses the credentials from its environment.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -1022,18 +1022,18 @@ spec:
                       type: object
                       x-kubernetes-map-type: atomic
                     encryption:
-                      description: "How the store encrypts the files; absent: as the bucket says."
+                      description: Server-side encryption of the uploaded files. Defaults to the bucket's setting.
                       properties:
                         algorithm:
                           default: aws:kms
-                          description: "AES256: with keys of the store; aws:kms and aws:kms:dsse: with a key of the key management service."
+                          description: Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key management service.
                           enum:
                             - AES256
                             - aws:kms
                             - aws:kms:dsse
                           type: string
                         kmsKeyID:
-                          description: "ARN or id of the key; absent: the bucket's, or Amazon's own."
+                          description: ARN or ID of the KMS key. Defaults to the bucket's key, or else to the key that Amazon manages.
                           maxLength: 2048
                           minLength: 1
                           type: string
@@ -1043,7 +1043,7 @@ spec:
                           message: "encryption.kmsKeyID is for aws:kms: with AES256, remove it"
                           rule: "!has(self.kmsKeyID) || self.algorithm != 'AES256'"
                     endpoint:
-                      description: "URL of the store; absent: Amazon's for the region."
+                      description: URL of the store. Defaults to Amazon's endpoint for the region.
                       maxLength: 512
                       type: string
                       x-kubernetes-validations:
@@ -1051,20 +1051,20 @@ spec:
                           rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                     forcePathStyle:
                       default: false
-                      description: Put the bucket into the path instead of the host name. Most stores other than Amazon's need it.
+                      description: If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this.
                       type: boolean
                     objectLock:
-                      description: "Protects the files from deletion. The bucket must have Object Lock. Absent: as the bucket says."
+                      description: Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's setting.
                       properties:
                         days:
-                          description: How long, from the upload on.
+                          description: Number of days for which a file is locked after its upload.
                           format: int32
                           maximum: 36500
                           minimum: 1
                           type: integer
                         mode:
                           default: Governance
-                          description: In mode Governance, users with a special permission can still delete them; in mode Compliance no user can.
+                          description: Retention mode. With Governance, users who have a special permission can still delete the files. With Compliance, nobody can.
                           enum:
                             - Governance
                             - Compliance
@@ -1074,7 +1074,7 @@ spec:
                       type: object
                     region:
                       default: us-east-1
-                      description: Region; stores without regions ignore it.
+                      description: Region of the bucket. Stores that have no regions ignore this field.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -1082,7 +1082,7 @@ spec:
                         - message: must be a region, such as eu-central-1
                           rule: self.matches('^[A-Za-z0-9-]+$')
                     serviceAccountName:
-                      description: "ServiceAccount of the Jobs, if it carries the credentials; absent: one without rights."
+                      description: Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an account without permissions.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -1090,7 +1090,7 @@ spec:
                         - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                     storageClass:
-                      description: "Storage class of the files; absent: the store's standard class."
+                      description: Storage class of the uploaded files. Defaults to the store's standard class.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -1112,7 +1112,7 @@ spec:
               description: Whether the store can be used.
               properties:
                 conditions:
-                  description: Ready, Stalled.
+                  description: "Conditions of the store: Ready and Stalled."
                   items:
                     description: One condition of the object.
                     properties:
@@ -1121,7 +1121,7 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                         maxLength: 32768
                         type: string
                       observedGeneration:
@@ -1130,7 +1130,7 @@ spec:
                         minimum: 0
                         type: integer
                       reason:
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                         maxLength: 1024
                         minLength: 1
                         type: string
@@ -1159,7 +1159,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 message:
-                  description: What is missing.
+                  description: Why the store cannot be used.
                   maxLength: 32768
                   type: string
                 observedGeneration:
@@ -1201,7 +1201,7 @@ spec:
           jsonPath: .status.conditions[?(@.type=="Ready")].status
           name: Ready
           type: string
-        - description: Why it is ready or not.
+        - description: Reason of the Ready condition.
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
           name: Status
           type: string
@@ -1221,7 +1221,7 @@ spec:
           jsonPath: .status.readyMembers
           name: Members
           type: string
-        - description: Time since its creation.
+        - description: Time since the object was created.
           jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
@@ -1230,7 +1230,7 @@ spec:
           name: DB Size
           priority: 1
           type: string
-        - description: Size above which writes are refused.
+        - description: Database size above which writes are rejected.
           jsonPath: .status.dbQuota
           name: Quota
           priority: 1
@@ -1257,23 +1257,23 @@ spec:
             metadata:
               type: object
             spec:
-              description: The desired cluster.
+              description: The desired state of the cluster.
               properties:
                 allowedClients:
-                  description: "Pods, namespaces and networks that may reach the client port; absent: all. Members, the operator and the Jobs of backups always may. Needs networkPolicy: Enabled."
+                  description: Pods, namespaces, and networks that can reach the client port. If omitted, any client can. Members, the operator, and backup Jobs are always allowed. Requires networkPolicy to be Enabled.
                   items:
-                    description: "A NetworkPolicyPeer: podSelector, namespaceSelector or ipBlock."
+                    description: A NetworkPolicyPeer, with a podSelector, a namespaceSelector, or an ipBlock.
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
                   maxItems: 32
                   type: array
                   x-kubernetes-list-type: atomic
                 archive:
-                  description: "Stores every change within seconds, so that the cluster can go back to any moment. Absent: there is no archive."
+                  description: Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster has no archive.
                   properties:
                     baseEvery:
                       default: 6h
-                      description: Time between two full snapshots. With fewer of them a restore takes longer.
+                      description: Time between two full snapshots. A longer time makes a restore slower.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -1282,7 +1282,7 @@ spec:
                         - message: must be from 1m to 168h
                           rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (duration(self) >= duration('1m') && duration(self) <= duration('168h'))"
                     encryptionKeySecretRef:
-                      description: "A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first one encrypts, all decrypt. Absent: the archive is not encrypted."
+                      description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -1298,7 +1298,7 @@ spec:
                       x-kubernetes-map-type: atomic
                     interval:
                       default: 5s
-                      description: How often changes are stored. What is younger is lost with the cluster.
+                      description: How often changes are written to the archive. If the cluster is lost, newer changes are lost too.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -1307,7 +1307,7 @@ spec:
                         - message: must be from 1s to 5m
                           rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (duration(self) >= duration('1s') && duration(self) <= duration('5m'))"
                     path:
-                      description: "Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a folder in it."
+                      description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -1318,14 +1318,14 @@ spec:
                           rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                     prove:
                       default: Daily
-                      description: How often a Job restores the archive and compares the result with the cluster.
+                      description: How often a Job verifies the archive, by restoring it and comparing the result with the cluster.
                       enum:
                         - Never
                         - Daily
                         - Weekly
                       type: string
                     pvc:
-                      description: A PersistentVolumeClaim of the same namespace.
+                      description: A PersistentVolumeClaim in the same namespace that holds the archive.
                       properties:
                         claimName:
                           description: Name of the PersistentVolumeClaim.
@@ -1339,7 +1339,7 @@ spec:
                         - claimName
                       type: object
                     storeRef:
-                      description: A QuorateBackupStore.
+                      description: The QuorateBackupStore that holds the archive.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -1355,7 +1355,7 @@ spec:
                       x-kubernetes-map-type: atomic
                     window:
                       default: 168h
-                      description: How far back the cluster can go. Older files are deleted.
+                      description: How far back the cluster can be restored. Older files are deleted.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -1371,10 +1371,10 @@ spec:
                       message: "archive.window must be at least archive.baseEvery, since every restore begins with a full snapshot: raise it, or lower baseEvery"
                       rule: "!self.window.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || !self.baseEvery.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.window) >= duration(self.baseEvery)"
                 auth:
-                  description: "Authentication; absent: the operator does not change it."
+                  description: Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged.
                   properties:
                     rootSecretRef:
-                      description: A Secret whose key password holds the password of root. The operator sets it, and sets it again when the Secret changes.
+                      description: A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.
                       properties:
                         name:
                           description: Name of the object, in the same namespace.
@@ -1392,24 +1392,24 @@ spec:
                     - rootSecretRef
                   type: object
                 bootstrap:
-                  description: First data of a new cluster. Read once, at its creation, and cannot be changed. To restore an existing cluster use a QuorateTask.
+                  description: Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.
                   properties:
                     restoreFrom:
-                      description: Start with this snapshot instead of an empty store.
+                      description: The snapshot to start the cluster from, instead of an empty store.
                       properties:
                         archive:
                           description: A moment in the archive of a cluster.
                           properties:
                             at:
-                              description: "The moment: time or revision; absent: the last one."
+                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
                               properties:
                                 revision:
-                                  description: A revision. It is the last one that is restored.
+                                  description: The last revision to restore.
                                   format: int64
                                   minimum: 1
                                   type: integer
                                 time:
-                                  description: A time, such as 2026-12-19T10:14:59Z. What was written later is left out.
+                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
                                   format: date-time
                                   type: string
                               type: object
@@ -1417,7 +1417,7 @@ spec:
                                 - message: "exactly one of archive.at.time and archive.at.revision must be set: keep one, or remove at for the last moment"
                                   rule: "[has(self.time), has(self.revision)].filter(given, given).size() == 1"
                             cluster:
-                              description: "Name of the archived cluster; absent: that of the restored one."
+                              description: Name of the archived cluster. Defaults to the name of the cluster that is being restored.
                               maxLength: 63
                               minLength: 1
                               type: string
@@ -1425,14 +1425,14 @@ spec:
                                 - message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                                   rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             clusterID:
-                              description: "Id of the archived cluster: only its data and those of the clusters that it has replaced are restored. Absent: status.clusterID if a cluster is restored from its own archive; otherwise any in the folder."
+                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
                               maxLength: 16
                               type: string
                               x-kubernetes-validations:
                                 - message: must be a hexadecimal number, as in status.clusterID
                                   rule: self.matches('^[0-9a-f]+$')
                             encryptionKeySecretRef:
-                              description: "A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first one encrypts, all decrypt. Absent: the archive is not encrypted."
+                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -1447,7 +1447,7 @@ spec:
                               type: object
                               x-kubernetes-map-type: atomic
                             path:
-                              description: "Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a folder in it."
+                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -1457,7 +1457,7 @@ spec:
                                 - message: 'must not have "." or ".." as a part: write the path out'
                                   rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                             pvc:
-                              description: A PersistentVolumeClaim of the same namespace.
+                              description: A PersistentVolumeClaim in the same namespace that holds the archive.
                               properties:
                                 claimName:
                                   description: Name of the PersistentVolumeClaim.
@@ -1471,7 +1471,7 @@ spec:
                                 - claimName
                               type: object
                             storeRef:
-                              description: A QuorateBackupStore.
+                              description: The QuorateBackupStore that holds the archive.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -1490,7 +1490,7 @@ spec:
                             - message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
                               rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                         backupRef:
-                          description: A complete QuorateBackup.
+                          description: A QuorateBackup that has completed.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -1505,7 +1505,7 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         pvc:
-                          description: A snapshot on a volume.
+                          description: A snapshot file on a volume.
                           properties:
                             claimName:
                               description: Name of the PersistentVolumeClaim.
@@ -1526,7 +1526,7 @@ spec:
                                 - message: 'must not have "." or ".." as a part: write the path out'
                                   rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                             sha256:
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -1537,7 +1537,7 @@ spec:
                             - path
                           type: object
                         store:
-                          description: "A snapshot in a store: of a deleted QuorateBackup, or one that etcdctl saved."
+                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                           properties:
                             key:
                               description: Key of the snapshot in the bucket.
@@ -1545,14 +1545,14 @@ spec:
                               minLength: 1
                               type: string
                             sha256:
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
                                 - message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
                                   rule: self.matches('^[0-9a-f]{64}$')
                             storeRef:
-                              description: The QuorateBackupStore with the snapshot.
+                              description: The QuorateBackupStore that holds the snapshot.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -1571,7 +1571,7 @@ spec:
                             - key
                           type: object
                         volumeSnapshot:
-                          description: A VolumeSnapshot of a member's volume. Only a new cluster can begin with it.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -1595,7 +1595,7 @@ spec:
                 clientService:
                   default:
                     type: ClusterIP
-                  description: The Service <name>-client.
+                  description: Settings for the Service <name>-client, which clients connect to.
                   properties:
                     annotations:
                       additionalProperties:
@@ -1622,7 +1622,7 @@ spec:
                         - message: "these labels belong to the operator: quorate.io/, app.kubernetes.io/name, app.kubernetes.io/instance, app.kubernetes.io/managed-by, app.kubernetes.io/component. Use others"
                           rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                     spec:
-                      description: "A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy, loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead."
+                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     trafficDistribution:
@@ -1644,24 +1644,24 @@ spec:
                 disruption:
                   default:
                     podDisruptionBudget: Auto
-                  description: Protection while nodes are drained.
+                  description: Protects the cluster while nodes are drained.
                   properties:
                     podDisruptionBudget:
                       default: Auto
-                      description: "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is being deleted."
+                      description: With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has a budget only while its claim is being deleted.
                       enum:
                         - Auto
                         - Disabled
                       type: string
                   type: object
                 follow:
-                  description: "Makes a new cluster a copy of another one that stays up to date, until it takes over. It then begins with the data of that one, and bootstrap has no effect. Absent: the cluster follows no other one."
+                  description: Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from the source. If this field is set, bootstrap has no effect.
                   properties:
                     cluster:
-                      description: A Quorate cluster.
+                      description: Follows a Quorate cluster.
                       properties:
                         clusterRef:
-                          description: A QuorateCluster of the same namespace. Its addresses and certificates are known.
+                          description: A QuorateCluster in the same namespace. The operator finds its addresses and certificates.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -1676,7 +1676,7 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         endpoints:
-                          description: Client URLs of its members.
+                          description: Client URLs of the source cluster's members.
                           items:
                             description: A client URL.
                             maxLength: 512
@@ -1691,14 +1691,14 @@ spec:
                           x-kubernetes-list-type: atomic
                         maxStaleness:
                           default: 0s
-                          description: "For read replicas: reads are refused when the data are older, which takes 2s at least. 0s: they are answered however old the data are."
+                          description: For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s, or 0s for no limit.
                           maxLength: 32
                           type: string
                           x-kubernetes-validations:
                             - message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
                               rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                         serverName:
-                          description: "Name in the certificates of that cluster; absent: the host of each URL."
+                          description: The name to expect in the source cluster's certificates. Defaults to the host of each URL.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1706,7 +1706,7 @@ spec:
                             - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                         tlsSecretRef:
-                          description: A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate must be that of a root user if the cluster has authentication and no userSecretRef is set.
+                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -1721,7 +1721,7 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         userSecretRef:
-                          description: A Secret with username and password, of a user with the role root.
+                          description: A Secret with the keys username and password, for a user of the source cluster who has the root role.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -1742,10 +1742,10 @@ spec:
                         - message: "follow.cluster.clusterRef needs no certificate, name or user: remove tlsSecretRef, serverName and userSecretRef, or set endpoints instead"
                           rule: "!has(self.clusterRef) || !(has(self.tlsSecretRef) || has(self.serverName) || has(self.userSecretRef))"
                     etcd:
-                      description: An etcd, version 3.4 or later.
+                      description: Follows an etcd cluster of version 3.4 or later.
                       properties:
                         endpoints:
-                          description: Client URLs of its members.
+                          description: Client URLs of the source cluster's members.
                           items:
                             description: A client URL.
                             maxLength: 512
@@ -1759,7 +1759,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         serverName:
-                          description: "Name in the certificates of that cluster; absent: the host of each URL."
+                          description: The name to expect in the source cluster's certificates. Defaults to the host of each URL.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1767,7 +1767,7 @@ spec:
                             - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                         tlsSecretRef:
-                          description: A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate must be that of a root user if the cluster has authentication and no userSecretRef is set.
+                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -1782,7 +1782,7 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         userSecretRef:
-                          description: A Secret with username and password, of a user with the role root.
+                          description: A Secret with the keys username and password, for a user of the source cluster who has the root role.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -1805,17 +1805,17 @@ spec:
                       rule: "[has(self.etcd), has(self.cluster)].filter(given, given).size() == 1"
                 image:
                   default: {}
-                  description: Where the image of the members comes from. Its tag is the version.
+                  description: The container image of the members. Its tag is spec.version.
                   properties:
                     digest:
-                      description: Digest of the image, which the nodes pull instead of the tag. It needs spec.version, and both must change together.
+                      description: Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together.
                       maxLength: 71
                       type: string
                       x-kubernetes-validations:
                         - message: "must be sha256: and 64 lowercase hexadecimal digits, as the registry shows it"
                           rule: self.matches('^sha256:[0-9a-f]{64}$')
                     pullPolicy:
-                      description: "When the kubelet pulls the image; absent: IfNotPresent, but Never for the default repository of the chart, which the project does not own."
+                      description: Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not own, it defaults to Never.
                       enum:
                         - IfNotPresent
                         - Always
@@ -1844,7 +1844,7 @@ spec:
                         - name
                       x-kubernetes-list-type: map
                     repository:
-                      description: "Repository without a tag; absent: that of the operator."
+                      description: Image repository, without a tag. Defaults to the operator's repository.
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -1853,7 +1853,7 @@ spec:
                           rule: self.matches('^([a-z0-9.-]+(:[0-9]+)?/)?[a-z0-9._-]+(/[a-z0-9._-]+)*$')
                   type: object
                 inheritedMetadata:
-                  description: Labels and annotations for every object that the operator makes for the cluster. A change restarts no member.
+                  description: Labels and annotations to add to every object that the operator creates for the cluster. Changing them does not restart members.
                   properties:
                     annotations:
                       additionalProperties:
@@ -1886,7 +1886,7 @@ spec:
                           rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                   type: object
                 jobTemplate:
-                  description: Merged into the Jobs that back up, check and restore, and into the pod of the archive. Unless set here, they run on the same nodes as members.
+                  description: Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default, these pods have the same node constraints as the members.
                   properties:
                     metadata:
                       description: Labels and annotations of the Jobs and their pods.
@@ -1922,28 +1922,28 @@ spec:
                               rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                       type: object
                     spec:
-                      description: "A partial PodSpec as Kubernetes defines it: nodeSelector, tolerations, priorityClassName, resources, env and so on. The container is named transfer."
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's container is named transfer.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
                 layoutRevision:
-                  description: "Layout of the pods; absent: the newest when the cluster was created. A newer operator restarts no pod until this is raised."
+                  description: Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer operator does not restart pods for its layout until you raise this value.
                   maxLength: 8
                   type: string
                   x-kubernetes-validations:
                     - message: must be a layout that the operator knows, such as "v1"
                       rule: self.matches('^v[1-9][0-9]*$')
                 listeners:
-                  description: Further Services through which clients reach the members, such as from outside of Kubernetes.
+                  description: Additional Services through which clients reach the members, for example from outside Kubernetes.
                   items:
-                    description: One Service, or with memberHostName also one for each member.
+                    description: An additional Service. If memberHostName is set, each member also gets a Service of its own.
                     properties:
                       annotations:
                         additionalProperties:
                           description: Value of the annotation.
                           maxLength: 4096
                           type: string
-                        description: Annotations of its Services. {ordinal} and {host} in a value stand for the member's number and name.
+                        description: Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and {host} with its host name.
                         maxProperties: 32
                         type: object
                         x-kubernetes-validations:
@@ -1952,16 +1952,16 @@ spec:
                           - message: "these annotations belong to the operator: quorate.io/. Use others"
                             rule: "!self.exists(key, key.startsWith('quorate.io/'))"
                       gateways:
-                        description: "Gateways that pass TLS on to the members by these names: for each name there is a TLSRoute of the Gateway API."
+                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name.
                         items:
-                          description: A ParentReference, such as name, namespace and sectionName.
+                          description: A Gateway API ParentReference, with fields such as name, namespace, and sectionName.
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                         maxItems: 8
                         type: array
                         x-kubernetes-list-type: atomic
                       hostNames:
-                        description: Names by which clients reach it. The members' certificate gets them.
+                        description: Host names by which clients reach the listener. They are added to the members' certificate.
                         items:
                           description: A DNS name, which may begin with *., or an IP address.
                           maxLength: 253
@@ -1990,14 +1990,14 @@ spec:
                           - message: "these labels belong to the operator: quorate.io/, app.kubernetes.io/name, app.kubernetes.io/instance, app.kubernetes.io/managed-by, app.kubernetes.io/component. Use others"
                             rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                       memberHostName:
-                        description: "For clients that must reach each member by itself: its name, with {ordinal} for the number of its pod. Each member then has a Service <cluster>-<name>-<ordinal>."
+                        description: Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
                         maxLength: 200
                         type: string
                         x-kubernetes-validations:
                           - message: must be a DNS name with {ordinal}, such as "kv-{ordinal}.example.com"
                             rule: self.matches('^[a-z0-9.-]*\\{ordinal\\}[a-z0-9.-]*$')
                       name:
-                        description: Its Service is <cluster>-<name>.
+                        description: Name of the listener. Its Service is named <cluster>-<name>.
                         maxLength: 15
                         minLength: 1
                         type: string
@@ -2007,7 +2007,7 @@ spec:
                           - message: "must not be client or peers: the cluster has Services of these names"
                             rule: "!(self in ['client', 'peers'])"
                       spec:
-                        description: "A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy, loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead."
+                        description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       type:
@@ -2034,26 +2034,26 @@ spec:
                   default:
                     podMonitor: IfAvailable
                     rules: IfAvailable
-                  description: Objects for the Prometheus operator, if it is installed.
+                  description: Objects to create for the Prometheus Operator, if it is installed.
                   properties:
                     labels:
                       additionalProperties:
                         description: Value of the label.
                         maxLength: 63
                         type: string
-                      description: Labels by which your Prometheus selects both.
+                      description: Labels to add to the PodMonitor and the PrometheusRule, so that your Prometheus selects them.
                       maxProperties: 16
                       type: object
                     podMonitor:
                       default: IfAvailable
-                      description: A PodMonitor for the members.
+                      description: Whether to create a PodMonitor for the members.
                       enum:
                         - IfAvailable
                         - Disabled
                       type: string
                     rules:
                       default: IfAvailable
-                      description: A PrometheusRule with the alerts.
+                      description: Whether to create a PrometheusRule with the cluster's alerts.
                       enum:
                         - IfAvailable
                         - Disabled
@@ -2061,17 +2061,17 @@ spec:
                   type: object
                 networkPolicy:
                   default: Enabled
-                  description: "Enabled: a NetworkPolicy lets only members reach the peer port."
+                  description: Whether to create a NetworkPolicy that allows only members to reach the peer port.
                   enum:
                     - Enabled
                     - Disabled
                   type: string
                 paused:
                   default: false
-                  description: The operator changes nothing, and only updates the status.
+                  description: If true, the operator makes no changes to the cluster, and only updates its status.
                   type: boolean
                 peerService:
-                  description: The headless Service <name>-peers, which gives each member its name.
+                  description: Settings for the headless Service <name>-peers, which gives each member its DNS name.
                   properties:
                     annotations:
                       additionalProperties:
@@ -2103,12 +2103,12 @@ spec:
                         - message: "these labels belong to the operator: quorate.io/, app.kubernetes.io/name, app.kubernetes.io/instance, app.kubernetes.io/managed-by, app.kubernetes.io/component. Use others"
                           rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                     spec:
-                      description: "A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy, loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead."
+                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
                 podTemplate:
-                  description: Merged into the pods of the members. It cannot change the operator's names, ports, probes and volumes.
+                  description: Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the operator sets.
                   properties:
                     metadata:
                       description: Labels and annotations to add.
@@ -2137,7 +2137,7 @@ spec:
                               rule: "!self.exists(key, key.startsWith('quorate.io/') || key.startsWith('app.kubernetes.io/'))"
                       type: object
                     spec:
-                      description: "A partial PodSpec as Kubernetes defines it: resources, nodeSelector, tolerations, priorityClassName, sidecars and so on. The member's container is named quorate."
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The member's container is named quorate.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
@@ -2148,25 +2148,25 @@ spec:
                     notReadyAfter: 5m
                     onDataLoss: Replace
                     onQuorumLoss: Manual
-                  description: What the operator repairs by itself.
+                  description: Controls which failures the operator repairs automatically.
                   properties:
                     maxRecreates:
                       default: 3
-                      description: How often the pod of an unready member is recreated before the member is replaced.
+                      description: How many times the pod of an unready member is recreated before the member is replaced.
                       format: int32
                       maximum: 10
                       minimum: 0
                       type: integer
                     mode:
                       default: Automatic
-                      description: "Manual: the operator reports problems and repairs nothing."
+                      description: Whether the operator repairs members. With Manual, the operator only reports problems.
                       enum:
                         - Automatic
                         - Manual
                       type: string
                     notReadyAfter:
                       default: 5m
-                      description: "How long a member may be unready before its pod is recreated: from 30s to 24h."
+                      description: How long a member can be unready before its pod is recreated. Must be between 30s and 24h.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -2176,21 +2176,21 @@ spec:
                           rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (duration(self) >= duration('30s') && duration(self) <= duration('24h'))"
                     onDataLoss:
                       default: Replace
-                      description: "For a member with a lost, empty or damaged disk, while the others are a quorum. Replace: an empty member joins in its place."
+                      description: What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member joins in its place.
                       enum:
                         - Replace
                         - Manual
                       type: string
                     onQuorumLoss:
                       default: Manual
-                      description: If a majority is lost, the operator does nothing until you create a QuorateTask recoverQuorum.
+                      description: What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a recoverQuorum QuorateTask.
                       enum:
                         - Manual
                       type: string
                   type: object
                 replicas:
                   default: 3
-                  description: "Number of members: odd, at most 7. 0 hibernates: pods stop, volumes stay, and a later number starts the cluster again."
+                  description: Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again.
                   format: int32
                   maximum: 7
                   minimum: 0
@@ -2203,7 +2203,7 @@ spec:
                   properties:
                     hosts:
                       default: Preferred
-                      description: "Members run on different nodes. Required: a member without a node of its own does not start."
+                      description: Whether members run on different nodes. With Required, a member stays pending until it has a node of its own.
                       enum:
                         - Required
                         - Preferred
@@ -2211,7 +2211,7 @@ spec:
                       type: string
                     zones:
                       default: Preferred
-                      description: Members are spread evenly over zones.
+                      description: Whether members are spread evenly across zones.
                       enum:
                         - Required
                         - Preferred
@@ -2225,13 +2225,13 @@ spec:
                       retention: 5m
                     electionTimeout: 1s
                     heartbeatInterval: 100ms
-                  description: How the members run.
+                  description: Settings of the members.
                   properties:
                     autoCompaction:
                       default:
                         mode: Periodic
                         retention: 5m
-                      description: How much history is kept.
+                      description: Automatic compaction, which limits how much history is kept.
                       properties:
                         mode:
                           default: Periodic
@@ -2242,7 +2242,7 @@ spec:
                           type: string
                         retention:
                           default: 5m
-                          description: With Periodic a duration such as "5m", with Revision a number such as "10000"; "0" keeps everything.
+                          description: How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number of revisions such as "10000". "0" keeps all history.
                           maxLength: 32
                           minLength: 1
                           type: string
@@ -2256,7 +2256,7 @@ spec:
                           rule: self.mode != 'Revision' || self.retention.matches('^(0|[1-9][0-9]{0,17})$')
                     electionTimeout:
                       default: 1s
-                      description: "Time without a leader before an election: at least five heartbeats, at most 50s."
+                      description: How long a follower waits for the leader before it starts an election. Must be at least five times heartbeatInterval, and at most 50s.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -2267,7 +2267,7 @@ spec:
                         description: Value of the flag.
                         maxLength: 1024
                         type: string
-                      description: Further flags of the members, without the leading hyphens. Flags that the operator sets itself are rejected.
+                      description: Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are not allowed.
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -2277,19 +2277,19 @@ spec:
                           rule: "!self.exists(flag, flag in ['name','data-dir','wal-dir','listen-client-urls','listen-peer-urls','listen-client-http-urls','listen-metrics-urls','heartbeat-interval','election-timeout','strict-reconfig-check','max-learners','unsafe-no-fsync','initial-advertise-peer-urls','initial-cluster','initial-cluster-state','initial-cluster-token','advertise-client-urls','boot-dir','force-new-cluster','discovery-srv','discovery-endpoints','discovery-token','discovery','cert-file','key-file','client-cert-file','client-key-file','trusted-ca-file','client-cert-auth','client-cert-allowed-hostname','auto-tls','client-allow-plaintext','peer-cert-file','peer-key-file','peer-client-cert-file','peer-client-key-file','peer-trusted-ca-file','peer-client-cert-auth','peer-cert-allowed-cn','peer-cert-allowed-hostname','peer-auto-tls','peer-allow-plaintext','client-cert-allowed-cn','peer-skip-client-san-verification','quota-backend-bytes','prefix-limits','auto-compaction-mode','auto-compaction-retention','follow-endpoints','follow-trusted-ca-file','follow-cert-file','follow-key-file','follow-server-name','follow-user','follow-password-file','follow-max-staleness','config-file','experimental-peer-skip-client-san-verification'])"
                     heartbeatInterval:
                       default: 100ms
-                      description: Time between a leader's heartbeats. It may skip one for a follower that has just answered.
+                      description: Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
                         - message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
                           rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                     prefixLimits:
-                      description: Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the members, one at a time, so with update.windows it takes effect only in the next window.
+                      description: Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.
                       items:
-                        description: Above its size, a prefix gets no new or clearly larger keys.
+                        description: A size limit for one prefix. Above the limit, the cluster rejects writes that add keys under the prefix or make them noticeably larger.
                         properties:
                           prefix:
-                            description: Beginning of the keys, such as "/registry/example.com/widgets/".
+                            description: The key prefix, such as "/registry/example.com/widgets/".
                             maxLength: 512
                             minLength: 1
                             type: string
@@ -2300,7 +2300,7 @@ spec:
                             anyOf:
                               - type: integer
                               - type: string
-                            description: Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki.
+                            description: Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least 1Ki.
                             maxLength: 64
                             minimum: 1024
                             pattern: ^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$
@@ -2318,7 +2318,7 @@ spec:
                       anyOf:
                         - type: integer
                         - type: string
-                      description: "Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size."
+                      description: Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of storage.size.
                       maxLength: 64
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -2338,10 +2338,10 @@ spec:
                       message: "heartbeatInterval must be at least 10ms: raise it"
                       rule: "!self.heartbeatInterval.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.heartbeatInterval) >= duration('10ms')"
                 storage:
-                  description: The volume of each member.
+                  description: The persistent volume of each member.
                   properties:
                     accessMode:
-                      description: "ReadWriteOncePod lets only one pod use the volume; absent: that mode for CSI volumes, and ReadWriteOnce for others. A cluster keeps the mode that it was created with, which is status.accessMode."
+                      description: Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A cluster keeps the mode that it was created with, which status.accessMode shows.
                       enum:
                         - ReadWriteOncePod
                         - ReadWriteOnce
@@ -2351,7 +2351,7 @@ spec:
                         description: Value of the annotation.
                         maxLength: 4096
                         type: string
-                      description: Annotations of the claims, for tools that grow or back up volumes.
+                      description: Annotations to add to the PersistentVolumeClaims, for example for tools that resize or back up volumes.
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -2367,7 +2367,7 @@ spec:
                         x-kubernetes-validations:
                           - message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
                             rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
-                      description: Labels of the claims.
+                      description: Labels to add to the PersistentVolumeClaims.
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -2379,18 +2379,18 @@ spec:
                       default:
                         onDelete: Retain
                         onScaleIn: Delete
-                      description: What happens to volumes that no member needs any more.
+                      description: What happens to volumes that are no longer needed.
                       properties:
                         onDelete:
                           default: Retain
-                          description: All volumes, when the cluster is deleted.
+                          description: What happens to the volumes when the cluster is deleted.
                           enum:
                             - Retain
                             - Delete
                           type: string
                         onScaleIn:
                           default: Delete
-                          description: The volume of a removed member.
+                          description: What happens to the volume of a member that is removed when the cluster scales down.
                           enum:
                             - Delete
                             - Retain
@@ -2400,7 +2400,7 @@ spec:
                       anyOf:
                         - type: integer
                         - type: string
-                      description: Size of each volume, more than twice server.quotaBackend. Volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.
+                      description: Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.
                       maxLength: 64
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -2417,7 +2417,7 @@ spec:
                         - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                     volumeAttributesClassName:
-                      description: "VolumeAttributesClass of the volumes, such as one with more IOPS. Changed in place; absent: the operator does not change it."
+                      description: VolumeAttributesClass of the volumes, for example one with more IOPS. A change is applied in place. If omitted, the operator leaves the class unchanged.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -2432,11 +2432,11 @@ spec:
                       message: "storage.accessMode cannot be changed: volumes keep their mode; restore a backup into a new cluster"
                       rule: "!has(self.accessMode) || !has(oldSelf.accessMode) || self.accessMode == oldSelf.accessMode"
                 tls:
-                  description: "TLS; absent: for clients and between members, with certificates of the operator. It can change while the cluster runs."
+                  description: TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You can change these settings while the cluster runs.
                   properties:
                     authorityOverlap:
                       default: 24h
-                      description: "When the certificate authority is replaced: how long both are trusted before members use certificates of the new one, and again before the old one is no longer trusted. Clients that do not reload the Secret <name>-client-tls must restart once in each of the two periods. At most 720h."
+                      description: How long the old and the new certificate authority are both trusted when the authority is replaced. The operator waits this long before members switch to new certificates, and again before it removes the old authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must be at most 720h.
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -2448,10 +2448,10 @@ spec:
                       default:
                         mode: Mutual
                         names: All
-                      description: Between clients and members.
+                      description: TLS between clients and members.
                       properties:
                         extraNames:
-                          description: Further DNS names and IP addresses by which clients reach the members.
+                          description: Additional DNS names and IP addresses by which clients reach the members.
                           items:
                             description: A DNS name, which may begin with *., or an IP address.
                             maxLength: 253
@@ -2464,13 +2464,13 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         issuer:
-                          description: "Issuer of the members' certificates, one of three; absent: operatorCA."
+                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           properties:
                             certManager:
-                              description: "cert-manager: the operator creates a Certificate."
+                              description: Gets the certificate from cert-manager. The operator creates a Certificate resource.
                               properties:
                                 caSecretRef:
-                                  description: A Secret whose ca.crt holds the issuer's CA, if the issuer does not return it. Needed for private CAs only.
+                                  description: A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does not return that certificate.
                                   properties:
                                     name:
                                       description: Name of the object, in the same namespace.
@@ -2485,7 +2485,7 @@ spec:
                                   type: object
                                   x-kubernetes-map-type: atomic
                                 commonName:
-                                  description: "Common name, if the issuer wants one, as Vault does. It is also a user name: the certificate can log in as this user."
+                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
                                   maxLength: 64
                                   minLength: 1
                                   type: string
@@ -2493,7 +2493,7 @@ spec:
                                     - message: "must not be root: the certificate could log in as root. Use a host name"
                                       rule: self != 'root'
                                 duration:
-                                  description: "How long a certificate is valid; absent: cert-manager's default, 90 days."
+                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2502,7 +2502,7 @@ spec:
                                     - message: must be a duration of at least 1h
                                       rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self) >= duration('1h')"
                                 issuerRef:
-                                  description: The issuer.
+                                  description: The cert-manager issuer that signs the certificate.
                                   properties:
                                     group:
                                       default: cert-manager.io
@@ -2543,17 +2543,17 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 privateKey:
-                                  description: "The private key; absent: ECDSA with 256 bits."
+                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
                                   properties:
                                     algorithm:
                                       default: ECDSA
-                                      description: Algorithm of the key. A role of Vault expects RSA unless it says otherwise.
+                                      description: Algorithm of the key. Vault roles require RSA by default.
                                       enum:
                                         - ECDSA
                                         - RSA
                                       type: string
                                     size:
-                                      description: "Bits; absent: 256 for ECDSA, 2048 for RSA."
+                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
                                       format: int32
                                       maximum: 8192
                                       minimum: 256
@@ -2563,7 +2563,7 @@ spec:
                                     - message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
                                       rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                 renewBefore:
-                                  description: "How long before its end it is renewed; absent: after two thirds of its time."
+                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2578,10 +2578,10 @@ spec:
                                 - message: renewBefore must be shorter than duration, which is 2160h if absent
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
-                              description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
                               type: object
                             secretRef:
-                              description: A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -2601,14 +2601,14 @@ spec:
                               rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
                         mode:
                           default: Mutual
-                          description: "Mutual: clients must show a certificate. Server: only members do."
+                          description: Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one.
                           enum:
                             - Mutual
                             - Server
                           type: string
                         names:
                           default: All
-                          description: "Names of the members' certificate. All: the Services', localhost, loopback addresses and added names. Services: the Services' full names and added names. ExtraNames: only the names that extraNames and listeners add, since public CAs (ACME) sign no others; clients must then connect by one of them."
+                          description: Which names the members' certificate contains. Every value includes the names from extraNames and listeners. All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must connect by one of your own names.
                           enum:
                             - All
                             - Services
@@ -2619,16 +2619,16 @@ spec:
                         - message: "names is ExtraNames, and there are none: add extraNames"
                           rule: "!has(self.names) || self.names != 'ExtraNames' || (has(self.extraNames) && size(self.extraNames) > 0)"
                     peer:
-                      description: "Between members: always mutual."
+                      description: TLS between members, which is always mutual.
                       properties:
                         issuer:
-                          description: "Issuer of the members' certificates, one of three; absent: operatorCA."
+                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           properties:
                             certManager:
-                              description: "cert-manager: the operator creates a Certificate."
+                              description: Gets the certificate from cert-manager. The operator creates a Certificate resource.
                               properties:
                                 caSecretRef:
-                                  description: A Secret whose ca.crt holds the issuer's CA, if the issuer does not return it. Needed for private CAs only.
+                                  description: A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does not return that certificate.
                                   properties:
                                     name:
                                       description: Name of the object, in the same namespace.
@@ -2643,7 +2643,7 @@ spec:
                                   type: object
                                   x-kubernetes-map-type: atomic
                                 commonName:
-                                  description: "Common name, if the issuer wants one, as Vault does. It is also a user name: the certificate can log in as this user."
+                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
                                   maxLength: 64
                                   minLength: 1
                                   type: string
@@ -2651,7 +2651,7 @@ spec:
                                     - message: "must not be root: the certificate could log in as root. Use a host name"
                                       rule: self != 'root'
                                 duration:
-                                  description: "How long a certificate is valid; absent: cert-manager's default, 90 days."
+                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2660,7 +2660,7 @@ spec:
                                     - message: must be a duration of at least 1h
                                       rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self) >= duration('1h')"
                                 issuerRef:
-                                  description: The issuer.
+                                  description: The cert-manager issuer that signs the certificate.
                                   properties:
                                     group:
                                       default: cert-manager.io
@@ -2701,17 +2701,17 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 privateKey:
-                                  description: "The private key; absent: ECDSA with 256 bits."
+                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
                                   properties:
                                     algorithm:
                                       default: ECDSA
-                                      description: Algorithm of the key. A role of Vault expects RSA unless it says otherwise.
+                                      description: Algorithm of the key. Vault roles require RSA by default.
                                       enum:
                                         - ECDSA
                                         - RSA
                                       type: string
                                     size:
-                                      description: "Bits; absent: 256 for ECDSA, 2048 for RSA."
+                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
                                       format: int32
                                       maximum: 8192
                                       minimum: 256
@@ -2721,7 +2721,7 @@ spec:
                                     - message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
                                       rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                 renewBefore:
-                                  description: "How long before its end it is renewed; absent: after two thirds of its time."
+                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2736,10 +2736,10 @@ spec:
                                 - message: renewBefore must be shorter than duration, which is 2160h if absent
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
-                              description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
                               type: object
                             secretRef:
-                              description: A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -2764,30 +2764,30 @@ spec:
                     acceptPlaintext: false
                     evenReplicas: false
                     plaintext: false
-                  description: Settings that are rejected unless you name them here.
+                  description: Allows settings that are unsafe in production.
                   properties:
                     acceptPlaintext:
                       default: false
-                      description: Clients without TLS are served too, and need no certificate. For the time in which clients move to TLS or away from it.
+                      description: Also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.
                       type: boolean
                     evenReplicas:
                       default: false
-                      description: Allows an even number of replicas, which survives no more failures than one member fewer.
+                      description: Allows an even number of replicas. Four members tolerate no more failures than three.
                       type: boolean
                     plaintext:
                       default: false
-                      description: "No TLS for clients or between members. It can change while the cluster runs: pods restart twice, one at a time."
+                      description: Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod restarts twice, one at a time.
                       type: boolean
                   type: object
                 update:
                   default:
                     strategy: Automatic
                     timeZone: Etc/UTC
-                  description: "When pods restart for a change: one at a time, the leader last."
+                  description: Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last.
                   properties:
                     strategy:
                       default: Automatic
-                      description: "Manual: the operator restarts no pod for a change. A pod that you delete starts with the change."
+                      description: Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it.
                       enum:
                         - Automatic
                         - Manual
@@ -2801,9 +2801,9 @@ spec:
                         - message: must be the IANA name of a time zone, such as "Etc/UTC" or "Europe/Berlin"
                           rule: self.matches('^[A-Z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+){0,2}$')
                     windows:
-                      description: "When pods may restart for a change; none: always."
+                      description: Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time.
                       items:
-                        description: 'Days and a time of day: "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", "* 03:00-04:00". A window that ends before it begins ends on the next day.'
+                        description: Days and a time range, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", or "* 03:00-04:00". If the end is earlier than the start, the window ends on the next day.
                         maxLength: 32
                         type: string
                         x-kubernetes-validations:
@@ -2816,7 +2816,7 @@ spec:
                       x-kubernetes-list-type: set
                   type: object
                 version:
-                  description: "Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was created. It rises by one minor version at a time."
+                  description: Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the cluster was created. You can upgrade by one minor version at a time.
                   maxLength: 64
                   type: string
                   x-kubernetes-validations:
@@ -2856,28 +2856,28 @@ spec:
                     - ReadWriteOnce
                   type: string
                 alarms:
-                  description: Raised alarms.
+                  description: The alarms that are active.
                   items:
-                    description: NOSPACE or CORRUPT, and the member.
+                    description: The type of the alarm, NOSPACE or CORRUPT, and the member that raised it.
                     maxLength: 253
                     type: string
                   maxItems: 32
                   type: array
                   x-kubernetes-list-type: set
                 archive:
-                  description: The moments that can be restored. Written at most once a minute; kubectl quorate archive shows the present.
+                  description: The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive for current values.
                   properties:
                     gaps:
-                      description: Times in between that cannot be restored.
+                      description: Periods between restorableFrom and restorableTo that cannot be restored.
                       items:
-                        description: A time that cannot be restored.
+                        description: A period that cannot be restored.
                         properties:
                           from:
-                            description: When it begins.
+                            description: The start of the period.
                             format: date-time
                             type: string
                           to:
-                            description: When it ends.
+                            description: The end of the period.
                             format: date-time
                             type: string
                         required:
@@ -2888,16 +2888,16 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     lagSeconds:
-                      description: How long ago that was.
+                      description: The number of seconds from restorableTo to the last update of this status.
                       format: int64
                       minimum: 0
                       type: integer
                     message:
-                      description: What is wrong.
+                      description: A description of the archive's current problem, if it has one.
                       maxLength: 32768
                       type: string
                     provedAt:
-                      description: When the archive was last restored and found equal to the cluster.
+                      description: When the archive was last verified against the cluster.
                       format: date-time
                       type: string
                     restorableFrom:
@@ -2905,11 +2905,11 @@ spec:
                       format: date-time
                       type: string
                     restorableTo:
-                      description: The latest one.
+                      description: The latest moment that can be restored.
                       format: date-time
                       type: string
                     revision:
-                      description: The revision at that moment.
+                      description: The revision at restorableTo.
                       format: int64
                       minimum: 0
                       type: integer
@@ -2918,7 +2918,7 @@ spec:
                   description: The newest complete backup of this cluster.
                   properties:
                     lastSuccess:
-                      description: When it was complete.
+                      description: When the backup completed.
                       format: date-time
                       type: string
                     name:
@@ -2926,17 +2926,17 @@ spec:
                       maxLength: 253
                       type: string
                     revision:
-                      description: Revision that it holds.
+                      description: Revision of the backup.
                       format: int64
                       minimum: 0
                       type: integer
                   type: object
                 clusterID:
-                  description: "Id of the cluster, hexadecimal: 64 bits do not fit a JSON number."
+                  description: ID of the cluster, in hexadecimal.
                   maxLength: 16
                   type: string
                 commit:
-                  description: Commit of the running members' build; absent while they differ.
+                  description: Git commit of the build that the members run. Not set while members run different builds.
                   maxLength: 253
                   type: string
                 conditions:
@@ -2949,7 +2949,7 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                         maxLength: 32768
                         type: string
                       observedGeneration:
@@ -2958,7 +2958,7 @@ spec:
                         minimum: 0
                         type: integer
                       reason:
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                         maxLength: 1024
                         minLength: 1
                         type: string
@@ -2990,18 +2990,18 @@ spec:
                   anyOf:
                     - type: integer
                     - type: string
-                  description: Size of a database above which the cluster refuses writes.
+                  description: Database size above which the cluster rejects writes.
                   maxLength: 64
                   x-kubernetes-int-or-string: true
                 dbSize:
                   anyOf:
                     - type: integer
                     - type: string
-                  description: Size of the largest database among the members, rounded up to two digits.
+                  description: Size of the largest database among the members, rounded up to two significant digits.
                   maxLength: 64
                   x-kubernetes-int-or-string: true
                 endpoint:
-                  description: URL for clients. While the cluster moves to TLS or away from it, the condition TLSReady says what clients have to do.
+                  description: URL that clients connect to. During a migration to or from TLS, the TLSReady condition says what clients must do.
                   maxLength: 512
                   type: string
                 endpoints:
@@ -3014,10 +3014,10 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 follow:
-                  description: How far the cluster has followed the other one. Written at most once a minute; kubectl quorate follow shows the present.
+                  description: How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for current values.
                   properties:
                     asOf:
-                      description: The cluster has everything that was written to the other one until then.
+                      description: This cluster has everything that was written to the source up to this time.
                       format: date-time
                       type: string
                     hashEqualAt:
@@ -3025,16 +3025,16 @@ spec:
                       format: date-time
                       type: string
                     lagSeconds:
-                      description: How long ago that was.
+                      description: The number of seconds from asOf to the last update of this status.
                       format: int64
                       minimum: 0
                       type: integer
                     message:
-                      description: What is wrong.
+                      description: A description of the current problem, if there is one.
                       maxLength: 32768
                       type: string
                     phase:
-                      description: "Seeding: the first member gets a snapshot. Following: changes arrive. TooFarBehind: the other cluster no longer has what is needed next, so there will be a new snapshot. Diverged: the data differ. Switching: writes are about to move here. Done: this cluster takes writes."
+                      description: Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed. Diverged means that the two clusters have different data. While Switching, writes are about to move to this cluster. Done means that this cluster accepts writes.
                       enum:
                         - Seeding
                         - Following
@@ -3044,7 +3044,7 @@ spec:
                         - Done
                       type: string
                     revision:
-                      description: The last revision that this cluster has.
+                      description: The latest revision that this cluster has received.
                       format: int64
                       minimum: 0
                       type: integer
@@ -3056,7 +3056,7 @@ spec:
                   maxLength: 1024
                   type: string
                 incarnation:
-                  description: Counts the recoveries and restores of the cluster, from 1.
+                  description: A counter that starts at 1, and increases each time the cluster is recovered or restored.
                   format: int32
                   minimum: 0
                   type: integer
@@ -3069,38 +3069,38 @@ spec:
                   maxLength: 253
                   type: string
                 members:
-                  description: The members, by ordinal.
+                  description: The members, in the order of their pods' numbers.
                   items:
                     description: A pod and its member.
                     properties:
                       commit:
-                        description: Commit of its build. Members of 0.1.0 do not report one.
+                        description: Git commit of the member's build. Members of version 0.1.0 do not report a commit.
                         maxLength: 253
                         type: string
                       dbSize:
                         anyOf:
                           - type: integer
                           - type: string
-                        description: Size of its database.
+                        description: Size of the member's database.
                         maxLength: 64
                         x-kubernetes-int-or-string: true
                       id:
-                        description: Id of the member, hexadecimal; absent before it has one.
+                        description: ID of the member, in hexadecimal. Not set until the member has joined.
                         maxLength: 16
                         type: string
                       leader:
-                        description: Whether it is the leader.
+                        description: Whether the member is the leader.
                         type: boolean
                       name:
                         description: Name of the pod and of the member.
                         maxLength: 253
                         type: string
                       node:
-                        description: Node that its pod runs on.
+                        description: The node that the member runs on.
                         maxLength: 253
                         type: string
                       phase:
-                        description: Pending has not started. AwaitingTicket has an empty disk and waits for permission to join. Starting loads its data. Running is part of the cluster. Fenced has data that no longer belong to the cluster. Unreachable does not answer. Terminating is being deleted.
+                        description: Phase of the member. A Pending member has not started. An AwaitingTicket member has an empty volume, and is waiting for permission to join. A Starting member is loading its data. A Running member is part of the cluster. A Fenced member has data that no longer belongs to the cluster. An Unreachable member does not respond. A Terminating member is being deleted.
                         enum:
                           - Pending
                           - AwaitingTicket
@@ -3111,44 +3111,44 @@ spec:
                           - Terminating
                         type: string
                       pvcUID:
-                        description: UID of its PersistentVolumeClaim.
+                        description: UID of the member's PersistentVolumeClaim.
                         maxLength: 253
                         type: string
                       raftIndex:
-                        description: Index of the last log entry, shown while no quorum answers. The member with the highest raftTerm, and then the highest raftIndex, has lost least.
+                        description: Index of the member's last log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
                         format: int64
                         minimum: 0
                         type: integer
                       raftTerm:
-                        description: Term of that entry.
+                        description: Term of the member's last log entry.
                         format: int64
                         minimum: 0
                         type: integer
                       ready:
-                        description: Whether its pod is ready.
+                        description: Whether the member's pod is ready.
                         type: boolean
                       reason:
                         description: Why the pod is not ready.
                         maxLength: 32768
                         type: string
                       recreates:
-                        description: How often its pod was recreated since it was last ready.
+                        description: How many times the member's pod has been recreated since it was last ready.
                         format: int32
                         minimum: 0
                         type: integer
                       role:
-                        description: Voter or Learner; None if the member list does not contain it.
+                        description: Role of the member. None means that the pod is not in the cluster's member list.
                         enum:
                           - Voter
                           - Learner
                           - None
                         type: string
                       version:
-                        description: Version of its build.
+                        description: Version that the member runs.
                         maxLength: 253
                         type: string
                       zone:
-                        description: Zone of that node.
+                        description: The zone of the member's node.
                         maxLength: 253
                         type: string
                     required:
@@ -3170,19 +3170,19 @@ spec:
                   minimum: 0
                   type: integer
                 operation:
-                  description: The current operation.
+                  description: The operation that is in progress.
                   properties:
                     attempts:
-                      description: How often the step was tried.
+                      description: How many times the current step has been tried.
                       format: int32
                       minimum: 0
                       type: integer
                     deadline:
-                      description: When the condition Stalled becomes True if the step is not done.
+                      description: If the current step has not finished by this time, the Stalled condition becomes True.
                       format: date-time
                       type: string
                     id:
-                      description: Generation of the spec and a counter.
+                      description: ID of the operation, which consists of the generation of the spec and a counter.
                       maxLength: 253
                       type: string
                     member:
@@ -3190,11 +3190,11 @@ spec:
                       maxLength: 253
                       type: string
                     message:
-                      description: What it waits for.
+                      description: What the operation is waiting for.
                       maxLength: 32768
                       type: string
                     startedAt:
-                      description: When the operation began.
+                      description: When the operation started.
                       format: date-time
                       type: string
                     step:
@@ -3202,7 +3202,7 @@ spec:
                       maxLength: 253
                       type: string
                     type:
-                      description: Type of the operation, such as AddMember, Roll or Restore.
+                      description: Type of the operation, such as AddMember, Roll, or Restore.
                       maxLength: 253
                       type: string
                   required:
@@ -3217,7 +3217,7 @@ spec:
                   maxLength: 512
                   type: string
                 orphanedUsers:
-                  description: Users that the operator made and that have no QuorateUser, such as retained users. They can still log in.
+                  description: Users that the operator created and that no longer have a QuorateUser, such as retained users. These users can still log in.
                   items:
                     description: Name of a user.
                     maxLength: 253
@@ -3226,7 +3226,7 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 outdatedVolumes:
-                  description: Members whose volumes have another class than spec.storage asks for, or are larger. A moveVolumes QuorateTask replaces them.
+                  description: Members whose volumes have a different StorageClass or a larger size than spec.storage specifies, or are too small and cannot grow. A moveVolumes QuorateTask replaces these volumes.
                   items:
                     description: Name of a member.
                     maxLength: 253
@@ -3235,7 +3235,7 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 readyMembers:
-                  description: Ready pods and spec.replicas, such as "2/3", for kubectl get.
+                  description: The number of ready pods and the desired number, such as "2/3". Shown by kubectl get.
                   maxLength: 253
                   type: string
                 readyReplicas:
@@ -3249,11 +3249,11 @@ spec:
                   minimum: 0
                   type: integer
                 selector:
-                  description: Labels of the pods, for /scale.
+                  description: Label selector of the pods, for the scale subresource.
                   maxLength: 512
                   type: string
                 storeFormat:
-                  description: Highest store format of the members; absent unless all report theirs.
+                  description: Highest store format among the members. Set only if every member reports its format.
                   format: int32
                   type: integer
                 targetVersion:
@@ -3273,7 +3273,7 @@ spec:
                   anyOf:
                     - type: integer
                     - type: string
-                  description: Size that the volume of every member has. While it is less than storage.size, storage.size may go back to it.
+                  description: Size of the smallest volume among the members. If volumes have failed to grow, you can set storage.size back to this value.
                   maxLength: 64
                   x-kubernetes-int-or-string: true
               type: object
@@ -3320,15 +3320,15 @@ spec:
           jsonPath: .spec.clusterRef.name
           name: Cluster
           type: string
-        - description: Phase.
+        - description: Current phase.
           jsonPath: .status.phase
           name: Phase
           type: string
-        - description: Time since its creation.
+        - description: Time since the object was created.
           jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
-        - description: What it waits for, or why it failed.
+        - description: What the object is waiting for, or why it failed.
           jsonPath: .status.message
           name: Message
           priority: 1
@@ -3336,7 +3336,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: An action that runs once. A GitOps tool that applies it again does not repeat it.
+          description: An action that runs once on a cluster. The action does not run again if a GitOps tool reapplies the task.
           properties:
             apiVersion:
               type: string
@@ -3345,7 +3345,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: "What to do: exactly one action. Cannot be changed: create another QuorateTask."
+              description: The task to run. Set exactly one action. Cannot be updated.
               properties:
                 clusterRef:
                   description: The QuorateCluster to act on.
@@ -3363,10 +3363,10 @@ spec:
                   type: object
                   x-kubernetes-map-type: atomic
                 defragment:
-                  description: Return free space in the database files to the file system, one member at a time, the leader last.
+                  description: Returns unused space in the database files to the file system. Members are defragmented one at a time, and the leader is last.
                   properties:
                     members:
-                      description: "Names of the members' pods; absent: all."
+                      description: Names of the pods to defragment. Defaults to all members.
                       items:
                         description: Name of a pod.
                         maxLength: 63
@@ -3381,10 +3381,10 @@ spec:
                       x-kubernetes-list-type: set
                   type: object
                 downgrade:
-                  description: Allow the previous minor version. Then set spec.version of the cluster to it.
+                  description: Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.
                   properties:
                     version:
-                      description: A version of the previous minor version.
+                      description: The version to downgrade to. Must belong to the previous minor version.
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
@@ -3394,10 +3394,10 @@ spec:
                     - version
                   type: object
                 moveLeader:
-                  description: Move the leadership.
+                  description: Transfers leadership to another member.
                   properties:
                     to:
-                      description: "Pod of the new leader; absent: the member with the longest log."
+                      description: Name of the pod that becomes the leader. Defaults to the member with the longest log.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -3406,19 +3406,19 @@ spec:
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                   type: object
                 moveVolumes:
-                  description: Replace the members in status.outdatedVolumes of the cluster, one at a time. An additional member first joins with a new volume. If it cannot, the task fails and removes nothing.
+                  description: Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member joins on a new volume first. If that member cannot join, the task fails without removing anything.
                   type: object
                 recoverQuorum:
-                  description: Continue with the data of one member, after a majority was lost for good. The others join again with empty disks.
+                  description: Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members rejoin with empty volumes.
                   properties:
                     acknowledgeDataLoss:
-                      description: "Must be true: what the survivor does not have is lost."
+                      description: Must be true, to confirm that writes which the survivor does not have are lost.
                       type: boolean
                       x-kubernetes-validations:
                         - message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
                           rule: self
                     survivor:
-                      description: "Pod of the member whose data are kept: the one with the highest term and index."
+                      description: Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest raftIndex.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -3430,10 +3430,10 @@ spec:
                     - acknowledgeDataLoss
                   type: object
                 replaceMember:
-                  description: Remove a member with its disk, and let an empty one join in its place. The others must be a quorum.
+                  description: Removes a member and its volume, and adds a new member in its place. The other members must have a quorum.
                   properties:
                     member:
-                      description: Name of its pod.
+                      description: Name of the pod whose member is replaced.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -3444,30 +3444,30 @@ spec:
                     - member
                   type: object
                 restore:
-                  description: Replace the data of the cluster with a snapshot. It is checked first; then the members stop, and their disks are wiped.
+                  description: Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members and erases their volumes.
                   properties:
                     acknowledgeDataLoss:
-                      description: "Must be true: what was written since the snapshot is lost."
+                      description: Must be true, to confirm that writes made after the snapshot are lost.
                       type: boolean
                       x-kubernetes-validations:
                         - message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
                           rule: self
                     from:
-                      description: The snapshot, or a moment in an archive.
+                      description: The snapshot to restore, or a moment in an archive.
                       properties:
                         archive:
                           description: A moment in the archive of a cluster.
                           properties:
                             at:
-                              description: "The moment: time or revision; absent: the last one."
+                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
                               properties:
                                 revision:
-                                  description: A revision. It is the last one that is restored.
+                                  description: The last revision to restore.
                                   format: int64
                                   minimum: 1
                                   type: integer
                                 time:
-                                  description: A time, such as 2026-12-19T10:14:59Z. What was written later is left out.
+                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
                                   format: date-time
                                   type: string
                               type: object
@@ -3475,7 +3475,7 @@ spec:
                                 - message: "exactly one of archive.at.time and archive.at.revision must be set: keep one, or remove at for the last moment"
                                   rule: "[has(self.time), has(self.revision)].filter(given, given).size() == 1"
                             cluster:
-                              description: "Name of the archived cluster; absent: that of the restored one."
+                              description: Name of the archived cluster. Defaults to the name of the cluster that is being restored.
                               maxLength: 63
                               minLength: 1
                               type: string
@@ -3483,14 +3483,14 @@ spec:
                                 - message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                                   rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             clusterID:
-                              description: "Id of the archived cluster: only its data and those of the clusters that it has replaced are restored. Absent: status.clusterID if a cluster is restored from its own archive; otherwise any in the folder."
+                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
                               maxLength: 16
                               type: string
                               x-kubernetes-validations:
                                 - message: must be a hexadecimal number, as in status.clusterID
                                   rule: self.matches('^[0-9a-f]+$')
                             encryptionKeySecretRef:
-                              description: "A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first one encrypts, all decrypt. Absent: the archive is not encrypted."
+                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -3505,7 +3505,7 @@ spec:
                               type: object
                               x-kubernetes-map-type: atomic
                             path:
-                              description: "Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a folder in it."
+                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -3515,7 +3515,7 @@ spec:
                                 - message: 'must not have "." or ".." as a part: write the path out'
                                   rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                             pvc:
-                              description: A PersistentVolumeClaim of the same namespace.
+                              description: A PersistentVolumeClaim in the same namespace that holds the archive.
                               properties:
                                 claimName:
                                   description: Name of the PersistentVolumeClaim.
@@ -3529,7 +3529,7 @@ spec:
                                 - claimName
                               type: object
                             storeRef:
-                              description: A QuorateBackupStore.
+                              description: The QuorateBackupStore that holds the archive.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -3548,7 +3548,7 @@ spec:
                             - message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
                               rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                         backupRef:
-                          description: A complete QuorateBackup.
+                          description: A QuorateBackup that has completed.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -3563,7 +3563,7 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         pvc:
-                          description: A snapshot on a volume.
+                          description: A snapshot file on a volume.
                           properties:
                             claimName:
                               description: Name of the PersistentVolumeClaim.
@@ -3584,7 +3584,7 @@ spec:
                                 - message: 'must not have "." or ".." as a part: write the path out'
                                   rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                             sha256:
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -3595,7 +3595,7 @@ spec:
                             - path
                           type: object
                         store:
-                          description: "A snapshot in a store: of a deleted QuorateBackup, or one that etcdctl saved."
+                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                           properties:
                             key:
                               description: Key of the snapshot in the bucket.
@@ -3603,14 +3603,14 @@ spec:
                               minLength: 1
                               type: string
                             sha256:
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
                                 - message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
                                   rule: self.matches('^[0-9a-f]{64}$')
                             storeRef:
-                              description: The QuorateBackupStore with the snapshot.
+                              description: The QuorateBackupStore that holds the snapshot.
                               properties:
                                 name:
                                   description: Name of the object, in the same namespace.
@@ -3629,7 +3629,7 @@ spec:
                             - key
                           type: object
                         volumeSnapshot:
-                          description: A VolumeSnapshot of a member's volume. Only a new cluster can begin with it.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
                           properties:
                             name:
                               description: Name of the object, in the same namespace.
@@ -3657,7 +3657,7 @@ spec:
                       rule: "!has(self.from.volumeSnapshot)"
                 ttlSecondsAfterFinished:
                   default: 3600
-                  description: How long the task is kept after it is complete or has failed.
+                  description: How many seconds to keep the task after it has completed or failed.
                   format: int32
                   maximum: 31536000
                   minimum: 0
@@ -3688,11 +3688,11 @@ spec:
               description: The state of the task.
               properties:
                 completedAt:
-                  description: When it was complete or failed.
+                  description: When the task completed or failed.
                   format: date-time
                   type: string
                 conditions:
-                  description: Complete, Failed, Reconciling, Stalled.
+                  description: "Conditions of the task: Complete, Failed, Reconciling, and Stalled."
                   items:
                     description: One condition of the object.
                     properties:
@@ -3701,7 +3701,7 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                         maxLength: 32768
                         type: string
                       observedGeneration:
@@ -3710,7 +3710,7 @@ spec:
                         minimum: 0
                         type: integer
                       reason:
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                         maxLength: 1024
                         minLength: 1
                         type: string
@@ -3739,7 +3739,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 message:
-                  description: What it waits for, or why it failed.
+                  description: What the task is waiting for, or why it failed.
                   maxLength: 32768
                   type: string
                 observedGeneration:
@@ -3748,11 +3748,11 @@ spec:
                   minimum: 0
                   type: integer
                 operationID:
-                  description: Id of the operation in status.operation of the cluster.
+                  description: ID of the task's operation, as shown in the cluster's status.operation.
                   maxLength: 253
                   type: string
                 phase:
-                  description: Phase of the task. Pending waits for another operation of the cluster.
+                  description: Phase of the task. A Pending task is waiting for another operation on the cluster to finish.
                   enum:
                     - Pending
                     - Running
@@ -3760,12 +3760,12 @@ spec:
                     - Failed
                   type: string
                 revision:
-                  description: Revision of the store afterwards.
+                  description: Revision of the store after the task.
                   format: int64
                   minimum: 0
                   type: integer
                 startedAt:
-                  description: When it began.
+                  description: When the task started.
                   format: date-time
                   type: string
               type: object
@@ -3815,11 +3815,11 @@ spec:
           jsonPath: .status.secretName
           name: Secret
           type: string
-        - description: Time since its creation.
+        - description: Time since the object was created.
           jsonPath: .metadata.creationTimestamp
           name: Age
           type: date
-        - description: What is missing.
+        - description: Why the object is not ready.
           jsonPath: .status.message
           name: Message
           priority: 1
@@ -3827,7 +3827,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: A user of a cluster, with its permissions and a Secret from which an application logs in.
+          description: A user of a cluster, with its permissions and a Secret that an application uses to log in.
           properties:
             apiVersion:
               type: string
@@ -3836,7 +3836,7 @@ spec:
             metadata:
               type: object
             spec:
-              description: The user, and what it may do.
+              description: The user and its permissions.
               properties:
                 clusterRef:
                   description: The QuorateCluster that the user belongs to.
@@ -3855,7 +3855,7 @@ spec:
                   x-kubernetes-map-type: atomic
                 credential:
                   default: Certificate
-                  description: How the user logs in. Certificate needs a cluster with tls.client.mode Mutual.
+                  description: How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual.
                   enum:
                     - Certificate
                     - Password
@@ -3868,7 +3868,7 @@ spec:
                     - Retain
                   type: string
                 passwordSecretRef:
-                  description: "A Secret whose key password holds the password; absent: the operator generates one. Only with Password."
+                  description: A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid only if credential is Password.
                   properties:
                     name:
                       description: Name of the object, in the same namespace.
@@ -3884,13 +3884,13 @@ spec:
                   x-kubernetes-map-type: atomic
                 permissions:
                   default: []
-                  description: What the user may do. The operator keeps a role of its own for them.
+                  description: The keys that the user can access. The operator creates a role for these permissions.
                   items:
-                    description: Access to a key, a prefix or a range.
+                    description: Access to a key, a prefix, or a range. Set exactly one of them.
                     properties:
                       access:
                         default: ReadWrite
-                        description: What the user may do there.
+                        description: What the user can do with these keys.
                         enum:
                           - Read
                           - Write
@@ -3902,11 +3902,11 @@ spec:
                         minLength: 1
                         type: string
                       prefix:
-                        description: All keys that begin with this. An empty prefix means every key.
+                        description: All keys that begin with this prefix. An empty prefix matches every key.
                         maxLength: 1024
                         type: string
                       range:
-                        description: All keys from `from` up to, but without, `end`.
+                        description: A range of keys, which includes `from` and excludes `end`.
                         properties:
                           end:
                             description: The first key after the range.
@@ -3931,7 +3931,7 @@ spec:
                   x-kubernetes-list-type: atomic
                 roles:
                   default: []
-                  description: Further roles of the user, which you create yourself.
+                  description: Additional roles to grant to the user. You must create these roles yourself.
                   items:
                     description: Name of a role.
                     maxLength: 253
@@ -3941,7 +3941,7 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 secretName:
-                  description: "Name of the Secret that the operator writes for applications; absent: the name of this object."
+                  description: Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of this object.
                   maxLength: 253
                   minLength: 1
                   type: string
@@ -3949,7 +3949,7 @@ spec:
                     - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                 userName:
-                  description: "Name of the user in the cluster; absent: the name of this object."
+                  description: Name of the user in the cluster. Defaults to the name of this object.
                   maxLength: 64
                   minLength: 1
                   type: string
@@ -3976,11 +3976,11 @@ spec:
               description: The state of the user.
               properties:
                 certificateExpires:
-                  description: When the certificate ends. It is renewed before that.
+                  description: When the user's certificate expires. The operator renews the certificate before then.
                   format: date-time
                   type: string
                 conditions:
-                  description: Ready, Reconciling, Stalled.
+                  description: "Conditions of the user: Ready, Reconciling, and Stalled."
                   items:
                     description: One condition of the object.
                     properties:
@@ -3989,7 +3989,7 @@ spec:
                         format: date-time
                         type: string
                       message:
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                         maxLength: 32768
                         type: string
                       observedGeneration:
@@ -3998,7 +3998,7 @@ spec:
                         minimum: 0
                         type: integer
                       reason:
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                         maxLength: 1024
                         minLength: 1
                         type: string
@@ -4027,11 +4027,11 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 credentialID:
-                  description: Identifies the credential that the cluster knows. If it changes, the operator sets the credential again.
+                  description: Identifies the credential that is currently set in the cluster. The operator uses this value to detect that the credential has changed.
                   maxLength: 253
                   type: string
                 message:
-                  description: What is missing.
+                  description: Why the user is not ready.
                   maxLength: 32768
                   type: string
                 observedGeneration:
@@ -4040,7 +4040,7 @@ spec:
                   minimum: 0
                   type: integer
                 secretName:
-                  description: Secret with what an application needs to log in.
+                  description: Name of the Secret that an application uses to log in.
                   maxLength: 253
                   type: string
                 userName:

@@ -32,7 +32,7 @@ spec:
         - name: Phase
           type: string
           jsonPath: .status.phase
-          description: Phase.
+          description: Current phase.
         - name: Revision
           type: integer
           jsonPath: .status.revision
@@ -44,23 +44,23 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-          description: Time since its creation.
+          description: Time since the object was created.
         - name: URI
           type: string
           jsonPath: .status.uri
-          description: Where the file is.
+          description: Location of the snapshot.
           priority: 1
         - name: Message
           type: string
           jsonPath: .status.message
-          description: What it waits for, or why it failed.
+          description: What the object is waiting for, or why it failed.
           priority: 1
       selectableFields:
         - jsonPath: .spec.clusterRef.name
       schema:
         openAPIV3Schema:
           type: object
-          description: One snapshot of a cluster, in a store or on a volume. It stays when the cluster is deleted.
+          description: A single snapshot of a cluster, in an object store or on a volume. A backup is kept when its cluster is deleted.
           required:
             - spec
           x-kubernetes-validations:
@@ -100,7 +100,7 @@ spec:
                     - PreferFollower
                     - Leader
                     - Any
-                  description: "Which member the snapshot is read from: PreferFollower spares the leader."
+                  description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
                   default: PreferFollower
                 destination:
                   type: object
@@ -119,12 +119,12 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A QuorateBackupStore.
+                      description: The QuorateBackupStore to write the snapshot to.
                     path:
                       type: string
                       minLength: 1
                       maxLength: 512
-                      description: Prefix of the key in the store; the name of the backup follows. Only with storeRef.
+                      description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                           message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -147,13 +147,13 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 512
-                          description: "Folder on the volume; absent: its root."
+                          description: Directory on the volume. Defaults to the root of the volume.
                           x-kubernetes-validations:
                             - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                               message: must be a path without a leading slash, of letters, digits and !_.*()-
                             - rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                               message: 'must not have "." or ".." as a part: write the path out'
-                      description: A PersistentVolumeClaim of the same namespace.
+                      description: A PersistentVolumeClaim in the same namespace to write the snapshot to.
                     volumeSnapshot:
                       type: object
                       properties:
@@ -161,12 +161,12 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: "VolumeSnapshotClass; absent: the default one for the driver of the volume."
+                          description: Name of the VolumeSnapshotClass. Defaults to the default class of the volume's driver.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A VolumeSnapshot of one member's volume, with the name of the backup. The storage takes it in seconds, and no file is written.
-                  description: "Where the snapshot goes: storeRef, pvc or volumeSnapshot."
+                      description: Takes a VolumeSnapshot of one member's volume instead of writing a file. The VolumeSnapshot has the name of the backup.
+                  description: Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot.
                   x-kubernetes-validations:
                     - rule: "[has(self.storeRef), has(self.pvc), has(self.volumeSnapshot)].filter(given, given).size() == 1"
                       message: "exactly one of destination.storeRef, destination.pvc and destination.volumeSnapshot must be set: keep one and remove the others"
@@ -182,7 +182,7 @@ spec:
                   default: Gzip
                 verify:
                   type: boolean
-                  description: Read the stored file back and check every byte before the backup is complete.
+                  description: Whether to read the stored file back and verify it before the backup is marked complete.
                   default: true
                 deletionPolicy:
                   type: string
@@ -196,8 +196,8 @@ spec:
                   format: int32
                   minimum: 30
                   maximum: 86400
-                  description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
-              description: "What to save, and where to. Cannot be changed: create another QuorateBackup."
+                  description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
+              description: What to back up, and where to store it. Cannot be updated.
               x-kubernetes-validations:
                 - rule: has(self.clusterRef) == has(oldSelf.clusterRef) && (!has(self.clusterRef) || self.clusterRef == oldSelf.clusterRef) && has(self.source) == has(oldSelf.source) && (!has(self.source) || self.source == oldSelf.source) && has(self.destination) == has(oldSelf.destination) && (!has(self.destination) || self.destination == oldSelf.destination) && has(self.compression) == has(oldSelf.compression) && (!has(self.compression) || self.compression == oldSelf.compression) && has(self.verify) == has(oldSelf.verify) && (!has(self.verify) || self.verify == oldSelf.verify) && has(self.deletionPolicy) == has(oldSelf.deletionPolicy) && (!has(self.deletionPolicy) || self.deletionPolicy == oldSelf.deletionPolicy) && (has(self.activeDeadlineSeconds) == has(oldSelf.activeDeadlineSeconds) && (!has(self.activeDeadlineSeconds) || self.activeDeadlineSeconds == oldSelf.activeDeadlineSeconds) || !has(self.activeDeadlineSeconds) && oldSelf.activeDeadlineSeconds == 900)
                   message: "spec cannot be changed: it says what this backup was made from; create another QuorateBackup"
@@ -221,15 +221,15 @@ spec:
                 message:
                   type: string
                   maxLength: 32768
-                  description: What it waits for, or why it failed.
+                  description: What the backup is waiting for, or why it failed.
                 member:
                   type: string
                   maxLength: 253
-                  description: Member that the snapshot was read from.
+                  description: The member that the snapshot was taken from.
                 jobName:
                   type: string
                   maxLength: 253
-                  description: Job that makes the backup.
+                  description: Name of the Job that takes the backup.
                 revision:
                   type: integer
                   format: int64
@@ -238,7 +238,7 @@ spec:
                 clusterID:
                   type: string
                   maxLength: 253
-                  description: Id of the cluster, hexadecimal.
+                  description: ID of the cluster, in hexadecimal.
                 clusterUID:
                   type: string
                   maxLength: 253
@@ -260,17 +260,17 @@ spec:
                 sha256:
                   type: string
                   maxLength: 64
-                  description: SHA-256 of the stored file, hexadecimal.
+                  description: SHA-256 checksum of the stored file, in hexadecimal.
                 uri:
                   type: string
                   maxLength: 2048
-                  description: Where the snapshot is, such as s3://bucket/key, pvc://claim/path or volumesnapshot://name.
+                  description: Location of the snapshot, such as s3://bucket/key, pvc://claim/path, or volumesnapshot://name.
                 authEnabled:
                   type: boolean
-                  description: Whether authentication was on. If so, a restored cluster has the passwords of that time.
+                  description: Whether authentication was enabled when the snapshot was taken. If so, a restored cluster has the passwords from that time.
                 verified:
                   type: boolean
-                  description: Whether the stored file was read back and is complete.
+                  description: Whether the stored file was read back and verified.
                 lastCheck:
                   type: object
                   required:
@@ -283,28 +283,28 @@ spec:
                       description: When the check ended.
                     missing:
                       type: boolean
-                      description: Whether the snapshot was gone at the last check that got an answer.
+                      description: Whether the snapshot was missing at the most recent check that reached the storage.
                     error:
                       type: string
                       maxLength: 32768
-                      description: Why this check got no answer.
-                  description: The last check of whether the snapshot still exists. Only a schedule checks its backups.
+                      description: Why this check could not reach the storage.
+                  description: The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked.
                 jobTemplate:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                  description: How the cluster shaped its Jobs when this backup began. The Job that deletes the file follows it when the cluster is gone.
+                  description: A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the file after the cluster is gone.
                 startedAt:
                   type: string
                   format: date-time
-                  description: When the backup began.
+                  description: When the backup started.
                 takenAt:
                   type: string
                   format: date-time
-                  description: When the storage had taken the VolumeSnapshot. From then on it needs no member, also while it is being copied.
+                  description: When the storage system took the VolumeSnapshot. After this time, the backup no longer depends on the member, even if its data is still being copied.
                 completedAt:
                   type: string
                   format: date-time
-                  description: When it was complete or failed.
+                  description: When the backup completed or failed.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -345,13 +345,13 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: Complete, Failed, Reconciling, Stalled.
+                  description: "Conditions of the backup: Complete, Failed, Reconciling, and Stalled."
               description: The state of the backup.
               default:
                 observedGeneration: 0

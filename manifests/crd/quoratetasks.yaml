@@ -32,22 +32,22 @@ spec:
         - name: Phase
           type: string
           jsonPath: .status.phase
-          description: Phase.
+          description: Current phase.
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-          description: Time since its creation.
+          description: Time since the object was created.
         - name: Message
           type: string
           jsonPath: .status.message
-          description: What it waits for, or why it failed.
+          description: What the object is waiting for, or why it failed.
           priority: 1
       selectableFields:
         - jsonPath: .spec.clusterRef.name
       schema:
         openAPIV3Schema:
           type: object
-          description: An action that runs once. A GitOps tool that applies it again does not repeat it.
+          description: An action that runs once on a cluster. The action does not run again if a GitOps tool reapplies the task.
           required:
             - spec
           x-kubernetes-validations:
@@ -85,7 +85,7 @@ spec:
                   format: int32
                   minimum: 0
                   maximum: 31536000
-                  description: How long the task is kept after it is complete or has failed.
+                  description: How many seconds to keep the task after it has completed or failed.
                   default: 3600
                 defragment:
                   type: object
@@ -103,8 +103,8 @@ spec:
                         x-kubernetes-validations:
                           - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
-                      description: "Names of the members' pods; absent: all."
-                  description: Return free space in the database files to the file system, one member at a time, the leader last.
+                      description: Names of the pods to defragment. Defaults to all members.
+                  description: Returns unused space in the database files to the file system. Members are defragmented one at a time, and the leader is last.
                 moveLeader:
                   type: object
                   properties:
@@ -112,11 +112,11 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: "Pod of the new leader; absent: the member with the longest log."
+                      description: Name of the pod that becomes the leader. Defaults to the member with the longest log.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                           message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
-                  description: Move the leadership.
+                  description: Transfers leadership to another member.
                 replaceMember:
                   type: object
                   required:
@@ -126,14 +126,14 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: Name of its pod.
+                      description: Name of the pod whose member is replaced.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                           message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
-                  description: Remove a member with its disk, and let an empty one join in its place. The others must be a quorum.
+                  description: Removes a member and its volume, and adds a new member in its place. The other members must have a quorum.
                 moveVolumes:
                   type: object
-                  description: Replace the members in status.outdatedVolumes of the cluster, one at a time. An additional member first joins with a new volume. If it cannot, the task fails and removes nothing.
+                  description: Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member joins on a new volume first. If that member cannot join, the task fails without removing anything.
                 downgrade:
                   type: object
                   required:
@@ -142,11 +142,11 @@ spec:
                     version:
                       type: string
                       maxLength: 64
-                      description: A version of the previous minor version.
+                      description: The version to downgrade to. Must belong to the previous minor version.
                       x-kubernetes-validations:
                         - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                           message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
-                  description: Allow the previous minor version. Then set spec.version of the cluster to it.
+                  description: Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.
                 recoverQuorum:
                   type: object
                   required:
@@ -157,17 +157,17 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: "Pod of the member whose data are kept: the one with the highest term and index."
+                      description: Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest raftIndex.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                           message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                     acknowledgeDataLoss:
                       type: boolean
-                      description: "Must be true: what the survivor does not have is lost."
+                      description: Must be true, to confirm that writes which the survivor does not have are lost.
                       x-kubernetes-validations:
                         - rule: self
                           message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
-                  description: Continue with the data of one member, after a majority was lost for good. The others join again with empty disks.
+                  description: Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members rejoin with empty volumes.
                 restore:
                   type: object
                   required:
@@ -191,7 +191,7 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A complete QuorateBackup.
+                          description: A QuorateBackup that has completed.
                         store:
                           type: object
                           required:
@@ -212,7 +212,7 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: The QuorateBackupStore with the snapshot.
+                              description: The QuorateBackupStore that holds the snapshot.
                             key:
                               type: string
                               minLength: 1
@@ -221,11 +221,11 @@ spec:
                             sha256:
                               type: string
                               maxLength: 64
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: "A snapshot in a store: of a deleted QuorateBackup, or one that etcdctl saved."
+                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                         pvc:
                           type: object
                           required:
@@ -253,11 +253,11 @@ spec:
                             sha256:
                               type: string
                               maxLength: 64
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: A snapshot on a volume.
+                          description: A snapshot file on a volume.
                         volumeSnapshot:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -272,7 +272,7 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A VolumeSnapshot of a member's volume. Only a new cluster can begin with it.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
                         archive:
                           type: object
                           properties:
@@ -290,7 +290,7 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A QuorateBackupStore.
+                              description: The QuorateBackupStore that holds the archive.
                             pvc:
                               type: object
                               required:
@@ -304,12 +304,12 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A PersistentVolumeClaim of the same namespace.
+                              description: A PersistentVolumeClaim in the same namespace that holds the archive.
                             path:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: "Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a folder in it."
+                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -329,19 +329,19 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: "A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first one encrypts, all decrypt. Absent: the archive is not encrypted."
+                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                             cluster:
                               type: string
                               minLength: 1
                               maxLength: 63
-                              description: "Name of the archived cluster; absent: that of the restored one."
+                              description: Name of the archived cluster. Defaults to the name of the cluster that is being restored.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                                   message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                             clusterID:
                               type: string
                               maxLength: 16
-                              description: "Id of the archived cluster: only its data and those of the clusters that it has replaced are restored. Absent: status.clusterID if a cluster is restored from its own archive; otherwise any in the folder."
+                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]+$')
                                   message: must be a hexadecimal number, as in status.clusterID
@@ -351,13 +351,13 @@ spec:
                                 time:
                                   type: string
                                   format: date-time
-                                  description: A time, such as 2026-12-19T10:14:59Z. What was written later is left out.
+                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
                                 revision:
                                   type: integer
                                   format: int64
                                   minimum: 1
-                                  description: A revision. It is the last one that is restored.
-                              description: "The moment: time or revision; absent: the last one."
+                                  description: The last revision to restore.
+                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
                               x-kubernetes-validations:
                                 - rule: "[has(self.time), has(self.revision)].filter(given, given).size() == 1"
                                   message: "exactly one of archive.at.time and archive.at.revision must be set: keep one, or remove at for the last moment"
@@ -365,22 +365,22 @@ spec:
                           x-kubernetes-validations:
                             - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                               message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
-                      description: The snapshot, or a moment in an archive.
+                      description: The snapshot to restore, or a moment in an archive.
                       x-kubernetes-validations:
                         - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
                           message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
                     acknowledgeDataLoss:
                       type: boolean
-                      description: "Must be true: what was written since the snapshot is lost."
+                      description: Must be true, to confirm that writes made after the snapshot are lost.
                       x-kubernetes-validations:
                         - rule: self
                           message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
-                  description: Replace the data of the cluster with a snapshot. It is checked first; then the members stop, and their disks are wiped.
+                  description: Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members and erases their volumes.
                   x-kubernetes-validations:
                     - rule: "!has(self.from.volumeSnapshot)"
                       message: "restore.from.volumeSnapshot is for a new cluster: create one with it in spec.bootstrap, or restore from a file"
                       fieldPath: .from.volumeSnapshot
-              description: "What to do: exactly one action. Cannot be changed: create another QuorateTask."
+              description: The task to run. Set exactly one action. Cannot be updated.
               x-kubernetes-validations:
                 - rule: "[has(self.defragment), has(self.moveLeader), has(self.replaceMember), has(self.moveVolumes), has(self.downgrade), has(self.recoverQuorum), has(self.restore)].filter(given, given).size() == 1"
                   message: "exactly one action must be set: keep one of defragment, moveLeader, replaceMember, moveVolumes, downgrade, recoverQuorum, restore, and create another task for each of the others"
@@ -413,28 +413,28 @@ spec:
                     - Running
                     - Complete
                     - Failed
-                  description: Phase of the task. Pending waits for another operation of the cluster.
+                  description: Phase of the task. A Pending task is waiting for another operation on the cluster to finish.
                 message:
                   type: string
                   maxLength: 32768
-                  description: What it waits for, or why it failed.
+                  description: What the task is waiting for, or why it failed.
                 operationID:
                   type: string
                   maxLength: 253
-                  description: Id of the operation in status.operation of the cluster.
+                  description: ID of the task's operation, as shown in the cluster's status.operation.
                 startedAt:
                   type: string
                   format: date-time
-                  description: When it began.
+                  description: When the task started.
                 completedAt:
                   type: string
                   format: date-time
-                  description: When it was complete or failed.
+                  description: When the task completed or failed.
                 revision:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Revision of the store afterwards.
+                  description: Revision of the store after the task.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -475,13 +475,13 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: Complete, Failed, Reconciling, Stalled.
+                  description: "Conditions of the task: Complete, Failed, Reconciling, and Stalled."
               description: The state of the task.
               default:
                 observedGeneration: 0

@@ -40,18 +40,18 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-          description: Time since its creation.
+          description: Time since the object was created.
         - name: Message
           type: string
           jsonPath: .status.message
-          description: What is missing.
+          description: Why the object is not ready.
           priority: 1
       selectableFields:
         - jsonPath: .spec.clusterRef.name
       schema:
         openAPIV3Schema:
           type: object
-          description: A user of a cluster, with its permissions and a Secret from which an application logs in.
+          description: A user of a cluster, with its permissions and a Secret that an application uses to log in.
           required:
             - spec
           x-kubernetes-validations:
@@ -90,7 +90,7 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 64
-                  description: "Name of the user in the cluster; absent: the name of this object."
+                  description: Name of the user in the cluster. Defaults to the name of this object.
                   x-kubernetes-validations:
                     - rule: self.matches('^[A-Za-z0-9]([A-Za-z0-9._@/-]*[A-Za-z0-9])?$')
                       message: must consist of letters, digits, dots, slashes, underscores, hyphens and at signs, such as "team-a@example.com"
@@ -111,7 +111,7 @@ spec:
                       prefix:
                         type: string
                         maxLength: 1024
-                        description: All keys that begin with this. An empty prefix means every key.
+                        description: All keys that begin with this prefix. An empty prefix matches every key.
                       range:
                         type: object
                         required:
@@ -128,20 +128,20 @@ spec:
                             minLength: 1
                             maxLength: 1024
                             description: The first key after the range.
-                        description: All keys from `from` up to, but without, `end`.
+                        description: A range of keys, which includes `from` and excludes `end`.
                       access:
                         type: string
                         enum:
                           - Read
                           - Write
                           - ReadWrite
-                        description: What the user may do there.
+                        description: What the user can do with these keys.
                         default: ReadWrite
-                    description: Access to a key, a prefix or a range.
+                    description: Access to a key, a prefix, or a range. Set exactly one of them.
                     x-kubernetes-validations:
                       - rule: "[has(self.key), has(self.prefix), has(self.range)].filter(given, given).size() == 1"
                         message: "exactly one of key, prefix and range must be set: use one item for each of them"
-                  description: What the user may do. The operator keeps a role of its own for them.
+                  description: The keys that the user can access. The operator creates a role for these permissions.
                   default: []
                 roles:
                   type: array
@@ -152,14 +152,14 @@ spec:
                     minLength: 1
                     maxLength: 253
                     description: Name of a role.
-                  description: Further roles of the user, which you create yourself.
+                  description: Additional roles to grant to the user. You must create these roles yourself.
                   default: []
                 credential:
                   type: string
                   enum:
                     - Certificate
                     - Password
-                  description: How the user logs in. Certificate needs a cluster with tls.client.mode Mutual.
+                  description: How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual.
                   default: Certificate
                 passwordSecretRef:
                   type: object
@@ -175,12 +175,12 @@ spec:
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                  description: "A Secret whose key password holds the password; absent: the operator generates one. Only with Password."
+                  description: A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid only if credential is Password.
                 secretName:
                   type: string
                   minLength: 1
                   maxLength: 253
-                  description: "Name of the Secret that the operator writes for applications; absent: the name of this object."
+                  description: Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of this object.
                   x-kubernetes-validations:
                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -191,7 +191,7 @@ spec:
                     - Retain
                   description: What happens to the user in the cluster when this object is deleted.
                   default: Delete
-              description: The user, and what it may do.
+              description: The user and its permissions.
               x-kubernetes-validations:
                 - rule: self.clusterRef == oldSelf.clusterRef && has(self.userName) == has(oldSelf.userName) && (!has(self.userName) || self.userName == oldSelf.userName)
                   message: "clusterRef and userName cannot be changed: create another QuorateUser, and delete this one"
@@ -216,19 +216,19 @@ spec:
                 secretName:
                   type: string
                   maxLength: 253
-                  description: Secret with what an application needs to log in.
+                  description: Name of the Secret that an application uses to log in.
                 credentialID:
                   type: string
                   maxLength: 253
-                  description: Identifies the credential that the cluster knows. If it changes, the operator sets the credential again.
+                  description: Identifies the credential that is currently set in the cluster. The operator uses this value to detect that the credential has changed.
                 certificateExpires:
                   type: string
                   format: date-time
-                  description: When the certificate ends. It is renewed before that.
+                  description: When the user's certificate expires. The operator renews the certificate before then.
                 message:
                   type: string
                   maxLength: 32768
-                  description: What is missing.
+                  description: Why the user is not ready.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -269,13 +269,13 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: Ready, Reconciling, Stalled.
+                  description: "Conditions of the user: Ready, Reconciling, and Stalled."
               description: The state of the user.
               default:
                 observedGeneration: 0

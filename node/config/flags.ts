@@ -41,12 +41,12 @@ const unset = <Value>(flag: Flag<Value>): Flag<Value | null> => ({
 
 const MEMBER = {
   name: owned(text("default", "name of this member"), "name"),
-  "data-dir": owned(text("", "where the member keeps its data (default: <name>.quorate; as etcd, <name>.etcd)")),
+  "data-dir": owned(text("", "directory of the member's data (default: <name>.quorate, or <name>.etcd if started as etcd)")),
   "wal-dir": owned(directory("directory of the write-ahead log (default: below --data-dir)"), "walDir"),
-  "listen-client-urls": owned(urls(DEFAULT_CLIENT_URL, "URLs to serve clients on"), "listenClientUrls"),
-  "listen-peer-urls": owned(peerUrls(DEFAULT_PEER_URL, "URLs to serve the other members on"), "listenPeerUrls"),
+  "listen-client-urls": owned(urls(DEFAULT_CLIENT_URL, "URLs to listen on for client traffic"), "listenClientUrls"),
+  "listen-peer-urls": owned(peerUrls(DEFAULT_PEER_URL, "URLs to listen on for peer traffic"), "listenPeerUrls"),
   "listen-client-http-urls": owned(
-    urls("", "URLs that serve clients HTTP only; --listen-client-urls then serves gRPC only"),
+    urls("", "URLs to listen on for HTTP clients; if set, --listen-client-urls serves only gRPC"),
     "listenClientHttpUrls",
   ),
   "listen-metrics-urls": owned(urls("", "additional URLs for /metrics and the health checks"), "listenMetricsUrls"),
@@ -55,29 +55,40 @@ const MEMBER = {
     "reusePort",
   ),
   "heartbeat-interval": owned(
-    integer(100, "milliseconds between a leader's heartbeats; it may skip one for a follower that has just answered", { min: 1 }),
+    integer(
+      100,
+      "milliseconds between the leader's heartbeats; the leader can skip a heartbeat to a follower that has just responded",
+      { min: 1 },
+    ),
     "heartbeatMs",
   ),
   "election-timeout": owned(
-    integer(1000, "milliseconds without a leader before an election", { min: 1, max: 50_000 }),
+    integer(1000, "milliseconds that a follower waits for the leader before it starts an election", { min: 1, max: 50_000 }),
     "electionMs",
   ),
   "initial-election-tick-advance": free(
     boolean(true, "shorten the first election timeout after a start"),
     "initialElectionTickAdvance",
   ),
-  "pre-vote": free(boolean(true, "ask whether an election can be won before it is called"), "preVote"),
+  "pre-vote": free(boolean(true, "check that this member can win an election before it starts one"), "preVote"),
   "avoid-when-impaired": free(
-    boolean(true, "give up leadership and readiness, and pass clients on, while this member is much slower than its peers"),
+    boolean(
+      true,
+      "while this member is much slower than its peers, give up leadership and readiness, and send its clients to a peer",
+    ),
     "avoidImpaired",
   ),
-  "strict-reconfig-check": owned(boolean(true, "refuse membership changes that would cost the quorum"), "strictReconfigCheck"),
-  "max-learners": owned(integer(1, "learners that the cluster may have at one time", { min: 0 }), "maxLearners"),
+  "strict-reconfig-check": owned(boolean(true, "reject membership changes that would lose the quorum"), "strictReconfigCheck"),
+  "max-learners": owned(integer(1, "maximum number of learners in the cluster", { min: 0 }), "maxLearners"),
   "store-format": free(
-    choice(["auto", "1", "2"], "auto", "1 (all releases read it), 2 (faster), or auto: 2 from 30 minutes after an upgrade"),
+    choice(
+      ["auto", "1", "2"],
+      "auto",
+      "format of the store: 1, which every release reads; 2, which is faster; or auto, which converts to 2 thirty minutes after an upgrade",
+    ),
     "storeFormat",
   ),
-  "unsafe-no-fsync": owned(boolean(false, "do not wait for the disk: loses data when the machine stops")),
+  "unsafe-no-fsync": owned(boolean(false, "do not sync writes to disk; data is lost if the machine stops")),
 };
 
 const CLUSTER = {
@@ -92,13 +103,16 @@ const CLUSTER = {
   ),
   "initial-cluster-token": owned(text("etcd-cluster", "distinguishes clusters that use the same URLs"), "initialClusterToken"),
   "advertise-client-urls": owned(written(urls(DEFAULT_CLIENT_URL, "client URLs advertised to clients")), "advertiseClientUrls"),
-  "boot-dir": owned(directory("directory in which an operator puts <name>.json, which replaces --initial-cluster"), "bootDir"),
+  "boot-dir": owned(
+    directory("directory in which the operator provides <name>.json, which replaces --initial-cluster"),
+    "bootDir",
+  ),
   "force-new-cluster": owned(
-    boolean(false, "make this member, with its data, the only member of a new cluster; for one start"),
+    boolean(false, "start a new cluster with this member and its data as the only member; takes effect once"),
     "forceNewCluster",
   ),
   "v2-deprecation": free(
-    text("", "write-only-drop-data: adopt etcd's directory although its keys of the v2 API are lost"),
+    text("", "set to write-only-drop-data to adopt an etcd directory that has v2 keys, and drop those keys"),
     "v2Deprecation",
   ),
 };
@@ -106,7 +120,9 @@ const CLUSTER = {
 const DISCOVERY = {
   "discovery-srv": owned(text("", "domain with SRV records that name the members of a new cluster")),
   "discovery-srv-name": free(text("", "suffix of the names of the SRV records")),
-  "discovery-endpoints": owned(text("", "endpoints of another cluster, through which the members of a new one find each other")),
+  "discovery-endpoints": owned(
+    text("", "endpoints of the discovery cluster, through which the members of a new cluster find each other"),
+  ),
   "discovery-token": owned(text("", "token of the new cluster in the discovery cluster")),
   "discovery-dial-timeout": free(duration("2s", "timeout of connections to the discovery cluster", { ...ON_USE, negative: 0 })),
   "discovery-request-timeout": free(duration("5s", "timeout of requests to the discovery cluster", ON_USE)),
@@ -125,28 +141,24 @@ const TLS = {
   "key-file": owned(text("", "key of --cert-file")),
   "client-cert-file": owned(text("", "accepted without effect: a member never connects to itself")),
   "client-key-file": owned(text("", "key of --client-cert-file")),
-  "trusted-ca-file": owned(text("", "certificate authorities of clients (PEM); requires certificates from them")),
-  "client-cert-auth": owned(boolean(false, "require certificates of clients"), "clientCertAuth"),
+  "trusted-ca-file": owned(text("", "certificate authorities of clients (PEM); if set, clients must present a certificate")),
+  "client-cert-auth": owned(boolean(false, "require clients to present a certificate"), "clientCertAuth"),
   "client-crl-file": free(text("", "revocation list for certificates of clients (PEM or DER)")),
-  "client-cert-allowed-hostname": owned(list("", "accept only certificates of clients for one of these host names")),
+  "client-cert-allowed-hostname": owned(list("", "accept a client only if its certificate has one of these host names")),
   "auto-tls": owned(boolean(false, "use a self-signed certificate for clients")),
-  "client-allow-plaintext": owned(
-    boolean(false, "https URLs also serve clients without TLS, while a cluster moves to TLS or back"),
-  ),
+  "client-allow-plaintext": owned(boolean(false, "also serve clients without TLS on https URLs, for a migration to or from TLS")),
   "peer-cert-file": owned(text("", "server certificate for the other members (PEM, with its chain)")),
   "peer-key-file": owned(text("", "key of --peer-cert-file")),
   "peer-client-cert-file": owned(text("", "client certificate for connections to other members (default: --peer-cert-file)")),
   "peer-client-key-file": owned(text("", "key of --peer-client-cert-file")),
-  "peer-trusted-ca-file": owned(text("", "certificate authorities of the other members (PEM); requires certificates from them")),
-  "peer-client-cert-auth": owned(boolean(false, "require certificates of the other members")),
+  "peer-trusted-ca-file": owned(text("", "certificate authorities of peers (PEM); if set, peers must present a certificate")),
+  "peer-client-cert-auth": owned(boolean(false, "require peers to present a certificate")),
   "peer-crl-file": free(text("", "revocation list for certificates of the other members (PEM or DER)")),
-  "peer-cert-allowed-cn": owned(list("", "accept only certificates of members with one of these common names")),
-  "peer-cert-allowed-hostname": owned(list("", "accept only certificates of the other members for one of these host names")),
+  "peer-cert-allowed-cn": owned(list("", "accept a peer only if its certificate has one of these common names")),
+  "peer-cert-allowed-hostname": owned(list("", "accept a peer only if its certificate has one of these host names")),
   "peer-auto-tls": owned(boolean(false, "use a self-signed certificate for the other members")),
-  "peer-allow-plaintext": owned(
-    boolean(false, "https URLs also serve the other members without TLS, while a cluster moves to TLS or back"),
-  ),
-  "client-cert-allowed-cn": owned(list("", "accept only certificates of clients with one of these common names")),
+  "peer-allow-plaintext": owned(boolean(false, "also serve peers without TLS on https URLs, for a migration to or from TLS")),
+  "client-cert-allowed-cn": owned(list("", "accept a client only if its certificate has one of these common names")),
   "peer-skip-client-san-verification": owned(
     boolean(false, "do not compare a member's address with the names in its certificate", {
       formerNames: ["experimental-peer-skip-client-san-verification"],
@@ -161,7 +173,7 @@ const TLS = {
 const LIMITS = {
   "snapshot-count": free(integer(10_000, "accepted without effect; state is written to disk by size and time", { min: 0 })),
   "snapshot-catchup-entries": free(
-    integer(5000, "log entries kept for slow followers", {
+    integer(5000, "number of log entries to keep so that a slow follower can catch up", {
       min: 0,
       zero: "default",
       // The second is the spelling in configuration files of etcd 3.5 and 3.6.
@@ -170,35 +182,48 @@ const LIMITS = {
     "snapshotCatchUpEntries",
   ),
   "quota-backend-bytes": owned(
-    integer(0, "size of the database that raises NOSPACE; 0 is 2 GiB, negative is no limit", {
+    integer(0, "database size that raises the NOSPACE alarm; 0 means 2 GiB, and a negative value means no limit", {
       zero: 2048 * MIB,
       negative: Infinity,
     }),
     "quotaBytes",
   ),
   "prefix-limits": owned(
-    map(list("", "sizes above which prefixes get no new or larger keys, such as /jobs/=100MiB,/cache/=1GiB"), prefixLimits),
+    map(
+      list(
+        "",
+        "size limits for key prefixes, such as /jobs/=100MiB,/cache/=1GiB; above its limit, a prefix accepts no new or larger keys",
+      ),
+      prefixLimits,
+    ),
     "prefixLimits",
   ),
-  "auto-compaction-mode": owned(choice(["periodic", "revision"], "periodic", "periodic or revision")),
-  "auto-compaction-retention": owned(text("0", "a duration (periodic; a bare number is hours) or revisions; 0 is off")),
+  "auto-compaction-mode": owned(
+    choice(["periodic", "revision"], "periodic", "how to read --auto-compaction-retention: periodic or revision"),
+  ),
+  "auto-compaction-retention": owned(
+    text(
+      "0",
+      "history to keep: a duration or a number of hours in periodic mode, or a number of revisions; 0 turns compaction off",
+    ),
+  ),
   // With 0, etcd cannot publish itself, and never serves.
-  "max-request-bytes": free(integer(1.5 * MIB, "largest request", { min: 1 }), "maxRequestBytes"),
-  "max-txn-ops": free(integer(128, "largest number of operations in one transaction", { min: 0 }), "maxTxnOps"),
+  "max-request-bytes": free(integer(1.5 * MIB, "maximum size of a request", { min: 1 }), "maxRequestBytes"),
+  "max-txn-ops": free(integer(128, "maximum number of operations in a transaction", { min: 0 }), "maxTxnOps"),
   "max-concurrent-streams": free(
-    integer(2 ** 32 - 1, "largest number of streams on one connection", { min: 0, zero: "default" }),
+    integer(2 ** 32 - 1, "maximum number of streams on a connection", { min: 0, zero: "default" }),
     "maxConcurrentStreams",
   ),
   // Unlike in etcd, 0 means no limit: deployments rely on that, and a limit would disconnect their clients. A negative value
   // stands for what gRPC enforces if etcd passes it no limit.
   "grpc-keepalive-min-time": free(
-    duration("5s", "shortest time that clients may leave between pings", { negative: 5 * 60_000 }),
+    duration("5s", "minimum time between a client's pings", { negative: 5 * 60_000 }),
     "keepaliveMinTimeMs",
   ),
   "grpc-keepalive-interval": free(duration("2h", "time between the server's pings on an idle connection")),
   "grpc-keepalive-timeout": free(duration("20s", "time to wait for the reply to a ping before the connection is closed")),
   "compaction-batch-limit": free(
-    integer(1000, "revisions that one batch of a compaction removes", {
+    integer(1000, "number of revisions that a compaction removes in each batch", {
       zero: "default",
       negative: 2 ** 31 - 1, // more than any batch holds
       formerNames: ["experimental-compaction-batch-limit"],
@@ -206,7 +231,7 @@ const LIMITS = {
     "compactionBatchRevisions",
   ),
   "compaction-sleep-interval": free(
-    duration("10ms", "pause for each batch of a compaction, spread over the batch", {
+    duration("10ms", "time that a compaction pauses during each batch", {
       zero: "default",
       negative: 0,
       formerNames: ["experimental-compaction-sleep-interval"],
@@ -225,11 +250,13 @@ const LIMITS = {
     "watchProgressMs",
   ),
   "warning-apply-duration": free(
-    duration("100ms", "log an apply that takes longer", { formerNames: ["experimental-warning-apply-duration"] }),
+    duration("100ms", "log a warning if applying an entry takes longer than this", {
+      formerNames: ["experimental-warning-apply-duration"],
+    }),
     "warnApplyMs",
   ),
   "warning-unary-request-duration": free(
-    duration("300ms", "log a request that takes longer", {
+    duration("300ms", "log a warning if a request takes longer than this", {
       zero: "default",
       formerNames: ["experimental-warning-unary-request-duration"],
     }),
@@ -238,13 +265,19 @@ const LIMITS = {
 };
 
 const BUDGETS = {
-  "proposal-budget-bytes": free(integer(64 * MIB, "writes of clients in flight; further writes wait", { min: MIB })),
-  "store-buffer-bytes": free(integer(64 * MIB, "writes not yet in the store; further writes wait", { min: MIB })),
-  "raft-cache-bytes": free(integer(8 * MIB, "newest log entries kept in memory for followers that lack them", { min: 0 })),
-  "value-cache-bytes": free(integer(8 * MIB, "newest values kept in memory", { min: 0 })),
-  "response-budget-bytes": free(integer(256 * MIB, "large range responses in progress; further ones wait", { min: MIB })),
-  "watch-stream-bytes": free(integer(MIB, "events waiting on one watch stream", { min: 64 * KIB })),
-  "wal-segment-bytes": free(integer(64 * MIB, "largest size of a write-ahead log file", { min: 4 * MIB }), "walSegmentBytes"),
+  "proposal-budget-bytes": free(
+    integer(64 * MIB, "maximum size of the client writes in progress; further writes wait", { min: MIB }),
+  ),
+  "store-buffer-bytes": free(
+    integer(64 * MIB, "maximum size of the writes that have not reached the store; further writes wait", { min: MIB }),
+  ),
+  "raft-cache-bytes": free(integer(8 * MIB, "memory for caching the newest log entries for followers", { min: 0 })),
+  "value-cache-bytes": free(integer(8 * MIB, "memory for caching the newest values", { min: 0 })),
+  "response-budget-bytes": free(
+    integer(256 * MIB, "maximum size of the large range responses in progress; further responses wait", { min: MIB }),
+  ),
+  "watch-stream-bytes": free(integer(MIB, "maximum size of the events that are queued on a watch stream", { min: 64 * KIB })),
+  "wal-segment-bytes": free(integer(64 * MIB, "maximum size of a write-ahead log file", { min: 4 * MIB }), "walSegmentBytes"),
   "network-threads": free(
     map(text("auto", "number of threads that handle the connections of clients; auto means none"), networkThreads),
     "networkThreads",
@@ -271,21 +304,24 @@ const INTEGRITY = {
     "corruptionRepair",
   ),
   "scrub-interval": free(
-    duration("24h", "time in which the member reads and checks all its data once; 0 is off", { sign: "notNegative" }),
+    duration("24h", "how often the member reads and verifies all its data; 0 is off", { sign: "notNegative" }),
   ),
 };
 
 /** These have no effect in a cluster that follows no other. */
 const FOLLOW = {
-  "follow-endpoints": owned(plain(urls("", "client URLs of the cluster that this one follows"))),
-  "follow-trusted-ca-file": owned(text("", "certificate authorities of that cluster (PEM)")),
-  "follow-cert-file": owned(text("", "client certificate for that cluster (PEM)")),
+  "follow-endpoints": owned(plain(urls("", "client URLs of the source cluster that this cluster follows"))),
+  "follow-trusted-ca-file": owned(text("", "certificate authorities of the source cluster (PEM)")),
+  "follow-cert-file": owned(text("", "client certificate for the source cluster (PEM)")),
   "follow-key-file": owned(text("", "key of --follow-cert-file")),
-  "follow-server-name": owned(text("", "name in that cluster's certificates, if it is not the host of the URL")),
-  "follow-user": owned(text("", "user with the role root, if that cluster has authentication")),
+  "follow-server-name": owned(text("", "name to expect in the source cluster's certificates (default: the host of the URL)")),
+  "follow-user": owned(text("", "user with the root role, if the source cluster has authentication enabled")),
   "follow-password-file": owned(text("", "file with the password of --follow-user")),
   "follow-max-staleness": owned(
-    duration("0s", "refuse reads when this cluster is further behind; 0 is no limit", { sign: "notNegative", zero: Infinity }),
+    duration("0s", "reject reads while this cluster is further behind its source than this; 0 is no limit", {
+      sign: "notNegative",
+      zero: Infinity,
+    }),
   ),
 };
 

@@ -8,37 +8,37 @@ export interface LocalReference {
   readonly name: string;
 }
 
-/** Where the image of the members comes from. Its tag is the version. */
+/** The container image of the members. Its tag is spec.version. */
 export interface ImageSpec {
-  /** Repository without a tag; absent: that of the operator. */
+  /** Image repository, without a tag. Defaults to the operator's repository. */
   readonly repository?: string;
   /**
-   * Digest of the image, which the nodes pull instead of the tag. It needs spec.version, and both must change
-   * together.
+   * Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you
+   * must change both together.
    */
   readonly digest?: string;
   /**
-   * When the kubelet pulls the image; absent: IfNotPresent, but Never for the default repository of the chart,
-   * which the project does not own.
+   * Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not
+   * own, it defaults to Never.
    */
   readonly pullPolicy?: "IfNotPresent" | "Always" | "Never";
   /** Secrets for pulling the image. */
   readonly pullSecrets?: readonly LocalReference[];
 }
 
-/** What happens to volumes that no member needs any more. */
+/** What happens to volumes that are no longer needed. */
 export interface RetentionSpec {
-  /** The volume of a removed member. */
+  /** What happens to the volume of a member that is removed when the cluster scales down. */
   readonly onScaleIn?: "Delete" | "Retain";
-  /** All volumes, when the cluster is deleted. */
+  /** What happens to the volumes when the cluster is deleted. */
   readonly onDelete?: "Retain" | "Delete";
 }
 
-/** The volume of each member. */
+/** The persistent volume of each member. */
 export interface StorageSpec {
   /**
-   * Size of each volume, more than twice server.quotaBackend. Volumes grow in place. A smaller size takes effect
-   * only through a moveVolumes QuorateTask.
+   * Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in
+   * place. A smaller size takes effect only through a moveVolumes QuorateTask.
    */
   readonly size: string | number;
   /**
@@ -47,63 +47,81 @@ export interface StorageSpec {
    */
   readonly storageClassName?: string;
   /**
-   * VolumeAttributesClass of the volumes, such as one with more IOPS. Changed in place; absent: the operator does
-   * not change it.
+   * VolumeAttributesClass of the volumes, for example one with more IOPS. A change is applied in place. If
+   * omitted, the operator leaves the class unchanged.
    */
   readonly volumeAttributesClassName?: string;
   /**
-   * ReadWriteOncePod lets only one pod use the volume; absent: that mode for CSI volumes, and ReadWriteOnce for
-   * others. A cluster keeps the mode that it was created with, which is status.accessMode.
+   * Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A
+   * cluster keeps the mode that it was created with, which status.accessMode shows.
    */
   readonly accessMode?: "ReadWriteOncePod" | "ReadWriteOnce";
-  /** Labels of the claims. */
+  /** Labels to add to the PersistentVolumeClaims. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** Annotations of the claims, for tools that grow or back up volumes. */
+  /** Annotations to add to the PersistentVolumeClaims, for example for tools that resize or back up volumes. */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** What happens to volumes that no member needs any more. */
+  /** What happens to volumes that are no longer needed. */
   readonly retention?: RetentionSpec;
 }
 
-/** Above its size, a prefix gets no new or clearly larger keys. */
+/**
+ * A size limit for one prefix. Above the limit, the cluster rejects writes that add keys under the prefix or
+ * make them noticeably larger.
+ */
 export interface PrefixLimit {
-  /** Beginning of the keys, such as "/registry/example.com/widgets/". */
+  /** The key prefix, such as "/registry/example.com/widgets/". */
   readonly prefix: string;
-  /** Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki. */
+  /**
+   * Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least
+   * 1Ki.
+   */
   readonly size: string | number;
 }
 
-/** How much history is kept. */
+/** Automatic compaction, which limits how much history is kept. */
 export interface AutoCompactionSpec {
   /** Whether retention is a time or a number of revisions. */
   readonly mode?: "Periodic" | "Revision";
-  /** With Periodic a duration such as "5m", with Revision a number such as "10000"; "0" keeps everything. */
+  /**
+   * How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number
+   * of revisions such as "10000". "0" keeps all history.
+   */
   readonly retention?: string;
 }
 
-/** How the members run. */
+/** Settings of the members. */
 export interface ServerSpec {
-  /** Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size. */
+  /**
+   * Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of
+   * storage.size.
+   */
   readonly quotaBackend?: string | number;
   /**
-   * Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the
-   * members, one at a time, so with update.windows it takes effect only in the next window.
+   * Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or
+   * later. A change restarts the members one at a time, within update.windows if you have set any.
    */
   readonly prefixLimits?: readonly PrefixLimit[];
-  /** How much history is kept. */
+  /** Automatic compaction, which limits how much history is kept. */
   readonly autoCompaction?: AutoCompactionSpec;
-  /** Time between a leader's heartbeats. It may skip one for a follower that has just answered. */
+  /** Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded. */
   readonly heartbeatInterval?: string;
-  /** Time without a leader before an election: at least five heartbeats, at most 50s. */
+  /**
+   * How long a follower waits for the leader before it starts an election. Must be at least five times
+   * heartbeatInterval, and at most 50s.
+   */
   readonly electionTimeout?: string;
-  /** Further flags of the members, without the leading hyphens. Flags that the operator sets itself are rejected. */
+  /**
+   * Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are
+   * not allowed.
+   */
   readonly extraArgs?: Readonly<Record<string, string>>;
 }
 
-/** The operator's certificate authority for this cluster, in the Secret <name>-ca. */
+/** Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca. */
 export interface OperatorCASpec {
 }
 
-/** The issuer. */
+/** The cert-manager issuer that signs the certificate. */
 export interface IssuerReference {
   /** Name of the issuer. */
   readonly name: string;
@@ -113,91 +131,106 @@ export interface IssuerReference {
   readonly group?: string;
 }
 
-/** The private key; absent: ECDSA with 256 bits. */
+/** Settings of the private key. Defaults to a 256-bit ECDSA key. */
 export interface CertificateKeySpec {
-  /** Algorithm of the key. A role of Vault expects RSA unless it says otherwise. */
+  /** Algorithm of the key. Vault roles require RSA by default. */
   readonly algorithm?: "ECDSA" | "RSA";
-  /** Bits; absent: 256 for ECDSA, 2048 for RSA. */
+  /** Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA. */
   readonly size?: number;
 }
 
-/** cert-manager: the operator creates a Certificate. */
+/** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
 export interface CertManagerSpec {
-  /** The issuer. */
+  /** The cert-manager issuer that signs the certificate. */
   readonly issuerRef: IssuerReference;
   /**
-   * Common name, if the issuer wants one, as Vault does. It is also a user name: the certificate can log in as
-   * this user.
+   * Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the
+   * user with this name.
    */
   readonly commonName?: string;
   /** Organizations of the subject. */
   readonly organizations?: readonly string[];
-  /** How long a certificate is valid; absent: cert-manager's default, 90 days. */
+  /** How long the certificate is valid. Defaults to cert-manager's default of 90 days. */
   readonly duration?: string;
-  /** How long before its end it is renewed; absent: after two thirds of its time. */
+  /** How long before expiry to renew the certificate. Defaults to a third of its lifetime. */
   readonly renewBefore?: string;
-  /** The private key; absent: ECDSA with 256 bits. */
+  /** Settings of the private key. Defaults to a 256-bit ECDSA key. */
   readonly privateKey?: CertificateKeySpec;
-  /** A Secret whose ca.crt holds the issuer's CA, if the issuer does not return it. Needed for private CAs only. */
+  /**
+   * A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does
+   * not return that certificate.
+   */
   readonly caSecretRef?: LocalReference;
 }
 
-/** Issuer of the members' certificates, one of three; absent: operatorCA. */
+/**
+ * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
+ * to operatorCA.
+ */
 export interface IssuerSpec {
-  /** The operator's certificate authority for this cluster, in the Secret <name>-ca. */
+  /** Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca. */
   readonly operatorCA?: OperatorCASpec;
-  /** cert-manager: the operator creates a Certificate. */
+  /** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
   readonly certManager?: CertManagerSpec;
   /**
-   * A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name
-   * *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.
+   * Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes.
+   * The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port
+   * must also be valid for <name>-client.<namespace>.svc.
    */
   readonly secretRef?: LocalReference;
 }
 
-/** Between clients and members. */
+/** TLS between clients and members. */
 export interface ClientTLSSpec {
-  /** Mutual: clients must show a certificate. Server: only members do. */
+  /** Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one. */
   readonly mode?: "Mutual" | "Server";
-  /** Issuer of the members' certificates, one of three; absent: operatorCA. */
+  /**
+   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
+   * to operatorCA.
+   */
   readonly issuer?: IssuerSpec;
   /**
-   * Names of the members' certificate. All: the Services', localhost, loopback addresses and added names.
-   * Services: the Services' full names and added names. ExtraNames: only the names that extraNames and listeners
-   * add, since public CAs (ACME) sign no others; clients must then connect by one of them.
+   * Which names the members' certificate contains. Every value includes the names from extraNames and listeners.
+   * All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully
+   * qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must
+   * connect by one of your own names.
    */
   readonly names?: "All" | "Services" | "ExtraNames";
-  /** Further DNS names and IP addresses by which clients reach the members. */
+  /** Additional DNS names and IP addresses by which clients reach the members. */
   readonly extraNames?: readonly string[];
 }
 
-/** Between members: always mutual. */
+/** TLS between members, which is always mutual. */
 export interface PeerTLSSpec {
-  /** Issuer of the members' certificates, one of three; absent: operatorCA. */
+  /**
+   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
+   * to operatorCA.
+   */
   readonly issuer?: IssuerSpec;
 }
 
 /**
- * TLS; absent: for clients and between members, with certificates of the operator. It can change while the
- * cluster runs.
+ * TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You
+ * can change these settings while the cluster runs.
  */
 export interface TLSSpec {
-  /** Between clients and members. */
+  /** TLS between clients and members. */
   readonly client?: ClientTLSSpec;
-  /** Between members: always mutual. */
+  /** TLS between members, which is always mutual. */
   readonly peer?: PeerTLSSpec;
   /**
-   * When the certificate authority is replaced: how long both are trusted before members use certificates of the
-   * new one, and again before the old one is no longer trusted. Clients that do not reload the Secret
-   * <name>-client-tls must restart once in each of the two periods. At most 720h.
+   * How long the old and the new certificate authority are both trusted when the authority is replaced. The
+   * operator waits this long before members switch to new certificates, and again before it removes the old
+   * authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must
+   * be at most 720h.
    */
   readonly authorityOverlap?: string;
 }
 
-/** Authentication; absent: the operator does not change it. */
+/** Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged. */
 export interface AuthSpec {
   /**
-   * A Secret whose key password holds the password of root. The operator sets it, and sets it again when the
+   * A Secret with the password of the root user in the key password. The operator updates the password when the
    * Secret changes.
    */
   readonly rootSecretRef: LocalReference;
@@ -205,9 +238,9 @@ export interface AuthSpec {
 
 /** How members are spread over nodes and zones. */
 export interface SchedulingSpec {
-  /** Members run on different nodes. Required: a member without a node of its own does not start. */
+  /** Whether members run on different nodes. With Required, a member stays pending until it has a node of its own. */
   readonly hosts?: "Required" | "Preferred" | "Ignored";
-  /** Members are spread evenly over zones. */
+  /** Whether members are spread evenly across zones. */
   readonly zones?: "Required" | "Preferred" | "Ignored";
 }
 
@@ -219,13 +252,16 @@ export interface PodTemplateMetadata {
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-/** Merged into the pods of the members. It cannot change the operator's names, ports, probes and volumes. */
+/**
+ * Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the
+ * operator sets.
+ */
 export interface PodTemplateSpec {
   /** Labels and annotations to add. */
   readonly metadata?: PodTemplateMetadata;
   /**
-   * A partial PodSpec as Kubernetes defines it: resources, nodeSelector, tolerations, priorityClassName, sidecars
-   * and so on. The member's container is named quorate.
+   * A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The
+   * member's container is named quorate.
    */
   readonly spec?: JsonObject;
 }
@@ -238,224 +274,232 @@ export interface AddedMetadata {
 }
 
 /**
- * Merged into the Jobs that back up, check and restore, and into the pod of the archive. Unless set here, they
- * run on the same nodes as members.
+ * Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default,
+ * these pods have the same node constraints as the members.
  */
 export interface JobTemplateSpec {
   /** Labels and annotations of the Jobs and their pods. */
   readonly metadata?: AddedMetadata;
   /**
-   * A partial PodSpec as Kubernetes defines it: nodeSelector, tolerations, priorityClassName, resources, env and
-   * so on. The container is named transfer.
+   * A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's
+   * container is named transfer.
    */
   readonly spec?: JsonObject;
 }
 
-/** Protection while nodes are drained. */
+/** Protects the cluster while nodes are drained. */
 export interface DisruptionSpec {
   /**
-   * Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is
-   * being deleted.
+   * With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has
+   * a budget only while its claim is being deleted.
    */
   readonly podDisruptionBudget?: "Auto" | "Disabled";
 }
 
-/** When pods restart for a change: one at a time, the leader last. */
+/** Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last. */
 export interface UpdateSpec {
-  /** Manual: the operator restarts no pod for a change. A pod that you delete starts with the change. */
+  /** Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it. */
   readonly strategy?: "Automatic" | "Manual";
-  /** When pods may restart for a change; none: always. */
+  /** Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time. */
   readonly windows?: readonly string[];
   /** IANA name of the time zone of the windows. */
   readonly timeZone?: string;
 }
 
-/** What the operator repairs by itself. */
+/** Controls which failures the operator repairs automatically. */
 export interface RepairSpec {
-  /** Manual: the operator reports problems and repairs nothing. */
+  /** Whether the operator repairs members. With Manual, the operator only reports problems. */
   readonly mode?: "Automatic" | "Manual";
-  /** How long a member may be unready before its pod is recreated: from 30s to 24h. */
+  /** How long a member can be unready before its pod is recreated. Must be between 30s and 24h. */
   readonly notReadyAfter?: string;
-  /** How often the pod of an unready member is recreated before the member is replaced. */
+  /** How many times the pod of an unready member is recreated before the member is replaced. */
   readonly maxRecreates?: number;
   /**
-   * For a member with a lost, empty or damaged disk, while the others are a quorum. Replace: an empty member joins
-   * in its place.
+   * What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace,
+   * a new member joins in its place.
    */
   readonly onDataLoss?: "Replace" | "Manual";
-  /** If a majority is lost, the operator does nothing until you create a QuorateTask recoverQuorum. */
+  /**
+   * What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a
+   * recoverQuorum QuorateTask.
+   */
   readonly onQuorumLoss?: "Manual";
 }
 
-/** A snapshot in a store: of a deleted QuorateBackup, or one that etcdctl saved. */
+/** A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save. */
 export interface StoredSnapshot {
-  /** The QuorateBackupStore with the snapshot. */
+  /** The QuorateBackupStore that holds the snapshot. */
   readonly storeRef: LocalReference;
   /** Key of the snapshot in the bucket. */
   readonly key: string;
-  /** SHA-256 of the stored file; absent: only the hash inside the snapshot is checked. */
+  /** Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified. */
   readonly sha256?: string;
 }
 
-/** A snapshot on a volume. */
+/** A snapshot file on a volume. */
 export interface ClaimedSnapshot {
   /** Name of the PersistentVolumeClaim. */
   readonly claimName: string;
   /** Path of the snapshot on the volume. */
   readonly path: string;
-  /** SHA-256 of the stored file; absent: only the hash inside the snapshot is checked. */
+  /** Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified. */
   readonly sha256?: string;
 }
 
-/** A PersistentVolumeClaim of the same namespace. */
+/** A PersistentVolumeClaim in the same namespace that holds the archive. */
 export interface ArchiveClaim {
   /** Name of the PersistentVolumeClaim. */
   readonly claimName: string;
 }
 
-/** The moment: time or revision; absent: the last one. */
+/** The moment to restore, as a time or a revision. Defaults to the latest moment in the archive. */
 export interface MomentSpec {
-  /** A time, such as 2026-12-19T10:14:59Z. What was written later is left out. */
+  /** The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out. */
   readonly time?: string;
-  /** A revision. It is the last one that is restored. */
+  /** The last revision to restore. */
   readonly revision?: number;
 }
 
 /** A moment in the archive of a cluster. */
 export interface ArchivedMoment {
-  /** A QuorateBackupStore. */
+  /** The QuorateBackupStore that holds the archive. */
   readonly storeRef?: LocalReference;
-  /** A PersistentVolumeClaim of the same namespace. */
+  /** A PersistentVolumeClaim in the same namespace that holds the archive. */
   readonly pvc?: ArchiveClaim;
   /**
-   * Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a
-   * folder in it.
+   * Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name
+   * of the namespace.
    */
   readonly path?: string;
   /**
-   * A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first
-   * one encrypts, all decrypt. Absent: the archive is not encrypted.
+   * A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or
+   * hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is
+   * not encrypted.
    */
   readonly encryptionKeySecretRef?: LocalReference;
-  /** Name of the archived cluster; absent: that of the restored one. */
+  /** Name of the archived cluster. Defaults to the name of the cluster that is being restored. */
   readonly cluster?: string;
   /**
-   * Id of the archived cluster: only its data and those of the clusters that it has replaced are restored. Absent:
-   * status.clusterID if a cluster is restored from its own archive; otherwise any in the folder.
+   * ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be
+   * restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any
+   * ID in the directory is accepted.
    */
   readonly clusterID?: string;
-  /** The moment: time or revision; absent: the last one. */
+  /** The moment to restore, as a time or a revision. Defaults to the latest moment in the archive. */
   readonly at?: MomentSpec;
 }
 
 export interface RestoreSource {
-  /** A complete QuorateBackup. */
+  /** A QuorateBackup that has completed. */
   readonly backupRef?: LocalReference;
-  /** A snapshot in a store: of a deleted QuorateBackup, or one that etcdctl saved. */
+  /** A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save. */
   readonly store?: StoredSnapshot;
-  /** A snapshot on a volume. */
+  /** A snapshot file on a volume. */
   readonly pvc?: ClaimedSnapshot;
-  /** A VolumeSnapshot of a member's volume. Only a new cluster can begin with it. */
+  /** A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster. */
   readonly volumeSnapshot?: LocalReference;
   /** A moment in the archive of a cluster. */
   readonly archive?: ArchivedMoment;
 }
 
 /**
- * First data of a new cluster. Read once, at its creation, and cannot be changed. To restore an existing cluster
- * use a QuorateTask.
+ * Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an
+ * existing cluster, create a QuorateTask.
  */
 export interface BootstrapSpec {
-  /** Start with this snapshot instead of an empty store. */
+  /** The snapshot to start the cluster from, instead of an empty store. */
   readonly restoreFrom: RestoreSource;
 }
 
 /**
- * Stores every change within seconds, so that the cluster can go back to any moment. Absent: there is no
- * archive.
+ * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
+ * has no archive.
  */
 export interface ArchiveSpec {
-  /** A QuorateBackupStore. */
+  /** The QuorateBackupStore that holds the archive. */
   readonly storeRef?: LocalReference;
-  /** A PersistentVolumeClaim of the same namespace. */
+  /** A PersistentVolumeClaim in the same namespace that holds the archive. */
   readonly pvc?: ArchiveClaim;
   /**
-   * Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a
-   * folder in it.
+   * Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name
+   * of the namespace.
    */
   readonly path?: string;
   /**
-   * A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first
-   * one encrypts, all decrypt. Absent: the archive is not encrypted.
+   * A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or
+   * hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is
+   * not encrypted.
    */
   readonly encryptionKeySecretRef?: LocalReference;
-  /** How often changes are stored. What is younger is lost with the cluster. */
+  /** How often changes are written to the archive. If the cluster is lost, newer changes are lost too. */
   readonly interval?: string;
-  /** Time between two full snapshots. With fewer of them a restore takes longer. */
+  /** Time between two full snapshots. A longer time makes a restore slower. */
   readonly baseEvery?: string;
-  /** How far back the cluster can go. Older files are deleted. */
+  /** How far back the cluster can be restored. Older files are deleted. */
   readonly window?: string;
-  /** How often a Job restores the archive and compares the result with the cluster. */
+  /** How often a Job verifies the archive, by restoring it and comparing the result with the cluster. */
   readonly prove?: "Never" | "Daily" | "Weekly";
 }
 
-/** An etcd, version 3.4 or later. */
+/** Follows an etcd cluster of version 3.4 or later. */
 export interface FollowedEtcd {
-  /** Client URLs of its members. */
+  /** Client URLs of the source cluster's members. */
   readonly endpoints: readonly string[];
   /**
-   * A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate
-   * must be that of a root user if the cluster has authentication and no userSecretRef is set.
+   * A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates.
+   * If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user
+   * with the root role.
    */
   readonly tlsSecretRef?: LocalReference;
-  /** Name in the certificates of that cluster; absent: the host of each URL. */
+  /** The name to expect in the source cluster's certificates. Defaults to the host of each URL. */
   readonly serverName?: string;
-  /** A Secret with username and password, of a user with the role root. */
+  /** A Secret with the keys username and password, for a user of the source cluster who has the root role. */
   readonly userSecretRef?: LocalReference;
 }
 
-/** A Quorate cluster. */
+/** Follows a Quorate cluster. */
 export interface FollowedCluster {
-  /** A QuorateCluster of the same namespace. Its addresses and certificates are known. */
+  /** A QuorateCluster in the same namespace. The operator finds its addresses and certificates. */
   readonly clusterRef?: LocalReference;
-  /** Client URLs of its members. */
+  /** Client URLs of the source cluster's members. */
   readonly endpoints?: readonly string[];
   /**
-   * A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate
-   * must be that of a root user if the cluster has authentication and no userSecretRef is set.
+   * A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates.
+   * If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user
+   * with the root role.
    */
   readonly tlsSecretRef?: LocalReference;
-  /** Name in the certificates of that cluster; absent: the host of each URL. */
+  /** The name to expect in the source cluster's certificates. Defaults to the host of each URL. */
   readonly serverName?: string;
-  /** A Secret with username and password, of a user with the role root. */
+  /** A Secret with the keys username and password, for a user of the source cluster who has the root role. */
   readonly userSecretRef?: LocalReference;
   /**
-   * For read replicas: reads are refused when the data are older, which takes 2s at least. 0s: they are answered
-   * however old the data are.
+   * For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s,
+   * or 0s for no limit.
    */
   readonly maxStaleness?: string;
 }
 
 /**
- * Makes a new cluster a copy of another one that stays up to date, until it takes over. It then begins with the
- * data of that one, and bootstrap has no effect. Absent: the cluster follows no other one.
+ * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
+ * the source. If this field is set, bootstrap has no effect.
  */
 export interface FollowSpec {
-  /** An etcd, version 3.4 or later. */
+  /** Follows an etcd cluster of version 3.4 or later. */
   readonly etcd?: FollowedEtcd;
-  /** A Quorate cluster. */
+  /** Follows a Quorate cluster. */
   readonly cluster?: FollowedCluster;
 }
 
-/** The Service <name>-client. */
+/** Settings for the Service <name>-client, which clients connect to. */
 export interface ClientServiceSpec {
   /** Type of the Service. */
   readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
   /** Labels of the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy,
-   * loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead.
+   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
+   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
    */
   readonly spec?: JsonObject;
   /** Annotations to add. */
@@ -467,185 +511,197 @@ export interface ClientServiceSpec {
   readonly trafficDistribution?: "PreferClose" | "PreferSameZone" | "PreferSameNode";
 }
 
-/** One Service, or with memberHostName also one for each member. */
+/** An additional Service. If memberHostName is set, each member also gets a Service of its own. */
 export interface ListenerSpec {
-  /** Its Service is <cluster>-<name>. */
+  /** Name of the listener. Its Service is named <cluster>-<name>. */
   readonly name: string;
   /** Type of the Service. */
   readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Names by which clients reach it. The members' certificate gets them. */
+  /** Host names by which clients reach the listener. They are added to the members' certificate. */
   readonly hostNames?: readonly string[];
   /**
-   * For clients that must reach each member by itself: its name, with {ordinal} for the number of its pod. Each
-   * member then has a Service <cluster>-<name>-<ordinal>.
+   * Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the
+   * number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
    */
   readonly memberHostName?: string;
-  /** Gateways that pass TLS on to the members by these names: for each name there is a TLSRoute of the Gateway API. */
+  /**
+   * Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for
+   * each host name.
+   */
   readonly gateways?: readonly JsonObject[];
-  /** Annotations of its Services. {ordinal} and {host} in a value stand for the member's number and name. */
+  /**
+   * Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and
+   * {host} with its host name.
+   */
   readonly annotations?: Readonly<Record<string, string>>;
   /** Labels of the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy,
-   * loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead.
+   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
+   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
    */
   readonly spec?: JsonObject;
 }
 
-/** The headless Service <name>-peers, which gives each member its name. */
+/** Settings for the headless Service <name>-peers, which gives each member its DNS name. */
 export interface PeerServiceSpec {
   /** Labels of the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy,
-   * loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead.
+   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
+   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
    */
   readonly spec?: JsonObject;
   /** Annotations of the Service. */
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-/** Objects for the Prometheus operator, if it is installed. */
+/** Objects to create for the Prometheus Operator, if it is installed. */
 export interface MonitoringSpec {
-  /** A PodMonitor for the members. */
+  /** Whether to create a PodMonitor for the members. */
   readonly podMonitor?: "IfAvailable" | "Disabled";
-  /** A PrometheusRule with the alerts. */
+  /** Whether to create a PrometheusRule with the cluster's alerts. */
   readonly rules?: "IfAvailable" | "Disabled";
-  /** Labels by which your Prometheus selects both. */
+  /** Labels to add to the PodMonitor and the PrometheusRule, so that your Prometheus selects them. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-/** Settings that are rejected unless you name them here. */
+/** Allows settings that are unsafe in production. */
 export interface UnsafeSpec {
-  /** Allows an even number of replicas, which survives no more failures than one member fewer. */
+  /** Allows an even number of replicas. Four members tolerate no more failures than three. */
   readonly evenReplicas?: boolean;
   /**
-   * No TLS for clients or between members. It can change while the cluster runs: pods restart twice, one at a
-   * time.
+   * Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod
+   * restarts twice, one at a time.
    */
   readonly plaintext?: boolean;
   /**
-   * Clients without TLS are served too, and need no certificate. For the time in which clients move to TLS or away
-   * from it.
+   * Also serves clients that connect without TLS, and therefore without a certificate. Set this field while
+   * clients migrate to or from TLS.
    */
   readonly acceptPlaintext?: boolean;
 }
 
-/** The desired cluster. */
+/** The desired state of the cluster. */
 export interface QuorateClusterSpec {
   /**
-   * Number of members: odd, at most 7. 0 hibernates: pods stop, volumes stay, and a later number starts the
-   * cluster again.
+   * Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and
+   * keeps the volumes until you raise the value again.
    */
   readonly replicas?: number;
   /**
-   * Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was
-   * created. It rises by one minor version at a time.
+   * Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the
+   * cluster was created. You can upgrade by one minor version at a time.
    */
   readonly version?: string;
-  /** Where the image of the members comes from. Its tag is the version. */
+  /** The container image of the members. Its tag is spec.version. */
   readonly image?: ImageSpec;
   /**
-   * Layout of the pods; absent: the newest when the cluster was created. A newer operator restarts no pod until
-   * this is raised.
+   * Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer
+   * operator does not restart pods for its layout until you raise this value.
    */
   readonly layoutRevision?: string;
-  /** The volume of each member. */
+  /** The persistent volume of each member. */
   readonly storage: StorageSpec;
-  /** How the members run. */
+  /** Settings of the members. */
   readonly server?: ServerSpec;
   /**
-   * TLS; absent: for clients and between members, with certificates of the operator. It can change while the
-   * cluster runs.
+   * TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You
+   * can change these settings while the cluster runs.
    */
   readonly tls?: TLSSpec;
-  /** Authentication; absent: the operator does not change it. */
+  /** Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged. */
   readonly auth?: AuthSpec;
   /** How members are spread over nodes and zones. */
   readonly scheduling?: SchedulingSpec;
-  /** Merged into the pods of the members. It cannot change the operator's names, ports, probes and volumes. */
+  /**
+   * Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the
+   * operator sets.
+   */
   readonly podTemplate?: PodTemplateSpec;
   /**
-   * Merged into the Jobs that back up, check and restore, and into the pod of the archive. Unless set here, they
-   * run on the same nodes as members.
+   * Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default,
+   * these pods have the same node constraints as the members.
    */
   readonly jobTemplate?: JobTemplateSpec;
-  /** Labels and annotations for every object that the operator makes for the cluster. A change restarts no member. */
+  /**
+   * Labels and annotations to add to every object that the operator creates for the cluster. Changing them does
+   * not restart members.
+   */
   readonly inheritedMetadata?: AddedMetadata;
-  /** Protection while nodes are drained. */
+  /** Protects the cluster while nodes are drained. */
   readonly disruption?: DisruptionSpec;
-  /** When pods restart for a change: one at a time, the leader last. */
+  /** Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last. */
   readonly update?: UpdateSpec;
-  /** What the operator repairs by itself. */
+  /** Controls which failures the operator repairs automatically. */
   readonly repair?: RepairSpec;
   /**
-   * First data of a new cluster. Read once, at its creation, and cannot be changed. To restore an existing cluster
-   * use a QuorateTask.
+   * Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an
+   * existing cluster, create a QuorateTask.
    */
   readonly bootstrap?: BootstrapSpec;
   /**
-   * Stores every change within seconds, so that the cluster can go back to any moment. Absent: there is no
-   * archive.
+   * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
+   * has no archive.
    */
   readonly archive?: ArchiveSpec;
   /**
-   * Makes a new cluster a copy of another one that stays up to date, until it takes over. It then begins with the
-   * data of that one, and bootstrap has no effect. Absent: the cluster follows no other one.
+   * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
+   * the source. If this field is set, bootstrap has no effect.
    */
   readonly follow?: FollowSpec;
-  /** The Service <name>-client. */
+  /** Settings for the Service <name>-client, which clients connect to. */
   readonly clientService?: ClientServiceSpec;
-  /** Further Services through which clients reach the members, such as from outside of Kubernetes. */
+  /** Additional Services through which clients reach the members, for example from outside Kubernetes. */
   readonly listeners?: readonly ListenerSpec[];
   /**
-   * Pods, namespaces and networks that may reach the client port; absent: all. Members, the operator and the Jobs
-   * of backups always may. Needs networkPolicy: Enabled.
+   * Pods, namespaces, and networks that can reach the client port. If omitted, any client can. Members, the
+   * operator, and backup Jobs are always allowed. Requires networkPolicy to be Enabled.
    */
   readonly allowedClients?: readonly JsonObject[];
-  /** The headless Service <name>-peers, which gives each member its name. */
+  /** Settings for the headless Service <name>-peers, which gives each member its DNS name. */
   readonly peerService?: PeerServiceSpec;
-  /** Objects for the Prometheus operator, if it is installed. */
+  /** Objects to create for the Prometheus Operator, if it is installed. */
   readonly monitoring?: MonitoringSpec;
-  /** Enabled: a NetworkPolicy lets only members reach the peer port. */
+  /** Whether to create a NetworkPolicy that allows only members to reach the peer port. */
   readonly networkPolicy?: "Enabled" | "Disabled";
-  /** Settings that are rejected unless you name them here. */
+  /** Allows settings that are unsafe in production. */
   readonly unsafe?: UnsafeSpec;
-  /** The operator changes nothing, and only updates the status. */
+  /** If true, the operator makes no changes to the cluster, and only updates its status. */
   readonly paused?: boolean;
 }
 
-/** Where the image of the members comes from. Its tag is the version. */
+/** The container image of the members. Its tag is spec.version. */
 export interface DefaultedImageSpec {
-  /** Repository without a tag; absent: that of the operator. */
+  /** Image repository, without a tag. Defaults to the operator's repository. */
   readonly repository?: string;
   /**
-   * Digest of the image, which the nodes pull instead of the tag. It needs spec.version, and both must change
-   * together.
+   * Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you
+   * must change both together.
    */
   readonly digest?: string;
   /**
-   * When the kubelet pulls the image; absent: IfNotPresent, but Never for the default repository of the chart,
-   * which the project does not own.
+   * Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not
+   * own, it defaults to Never.
    */
   readonly pullPolicy: "IfNotPresent" | "Always" | "Never";
   /** Secrets for pulling the image. */
   readonly pullSecrets?: readonly LocalReference[];
 }
 
-/** What happens to volumes that no member needs any more. */
+/** What happens to volumes that are no longer needed. */
 export interface DefaultedRetentionSpec {
-  /** The volume of a removed member. */
+  /** What happens to the volume of a member that is removed when the cluster scales down. */
   readonly onScaleIn: "Delete" | "Retain";
-  /** All volumes, when the cluster is deleted. */
+  /** What happens to the volumes when the cluster is deleted. */
   readonly onDelete: "Retain" | "Delete";
 }
 
-/** The volume of each member. */
+/** The persistent volume of each member. */
 export interface DefaultedStorageSpec {
   /**
-   * Size of each volume, more than twice server.quotaBackend. Volumes grow in place. A smaller size takes effect
-   * only through a moveVolumes QuorateTask.
+   * Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in
+   * place. A smaller size takes effect only through a moveVolumes QuorateTask.
    */
   readonly size: string | number;
   /**
@@ -654,51 +710,63 @@ export interface DefaultedStorageSpec {
    */
   readonly storageClassName?: string;
   /**
-   * VolumeAttributesClass of the volumes, such as one with more IOPS. Changed in place; absent: the operator does
-   * not change it.
+   * VolumeAttributesClass of the volumes, for example one with more IOPS. A change is applied in place. If
+   * omitted, the operator leaves the class unchanged.
    */
   readonly volumeAttributesClassName?: string;
   /**
-   * ReadWriteOncePod lets only one pod use the volume; absent: that mode for CSI volumes, and ReadWriteOnce for
-   * others. A cluster keeps the mode that it was created with, which is status.accessMode.
+   * Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A
+   * cluster keeps the mode that it was created with, which status.accessMode shows.
    */
   readonly accessMode: "ReadWriteOncePod" | "ReadWriteOnce";
-  /** Labels of the claims. */
+  /** Labels to add to the PersistentVolumeClaims. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** Annotations of the claims, for tools that grow or back up volumes. */
+  /** Annotations to add to the PersistentVolumeClaims, for example for tools that resize or back up volumes. */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** What happens to volumes that no member needs any more. */
+  /** What happens to volumes that are no longer needed. */
   readonly retention: DefaultedRetentionSpec;
 }
 
-/** How much history is kept. */
+/** Automatic compaction, which limits how much history is kept. */
 export interface DefaultedAutoCompactionSpec {
   /** Whether retention is a time or a number of revisions. */
   readonly mode: "Periodic" | "Revision";
-  /** With Periodic a duration such as "5m", with Revision a number such as "10000"; "0" keeps everything. */
+  /**
+   * How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number
+   * of revisions such as "10000". "0" keeps all history.
+   */
   readonly retention: string;
 }
 
-/** How the members run. */
+/** Settings of the members. */
 export interface DefaultedServerSpec {
-  /** Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size. */
+  /**
+   * Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of
+   * storage.size.
+   */
   readonly quotaBackend?: string | number;
   /**
-   * Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the
-   * members, one at a time, so with update.windows it takes effect only in the next window.
+   * Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or
+   * later. A change restarts the members one at a time, within update.windows if you have set any.
    */
   readonly prefixLimits?: readonly PrefixLimit[];
-  /** How much history is kept. */
+  /** Automatic compaction, which limits how much history is kept. */
   readonly autoCompaction: DefaultedAutoCompactionSpec;
-  /** Time between a leader's heartbeats. It may skip one for a follower that has just answered. */
+  /** Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded. */
   readonly heartbeatInterval: string;
-  /** Time without a leader before an election: at least five heartbeats, at most 50s. */
+  /**
+   * How long a follower waits for the leader before it starts an election. Must be at least five times
+   * heartbeatInterval, and at most 50s.
+   */
   readonly electionTimeout: string;
-  /** Further flags of the members, without the leading hyphens. Flags that the operator sets itself are rejected. */
+  /**
+   * Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are
+   * not allowed.
+   */
   readonly extraArgs?: Readonly<Record<string, string>>;
 }
 
-/** The issuer. */
+/** The cert-manager issuer that signs the certificate. */
 export interface DefaultedIssuerReference {
   /** Name of the issuer. */
   readonly name: string;
@@ -708,202 +776,222 @@ export interface DefaultedIssuerReference {
   readonly group: string;
 }
 
-/** The private key; absent: ECDSA with 256 bits. */
+/** Settings of the private key. Defaults to a 256-bit ECDSA key. */
 export interface DefaultedCertificateKeySpec {
-  /** Algorithm of the key. A role of Vault expects RSA unless it says otherwise. */
+  /** Algorithm of the key. Vault roles require RSA by default. */
   readonly algorithm: "ECDSA" | "RSA";
-  /** Bits; absent: 256 for ECDSA, 2048 for RSA. */
+  /** Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA. */
   readonly size?: number;
 }
 
-/** cert-manager: the operator creates a Certificate. */
+/** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
 export interface DefaultedCertManagerSpec {
-  /** The issuer. */
+  /** The cert-manager issuer that signs the certificate. */
   readonly issuerRef: DefaultedIssuerReference;
   /**
-   * Common name, if the issuer wants one, as Vault does. It is also a user name: the certificate can log in as
-   * this user.
+   * Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the
+   * user with this name.
    */
   readonly commonName?: string;
   /** Organizations of the subject. */
   readonly organizations?: readonly string[];
-  /** How long a certificate is valid; absent: cert-manager's default, 90 days. */
+  /** How long the certificate is valid. Defaults to cert-manager's default of 90 days. */
   readonly duration?: string;
-  /** How long before its end it is renewed; absent: after two thirds of its time. */
+  /** How long before expiry to renew the certificate. Defaults to a third of its lifetime. */
   readonly renewBefore?: string;
-  /** The private key; absent: ECDSA with 256 bits. */
+  /** Settings of the private key. Defaults to a 256-bit ECDSA key. */
   readonly privateKey?: DefaultedCertificateKeySpec;
-  /** A Secret whose ca.crt holds the issuer's CA, if the issuer does not return it. Needed for private CAs only. */
+  /**
+   * A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does
+   * not return that certificate.
+   */
   readonly caSecretRef?: LocalReference;
 }
 
-/** Issuer of the members' certificates, one of three; absent: operatorCA. */
+/**
+ * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
+ * to operatorCA.
+ */
 export interface DefaultedIssuerSpec {
-  /** The operator's certificate authority for this cluster, in the Secret <name>-ca. */
+  /** Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca. */
   readonly operatorCA?: OperatorCASpec;
-  /** cert-manager: the operator creates a Certificate. */
+  /** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
   readonly certManager?: DefaultedCertManagerSpec;
   /**
-   * A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name
-   * *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.
+   * Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes.
+   * The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port
+   * must also be valid for <name>-client.<namespace>.svc.
    */
   readonly secretRef?: LocalReference;
 }
 
-/** Between clients and members. */
+/** TLS between clients and members. */
 export interface DefaultedClientTLSSpec {
-  /** Mutual: clients must show a certificate. Server: only members do. */
+  /** Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one. */
   readonly mode: "Mutual" | "Server";
-  /** Issuer of the members' certificates, one of three; absent: operatorCA. */
+  /**
+   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
+   * to operatorCA.
+   */
   readonly issuer: DefaultedIssuerSpec;
   /**
-   * Names of the members' certificate. All: the Services', localhost, loopback addresses and added names.
-   * Services: the Services' full names and added names. ExtraNames: only the names that extraNames and listeners
-   * add, since public CAs (ACME) sign no others; clients must then connect by one of them.
+   * Which names the members' certificate contains. Every value includes the names from extraNames and listeners.
+   * All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully
+   * qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must
+   * connect by one of your own names.
    */
   readonly names: "All" | "Services" | "ExtraNames";
-  /** Further DNS names and IP addresses by which clients reach the members. */
+  /** Additional DNS names and IP addresses by which clients reach the members. */
   readonly extraNames?: readonly string[];
 }
 
-/** Between members: always mutual. */
+/** TLS between members, which is always mutual. */
 export interface DefaultedPeerTLSSpec {
-  /** Issuer of the members' certificates, one of three; absent: operatorCA. */
+  /**
+   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
+   * to operatorCA.
+   */
   readonly issuer: DefaultedIssuerSpec;
 }
 
 /**
- * TLS; absent: for clients and between members, with certificates of the operator. It can change while the
- * cluster runs.
+ * TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You
+ * can change these settings while the cluster runs.
  */
 export interface DefaultedTLSSpec {
-  /** Between clients and members. */
+  /** TLS between clients and members. */
   readonly client: DefaultedClientTLSSpec;
-  /** Between members: always mutual. */
+  /** TLS between members, which is always mutual. */
   readonly peer: DefaultedPeerTLSSpec;
   /**
-   * When the certificate authority is replaced: how long both are trusted before members use certificates of the
-   * new one, and again before the old one is no longer trusted. Clients that do not reload the Secret
-   * <name>-client-tls must restart once in each of the two periods. At most 720h.
+   * How long the old and the new certificate authority are both trusted when the authority is replaced. The
+   * operator waits this long before members switch to new certificates, and again before it removes the old
+   * authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must
+   * be at most 720h.
    */
   readonly authorityOverlap: string;
 }
 
 /** How members are spread over nodes and zones. */
 export interface DefaultedSchedulingSpec {
-  /** Members run on different nodes. Required: a member without a node of its own does not start. */
+  /** Whether members run on different nodes. With Required, a member stays pending until it has a node of its own. */
   readonly hosts: "Required" | "Preferred" | "Ignored";
-  /** Members are spread evenly over zones. */
+  /** Whether members are spread evenly across zones. */
   readonly zones: "Required" | "Preferred" | "Ignored";
 }
 
-/** Protection while nodes are drained. */
+/** Protects the cluster while nodes are drained. */
 export interface DefaultedDisruptionSpec {
   /**
-   * Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is
-   * being deleted.
+   * With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has
+   * a budget only while its claim is being deleted.
    */
   readonly podDisruptionBudget: "Auto" | "Disabled";
 }
 
-/** When pods restart for a change: one at a time, the leader last. */
+/** Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last. */
 export interface DefaultedUpdateSpec {
-  /** Manual: the operator restarts no pod for a change. A pod that you delete starts with the change. */
+  /** Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it. */
   readonly strategy: "Automatic" | "Manual";
-  /** When pods may restart for a change; none: always. */
+  /** Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time. */
   readonly windows?: readonly string[];
   /** IANA name of the time zone of the windows. */
   readonly timeZone: string;
 }
 
-/** What the operator repairs by itself. */
+/** Controls which failures the operator repairs automatically. */
 export interface DefaultedRepairSpec {
-  /** Manual: the operator reports problems and repairs nothing. */
+  /** Whether the operator repairs members. With Manual, the operator only reports problems. */
   readonly mode: "Automatic" | "Manual";
-  /** How long a member may be unready before its pod is recreated: from 30s to 24h. */
+  /** How long a member can be unready before its pod is recreated. Must be between 30s and 24h. */
   readonly notReadyAfter: string;
-  /** How often the pod of an unready member is recreated before the member is replaced. */
+  /** How many times the pod of an unready member is recreated before the member is replaced. */
   readonly maxRecreates: number;
   /**
-   * For a member with a lost, empty or damaged disk, while the others are a quorum. Replace: an empty member joins
-   * in its place.
+   * What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace,
+   * a new member joins in its place.
    */
   readonly onDataLoss: "Replace" | "Manual";
-  /** If a majority is lost, the operator does nothing until you create a QuorateTask recoverQuorum. */
+  /**
+   * What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a
+   * recoverQuorum QuorateTask.
+   */
   readonly onQuorumLoss: "Manual";
 }
 
 /**
- * Stores every change within seconds, so that the cluster can go back to any moment. Absent: there is no
- * archive.
+ * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
+ * has no archive.
  */
 export interface DefaultedArchiveSpec {
-  /** A QuorateBackupStore. */
+  /** The QuorateBackupStore that holds the archive. */
   readonly storeRef?: LocalReference;
-  /** A PersistentVolumeClaim of the same namespace. */
+  /** A PersistentVolumeClaim in the same namespace that holds the archive. */
   readonly pvc?: ArchiveClaim;
   /**
-   * Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a
-   * folder in it.
+   * Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name
+   * of the namespace.
    */
   readonly path?: string;
   /**
-   * A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first
-   * one encrypts, all decrypt. Absent: the archive is not encrypted.
+   * A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or
+   * hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is
+   * not encrypted.
    */
   readonly encryptionKeySecretRef?: LocalReference;
-  /** How often changes are stored. What is younger is lost with the cluster. */
+  /** How often changes are written to the archive. If the cluster is lost, newer changes are lost too. */
   readonly interval: string;
-  /** Time between two full snapshots. With fewer of them a restore takes longer. */
+  /** Time between two full snapshots. A longer time makes a restore slower. */
   readonly baseEvery: string;
-  /** How far back the cluster can go. Older files are deleted. */
+  /** How far back the cluster can be restored. Older files are deleted. */
   readonly window: string;
-  /** How often a Job restores the archive and compares the result with the cluster. */
+  /** How often a Job verifies the archive, by restoring it and comparing the result with the cluster. */
   readonly prove: "Never" | "Daily" | "Weekly";
 }
 
-/** A Quorate cluster. */
+/** Follows a Quorate cluster. */
 export interface DefaultedFollowedCluster {
-  /** A QuorateCluster of the same namespace. Its addresses and certificates are known. */
+  /** A QuorateCluster in the same namespace. The operator finds its addresses and certificates. */
   readonly clusterRef?: LocalReference;
-  /** Client URLs of its members. */
+  /** Client URLs of the source cluster's members. */
   readonly endpoints?: readonly string[];
   /**
-   * A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate
-   * must be that of a root user if the cluster has authentication and no userSecretRef is set.
+   * A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates.
+   * If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user
+   * with the root role.
    */
   readonly tlsSecretRef?: LocalReference;
-  /** Name in the certificates of that cluster; absent: the host of each URL. */
+  /** The name to expect in the source cluster's certificates. Defaults to the host of each URL. */
   readonly serverName?: string;
-  /** A Secret with username and password, of a user with the role root. */
+  /** A Secret with the keys username and password, for a user of the source cluster who has the root role. */
   readonly userSecretRef?: LocalReference;
   /**
-   * For read replicas: reads are refused when the data are older, which takes 2s at least. 0s: they are answered
-   * however old the data are.
+   * For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s,
+   * or 0s for no limit.
    */
   readonly maxStaleness: string;
 }
 
 /**
- * Makes a new cluster a copy of another one that stays up to date, until it takes over. It then begins with the
- * data of that one, and bootstrap has no effect. Absent: the cluster follows no other one.
+ * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
+ * the source. If this field is set, bootstrap has no effect.
  */
 export interface DefaultedFollowSpec {
-  /** An etcd, version 3.4 or later. */
+  /** Follows an etcd cluster of version 3.4 or later. */
   readonly etcd?: FollowedEtcd;
-  /** A Quorate cluster. */
+  /** Follows a Quorate cluster. */
   readonly cluster?: DefaultedFollowedCluster;
 }
 
-/** The Service <name>-client. */
+/** Settings for the Service <name>-client, which clients connect to. */
 export interface DefaultedClientServiceSpec {
   /** Type of the Service. */
   readonly type: "ClusterIP" | "NodePort" | "LoadBalancer";
   /** Labels of the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy,
-   * loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead.
+   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
+   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
    */
   readonly spec?: JsonObject;
   /** Annotations to add. */
@@ -915,158 +1003,170 @@ export interface DefaultedClientServiceSpec {
   readonly trafficDistribution?: "PreferClose" | "PreferSameZone" | "PreferSameNode";
 }
 
-/** One Service, or with memberHostName also one for each member. */
+/** An additional Service. If memberHostName is set, each member also gets a Service of its own. */
 export interface DefaultedListenerSpec {
-  /** Its Service is <cluster>-<name>. */
+  /** Name of the listener. Its Service is named <cluster>-<name>. */
   readonly name: string;
   /** Type of the Service. */
   readonly type: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Names by which clients reach it. The members' certificate gets them. */
+  /** Host names by which clients reach the listener. They are added to the members' certificate. */
   readonly hostNames?: readonly string[];
   /**
-   * For clients that must reach each member by itself: its name, with {ordinal} for the number of its pod. Each
-   * member then has a Service <cluster>-<name>-<ordinal>.
+   * Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the
+   * number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
    */
   readonly memberHostName?: string;
-  /** Gateways that pass TLS on to the members by these names: for each name there is a TLSRoute of the Gateway API. */
+  /**
+   * Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for
+   * each host name.
+   */
   readonly gateways?: readonly JsonObject[];
-  /** Annotations of its Services. {ordinal} and {host} in a value stand for the member's number and name. */
+  /**
+   * Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and
+   * {host} with its host name.
+   */
   readonly annotations?: Readonly<Record<string, string>>;
   /** Labels of the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy,
-   * loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead.
+   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
+   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
    */
   readonly spec?: JsonObject;
 }
 
-/** Objects for the Prometheus operator, if it is installed. */
+/** Objects to create for the Prometheus Operator, if it is installed. */
 export interface DefaultedMonitoringSpec {
-  /** A PodMonitor for the members. */
+  /** Whether to create a PodMonitor for the members. */
   readonly podMonitor: "IfAvailable" | "Disabled";
-  /** A PrometheusRule with the alerts. */
+  /** Whether to create a PrometheusRule with the cluster's alerts. */
   readonly rules: "IfAvailable" | "Disabled";
-  /** Labels by which your Prometheus selects both. */
+  /** Labels to add to the PodMonitor and the PrometheusRule, so that your Prometheus selects them. */
   readonly labels?: Readonly<Record<string, string>>;
 }
 
-/** Settings that are rejected unless you name them here. */
+/** Allows settings that are unsafe in production. */
 export interface DefaultedUnsafeSpec {
-  /** Allows an even number of replicas, which survives no more failures than one member fewer. */
+  /** Allows an even number of replicas. Four members tolerate no more failures than three. */
   readonly evenReplicas: boolean;
   /**
-   * No TLS for clients or between members. It can change while the cluster runs: pods restart twice, one at a
-   * time.
+   * Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod
+   * restarts twice, one at a time.
    */
   readonly plaintext: boolean;
   /**
-   * Clients without TLS are served too, and need no certificate. For the time in which clients move to TLS or away
-   * from it.
+   * Also serves clients that connect without TLS, and therefore without a certificate. Set this field while
+   * clients migrate to or from TLS.
    */
   readonly acceptPlaintext: boolean;
 }
 
-/** The desired cluster. */
+/** The desired state of the cluster. */
 export interface DefaultedClusterSpec {
   /**
-   * Number of members: odd, at most 7. 0 hibernates: pods stop, volumes stay, and a later number starts the
-   * cluster again.
+   * Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and
+   * keeps the volumes until you raise the value again.
    */
   readonly replicas: number;
   /**
-   * Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was
-   * created. It rises by one minor version at a time.
+   * Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the
+   * cluster was created. You can upgrade by one minor version at a time.
    */
   readonly version?: string;
-  /** Where the image of the members comes from. Its tag is the version. */
+  /** The container image of the members. Its tag is spec.version. */
   readonly image: DefaultedImageSpec;
   /**
-   * Layout of the pods; absent: the newest when the cluster was created. A newer operator restarts no pod until
-   * this is raised.
+   * Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer
+   * operator does not restart pods for its layout until you raise this value.
    */
   readonly layoutRevision?: string;
-  /** The volume of each member. */
+  /** The persistent volume of each member. */
   readonly storage: DefaultedStorageSpec;
-  /** How the members run. */
+  /** Settings of the members. */
   readonly server: DefaultedServerSpec;
   /**
-   * TLS; absent: for clients and between members, with certificates of the operator. It can change while the
-   * cluster runs.
+   * TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You
+   * can change these settings while the cluster runs.
    */
   readonly tls?: DefaultedTLSSpec;
-  /** Authentication; absent: the operator does not change it. */
+  /** Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged. */
   readonly auth?: AuthSpec;
   /** How members are spread over nodes and zones. */
   readonly scheduling: DefaultedSchedulingSpec;
-  /** Merged into the pods of the members. It cannot change the operator's names, ports, probes and volumes. */
+  /**
+   * Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the
+   * operator sets.
+   */
   readonly podTemplate?: PodTemplateSpec;
   /**
-   * Merged into the Jobs that back up, check and restore, and into the pod of the archive. Unless set here, they
-   * run on the same nodes as members.
+   * Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default,
+   * these pods have the same node constraints as the members.
    */
   readonly jobTemplate?: JobTemplateSpec;
-  /** Labels and annotations for every object that the operator makes for the cluster. A change restarts no member. */
+  /**
+   * Labels and annotations to add to every object that the operator creates for the cluster. Changing them does
+   * not restart members.
+   */
   readonly inheritedMetadata?: AddedMetadata;
-  /** Protection while nodes are drained. */
+  /** Protects the cluster while nodes are drained. */
   readonly disruption: DefaultedDisruptionSpec;
-  /** When pods restart for a change: one at a time, the leader last. */
+  /** Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last. */
   readonly update: DefaultedUpdateSpec;
-  /** What the operator repairs by itself. */
+  /** Controls which failures the operator repairs automatically. */
   readonly repair: DefaultedRepairSpec;
   /**
-   * First data of a new cluster. Read once, at its creation, and cannot be changed. To restore an existing cluster
-   * use a QuorateTask.
+   * Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an
+   * existing cluster, create a QuorateTask.
    */
   readonly bootstrap?: BootstrapSpec;
   /**
-   * Stores every change within seconds, so that the cluster can go back to any moment. Absent: there is no
-   * archive.
+   * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
+   * has no archive.
    */
   readonly archive?: DefaultedArchiveSpec;
   /**
-   * Makes a new cluster a copy of another one that stays up to date, until it takes over. It then begins with the
-   * data of that one, and bootstrap has no effect. Absent: the cluster follows no other one.
+   * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
+   * the source. If this field is set, bootstrap has no effect.
    */
   readonly follow?: DefaultedFollowSpec;
-  /** The Service <name>-client. */
+  /** Settings for the Service <name>-client, which clients connect to. */
   readonly clientService: DefaultedClientServiceSpec;
-  /** Further Services through which clients reach the members, such as from outside of Kubernetes. */
+  /** Additional Services through which clients reach the members, for example from outside Kubernetes. */
   readonly listeners?: readonly DefaultedListenerSpec[];
   /**
-   * Pods, namespaces and networks that may reach the client port; absent: all. Members, the operator and the Jobs
-   * of backups always may. Needs networkPolicy: Enabled.
+   * Pods, namespaces, and networks that can reach the client port. If omitted, any client can. Members, the
+   * operator, and backup Jobs are always allowed. Requires networkPolicy to be Enabled.
    */
   readonly allowedClients?: readonly JsonObject[];
-  /** The headless Service <name>-peers, which gives each member its name. */
+  /** Settings for the headless Service <name>-peers, which gives each member its DNS name. */
   readonly peerService?: PeerServiceSpec;
-  /** Objects for the Prometheus operator, if it is installed. */
+  /** Objects to create for the Prometheus Operator, if it is installed. */
   readonly monitoring: DefaultedMonitoringSpec;
-  /** Enabled: a NetworkPolicy lets only members reach the peer port. */
+  /** Whether to create a NetworkPolicy that allows only members to reach the peer port. */
   readonly networkPolicy: "Enabled" | "Disabled";
-  /** Settings that are rejected unless you name them here. */
+  /** Allows settings that are unsafe in production. */
   readonly unsafe: DefaultedUnsafeSpec;
-  /** The operator changes nothing, and only updates the status. */
+  /** If true, the operator makes no changes to the cluster, and only updates its status. */
   readonly paused: boolean;
 }
 
-/** The current operation. */
+/** The operation that is in progress. */
 export interface OperationStatus {
-  /** Generation of the spec and a counter. */
+  /** ID of the operation, which consists of the generation of the spec and a counter. */
   readonly id: string;
-  /** Type of the operation, such as AddMember, Roll or Restore. */
+  /** Type of the operation, such as AddMember, Roll, or Restore. */
   readonly type: string;
   /** Pod of the member that the operation changes. */
   readonly member?: string | undefined;
   /** Current step. */
   readonly step: string;
-  /** What it waits for. */
+  /** What the operation is waiting for. */
   readonly message?: string | undefined;
-  /** How often the step was tried. */
+  /** How many times the current step has been tried. */
   readonly attempts: number;
-  /** When the operation began. */
+  /** When the operation started. */
   readonly startedAt: string;
-  /** When the condition Stalled becomes True if the step is not done. */
+  /** If the current step has not finished by this time, the Stalled condition becomes True. */
   readonly deadline?: string | undefined;
 }
 
@@ -1074,42 +1174,43 @@ export interface OperationStatus {
 export interface MemberStatus {
   /** Name of the pod and of the member. */
   readonly name: string;
-  /** Id of the member, hexadecimal; absent before it has one. */
+  /** ID of the member, in hexadecimal. Not set until the member has joined. */
   readonly id?: string | undefined;
-  /** Voter or Learner; None if the member list does not contain it. */
+  /** Role of the member. None means that the pod is not in the cluster's member list. */
   readonly role: "Voter" | "Learner" | "None";
   /**
-   * Pending has not started. AwaitingTicket has an empty disk and waits for permission to join. Starting loads its
-   * data. Running is part of the cluster. Fenced has data that no longer belong to the cluster. Unreachable does
-   * not answer. Terminating is being deleted.
+   * Phase of the member. A Pending member has not started. An AwaitingTicket member has an empty volume, and is
+   * waiting for permission to join. A Starting member is loading its data. A Running member is part of the
+   * cluster. A Fenced member has data that no longer belongs to the cluster. An Unreachable member does not
+   * respond. A Terminating member is being deleted.
    */
   readonly phase: "Pending" | "AwaitingTicket" | "Fenced" | "Starting" | "Running" | "Unreachable" | "Terminating";
-  /** Whether its pod is ready. */
+  /** Whether the member's pod is ready. */
   readonly ready: boolean;
   /** Why the pod is not ready. */
   readonly reason?: string | undefined;
-  /** Whether it is the leader. */
+  /** Whether the member is the leader. */
   readonly leader: boolean;
-  /** Version of its build. */
+  /** Version that the member runs. */
   readonly version?: string | undefined;
-  /** Commit of its build. Members of 0.1.0 do not report one. */
+  /** Git commit of the member's build. Members of version 0.1.0 do not report a commit. */
   readonly commit?: string | undefined;
-  /** Node that its pod runs on. */
+  /** The node that the member runs on. */
   readonly node?: string | undefined;
-  /** Zone of that node. */
+  /** The zone of the member's node. */
   readonly zone?: string | undefined;
-  /** UID of its PersistentVolumeClaim. */
+  /** UID of the member's PersistentVolumeClaim. */
   readonly pvcUID?: string | undefined;
-  /** Size of its database. */
+  /** Size of the member's database. */
   readonly dbSize?: string | number | undefined;
   /**
-   * Index of the last log entry, shown while no quorum answers. The member with the highest raftTerm, and then the
-   * highest raftIndex, has lost least.
+   * Index of the member's last log entry. Set only while the cluster has no quorum. The member with the highest
+   * raftTerm, and then the highest raftIndex, has the newest data.
    */
   readonly raftIndex?: number | undefined;
-  /** Term of that entry. */
+  /** Term of the member's last log entry. */
   readonly raftTerm?: number | undefined;
-  /** How often its pod was recreated since it was last ready. */
+  /** How many times the member's pod has been recreated since it was last ready. */
   readonly recreates: number;
 }
 
@@ -1117,58 +1218,62 @@ export interface MemberStatus {
 export interface BackupSummary {
   /** Name of the QuorateBackup. */
   readonly name?: string | undefined;
-  /** When it was complete. */
+  /** When the backup completed. */
   readonly lastSuccess?: string | undefined;
-  /** Revision that it holds. */
+  /** Revision of the backup. */
   readonly revision?: number | undefined;
 }
 
-/** A time that cannot be restored. */
+/** A period that cannot be restored. */
 export interface ArchiveGap {
-  /** When it begins. */
+  /** The start of the period. */
   readonly from: string;
-  /** When it ends. */
+  /** The end of the period. */
   readonly to: string;
 }
 
-/** The moments that can be restored. Written at most once a minute; kubectl quorate archive shows the present. */
+/**
+ * The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive
+ * for current values.
+ */
 export interface ArchiveStatus {
   /** The earliest moment that can be restored. */
   readonly restorableFrom?: string | undefined;
-  /** The latest one. */
+  /** The latest moment that can be restored. */
   readonly restorableTo?: string | undefined;
-  /** The revision at that moment. */
+  /** The revision at restorableTo. */
   readonly revision?: number | undefined;
-  /** How long ago that was. */
+  /** The number of seconds from restorableTo to the last update of this status. */
   readonly lagSeconds?: number | undefined;
-  /** Times in between that cannot be restored. */
+  /** Periods between restorableFrom and restorableTo that cannot be restored. */
   readonly gaps?: readonly ArchiveGap[] | undefined;
-  /** When the archive was last restored and found equal to the cluster. */
+  /** When the archive was last verified against the cluster. */
   readonly provedAt?: string | undefined;
-  /** What is wrong. */
+  /** A description of the archive's current problem, if it has one. */
   readonly message?: string | undefined;
 }
 
 /**
- * How far the cluster has followed the other one. Written at most once a minute; kubectl quorate follow shows
- * the present.
+ * How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for
+ * current values.
  */
 export interface FollowStatus {
   /**
-   * Seeding: the first member gets a snapshot. Following: changes arrive. TooFarBehind: the other cluster no
-   * longer has what is needed next, so there will be a new snapshot. Diverged: the data differ. Switching: writes
-   * are about to move here. Done: this cluster takes writes.
+   * Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives
+   * changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed.
+   * Diverged means that the two clusters have different data. While Switching, writes are about to move to this
+   * cluster. Done means that this cluster accepts writes.
    */
   readonly phase: "Seeding" | "Following" | "TooFarBehind" | "Diverged" | "Switching" | "Done";
-  /** The last revision that this cluster has. */
+  /** The latest revision that this cluster has received. */
   readonly revision?: number | undefined;
-  /** The cluster has everything that was written to the other one until then. */
+  /** This cluster has everything that was written to the source up to this time. */
   readonly asOf?: string | undefined;
-  /** How long ago that was. */
+  /** The number of seconds from asOf to the last update of this status. */
   readonly lagSeconds?: number | undefined;
   /** When the data of both clusters were last compared and found equal. */
   readonly hashEqualAt?: string | undefined;
-  /** What is wrong. */
+  /** A description of the current problem, if there is one. */
   readonly message?: string | undefined;
 }
 
@@ -1182,9 +1287,9 @@ export interface Condition {
   readonly observedGeneration?: number | undefined;
   /** When the status last changed. */
   readonly lastTransitionTime: string;
-  /** Reason in one word, for programs. */
+  /** A CamelCase identifier for the cause of the condition, for programs to read. */
   readonly reason: string;
-  /** Reason in a sentence, with what to do. */
+  /** A human-readable description of the cause, and of what to do about it. */
   readonly message: string;
 }
 
@@ -1197,25 +1302,25 @@ export interface QuorateClusterStatus {
    * out of date.
    */
   readonly operatorLease?: string | undefined;
-  /** Id of the cluster, hexadecimal: 64 bits do not fit a JSON number. */
+  /** ID of the cluster, in hexadecimal. */
   readonly clusterID?: string | undefined;
-  /** Counts the recoveries and restores of the cluster, from 1. */
+  /** A counter that starts at 1, and increases each time the cluster is recovered or restored. */
   readonly incarnation?: number | undefined;
   /** Number of pods. */
   readonly replicas?: number | undefined;
   /** Number of ready pods. */
   readonly readyReplicas?: number | undefined;
-  /** Ready pods and spec.replicas, such as "2/3", for kubectl get. */
+  /** The number of ready pods and the desired number, such as "2/3". Shown by kubectl get. */
   readonly readyMembers?: string | undefined;
   /** Number of pods that match the spec. */
   readonly updatedReplicas?: number | undefined;
-  /** Labels of the pods, for /scale. */
+  /** Label selector of the pods, for the scale subresource. */
   readonly selector?: string | undefined;
   /** Lowest version of a running member. */
   readonly version?: string | undefined;
-  /** Commit of the running members' build; absent while they differ. */
+  /** Git commit of the build that the members run. Not set while members run different builds. */
   readonly commit?: string | undefined;
-  /** Highest store format of the members; absent unless all report theirs. */
+  /** Highest store format among the members. Set only if every member reports its format. */
   readonly storeFormat?: number | undefined;
   /** Desired version of the members. */
   readonly targetVersion?: string | undefined;
@@ -1226,8 +1331,8 @@ export interface QuorateClusterStatus {
   /** Name of the leader. */
   readonly leader?: string | undefined;
   /**
-   * URL for clients. While the cluster moves to TLS or away from it, the condition TLSReady says what clients have
-   * to do.
+   * URL that clients connect to. During a migration to or from TLS, the TLSReady condition says what clients must
+   * do.
    */
   readonly endpoint?: string | undefined;
   /**
@@ -1235,34 +1340,43 @@ export interface QuorateClusterStatus {
    * the Service. The list is empty if the members' certificates are not valid for these names.
    */
   readonly endpoints?: readonly string[] | undefined;
-  /** Size of the largest database among the members, rounded up to two digits. */
+  /** Size of the largest database among the members, rounded up to two significant digits. */
   readonly dbSize?: string | number | undefined;
-  /** Size of a database above which the cluster refuses writes. */
+  /** Database size above which the cluster rejects writes. */
   readonly dbQuota?: string | number | undefined;
-  /** Size that the volume of every member has. While it is less than storage.size, storage.size may go back to it. */
+  /**
+   * Size of the smallest volume among the members. If volumes have failed to grow, you can set storage.size back
+   * to this value.
+   */
   readonly volumeSize?: string | number | undefined;
   /**
-   * Members whose volumes have another class than spec.storage asks for, or are larger. A moveVolumes QuorateTask
-   * replaces them.
+   * Members whose volumes have a different StorageClass or a larger size than spec.storage specifies, or are too
+   * small and cannot grow. A moveVolumes QuorateTask replaces these volumes.
    */
   readonly outdatedVolumes?: readonly string[] | undefined;
   /** Access mode of the members' volumes. */
   readonly accessMode?: "ReadWriteOncePod" | "ReadWriteOnce" | undefined;
-  /** Raised alarms. */
+  /** The alarms that are active. */
   readonly alarms?: readonly string[] | undefined;
-  /** The current operation. */
+  /** The operation that is in progress. */
   readonly operation?: OperationStatus | undefined;
-  /** The members, by ordinal. */
+  /** The members, in the order of their pods' numbers. */
   readonly members?: readonly MemberStatus[] | undefined;
   /** The newest complete backup of this cluster. */
   readonly backup?: BackupSummary | undefined;
-  /** Users that the operator made and that have no QuorateUser, such as retained users. They can still log in. */
+  /**
+   * Users that the operator created and that no longer have a QuorateUser, such as retained users. These users can
+   * still log in.
+   */
   readonly orphanedUsers?: readonly string[] | undefined;
-  /** The moments that can be restored. Written at most once a minute; kubectl quorate archive shows the present. */
+  /**
+   * The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive
+   * for current values.
+   */
   readonly archive?: ArchiveStatus | undefined;
   /**
-   * How far the cluster has followed the other one. Written at most once a minute; kubectl quorate follow shows
-   * the present.
+   * How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for
+   * current values.
    */
   readonly follow?: FollowStatus | undefined;
   /**
@@ -1278,34 +1392,34 @@ export interface QuorateCluster extends KubeObject {
   status?: QuorateClusterStatus;
 }
 
-/** A PersistentVolumeClaim of the same namespace. */
+/** A PersistentVolumeClaim in the same namespace to write the snapshot to. */
 export interface ClaimLocation {
   /** Name of the PersistentVolumeClaim. */
   readonly claimName: string;
-  /** Folder on the volume; absent: its root. */
+  /** Directory on the volume. Defaults to the root of the volume. */
   readonly subPath?: string;
 }
 
 /**
- * A VolumeSnapshot of one member's volume, with the name of the backup. The storage takes it in seconds, and no
- * file is written.
+ * Takes a VolumeSnapshot of one member's volume instead of writing a file. The VolumeSnapshot has the name of
+ * the backup.
  */
 export interface VolumeSnapshotDestination {
-  /** VolumeSnapshotClass; absent: the default one for the driver of the volume. */
+  /** Name of the VolumeSnapshotClass. Defaults to the default class of the volume's driver. */
   readonly className?: string;
 }
 
-/** Where the snapshot goes: storeRef, pvc or volumeSnapshot. */
+/** Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot. */
 export interface BackupDestination {
-  /** A QuorateBackupStore. */
+  /** The QuorateBackupStore to write the snapshot to. */
   readonly storeRef?: LocalReference;
-  /** Prefix of the key in the store; the name of the backup follows. Only with storeRef. */
+  /** Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef. */
   readonly path?: string;
-  /** A PersistentVolumeClaim of the same namespace. */
+  /** A PersistentVolumeClaim in the same namespace to write the snapshot to. */
   readonly pvc?: ClaimLocation;
   /**
-   * A VolumeSnapshot of one member's volume, with the name of the backup. The storage takes it in seconds, and no
-   * file is written.
+   * Takes a VolumeSnapshot of one member's volume instead of writing a file. The VolumeSnapshot has the name of
+   * the backup.
    */
   readonly volumeSnapshot?: VolumeSnapshotDestination;
 }
@@ -1313,44 +1427,50 @@ export interface BackupDestination {
 export interface QuorateBackupSpec {
   /** The QuorateCluster to back up. */
   readonly clusterRef: LocalReference;
-  /** Which member the snapshot is read from: PreferFollower spares the leader. */
+  /** Which member to take the snapshot from. PreferFollower keeps the load away from the leader. */
   readonly source?: "PreferFollower" | "Leader" | "Any";
-  /** Where the snapshot goes: storeRef, pvc or volumeSnapshot. */
+  /** Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot. */
   readonly destination: BackupDestination;
   /** Compression of the stored file. */
   readonly compression?: "Gzip" | "None";
-  /** Read the stored file back and check every byte before the backup is complete. */
+  /** Whether to read the stored file back and verify it before the backup is marked complete. */
   readonly verify?: boolean;
   /** What happens to the stored file or VolumeSnapshot when this object is deleted. */
   readonly deletionPolicy?: "Retain" | "Delete";
-  /** How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy. */
+  /**
+   * How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job
+   * copies.
+   */
   readonly activeDeadlineSeconds?: number;
 }
 
 export interface DefaultedBackupSpec {
   /** The QuorateCluster to back up. */
   readonly clusterRef: LocalReference;
-  /** Which member the snapshot is read from: PreferFollower spares the leader. */
+  /** Which member to take the snapshot from. PreferFollower keeps the load away from the leader. */
   readonly source: "PreferFollower" | "Leader" | "Any";
-  /** Where the snapshot goes: storeRef, pvc or volumeSnapshot. */
+  /** Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot. */
   readonly destination: BackupDestination;
   /** Compression of the stored file. */
   readonly compression: "Gzip" | "None";
-  /** Read the stored file back and check every byte before the backup is complete. */
+  /** Whether to read the stored file back and verify it before the backup is marked complete. */
   readonly verify: boolean;
   /** What happens to the stored file or VolumeSnapshot when this object is deleted. */
   readonly deletionPolicy: "Retain" | "Delete";
-  /** How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy. */
+  /**
+   * How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job
+   * copies.
+   */
   readonly activeDeadlineSeconds?: number;
 }
 
-/** The last check of whether the snapshot still exists. Only a schedule checks its backups. */
+/** The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked. */
 export interface BackupCheck {
   /** When the check ended. */
   readonly time: string;
-  /** Whether the snapshot was gone at the last check that got an answer. */
+  /** Whether the snapshot was missing at the most recent check that reached the storage. */
   readonly missing: boolean;
-  /** Why this check got no answer. */
+  /** Why this check could not reach the storage. */
   readonly error?: string | undefined;
 }
 
@@ -1360,15 +1480,15 @@ export interface QuorateBackupStatus {
   readonly observedGeneration?: number | undefined;
   /** Phase of the backup. */
   readonly phase?: "Pending" | "Running" | "Complete" | "Failed" | "Deleting" | undefined;
-  /** What it waits for, or why it failed. */
+  /** What the backup is waiting for, or why it failed. */
   readonly message?: string | undefined;
-  /** Member that the snapshot was read from. */
+  /** The member that the snapshot was taken from. */
   readonly member?: string | undefined;
-  /** Job that makes the backup. */
+  /** Name of the Job that takes the backup. */
   readonly jobName?: string | undefined;
   /** Revision of the snapshot. */
   readonly revision?: number | undefined;
-  /** Id of the cluster, hexadecimal. */
+  /** ID of the cluster, in hexadecimal. */
   readonly clusterID?: string | undefined;
   /** UID of the QuorateCluster. */
   readonly clusterUID?: string | undefined;
@@ -1378,51 +1498,60 @@ export interface QuorateBackupStatus {
   readonly sizeBytes?: number | undefined;
   /** Size of the stored file, or of the volume in a VolumeSnapshot. */
   readonly storedBytes?: number | undefined;
-  /** SHA-256 of the stored file, hexadecimal. */
+  /** SHA-256 checksum of the stored file, in hexadecimal. */
   readonly sha256?: string | undefined;
-  /** Where the snapshot is, such as s3://bucket/key, pvc://claim/path or volumesnapshot://name. */
+  /** Location of the snapshot, such as s3://bucket/key, pvc://claim/path, or volumesnapshot://name. */
   readonly uri?: string | undefined;
-  /** Whether authentication was on. If so, a restored cluster has the passwords of that time. */
+  /**
+   * Whether authentication was enabled when the snapshot was taken. If so, a restored cluster has the passwords
+   * from that time.
+   */
   readonly authEnabled?: boolean | undefined;
-  /** Whether the stored file was read back and is complete. */
+  /** Whether the stored file was read back and verified. */
   readonly verified?: boolean | undefined;
-  /** The last check of whether the snapshot still exists. Only a schedule checks its backups. */
+  /** The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked. */
   readonly lastCheck?: BackupCheck | undefined;
   /**
-   * How the cluster shaped its Jobs when this backup began. The Job that deletes the file follows it when the
-   * cluster is gone.
+   * A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the
+   * file after the cluster is gone.
    */
   readonly jobTemplate?: JsonObject | undefined;
-  /** When the backup began. */
+  /** When the backup started. */
   readonly startedAt?: string | undefined;
-  /** When the storage had taken the VolumeSnapshot. From then on it needs no member, also while it is being copied. */
+  /**
+   * When the storage system took the VolumeSnapshot. After this time, the backup no longer depends on the member,
+   * even if its data is still being copied.
+   */
   readonly takenAt?: string | undefined;
-  /** When it was complete or failed. */
+  /** When the backup completed or failed. */
   readonly completedAt?: string | undefined;
-  /** Complete, Failed, Reconciling, Stalled. */
+  /** Conditions of the backup: Complete, Failed, Reconciling, and Stalled. */
   readonly conditions?: readonly Condition[] | undefined;
 }
 
-/** One snapshot of a cluster, in a store or on a volume. It stays when the cluster is deleted. */
+/**
+ * A single snapshot of a cluster, in an object store or on a volume. A backup is kept when its cluster is
+ * deleted.
+ */
 export interface QuorateBackup extends KubeObject {
   spec: QuorateBackupSpec;
   status?: QuorateBackupStatus;
 }
 
 /**
- * Which backups of this schedule are kept: those that any of the fields keeps; absent: all. A backup is deleted
- * only after a newer one was verified.
+ * Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all
+ * backups are kept. A backup is deleted only after a newer one has been verified.
  */
 export interface BackupRetention {
-  /** The newest backups. */
+  /** Keeps this many of the newest backups. */
   readonly keepLast?: number;
-  /** The newest of each of the last hours that have one. */
+  /** Keeps the newest backup of each hour, for this many hours. Hours without a backup do not count. */
   readonly hourly?: number;
-  /** The newest of each of the last days that have one. */
+  /** Keeps the newest backup of each day, for this many days. Days without a backup do not count. */
   readonly daily?: number;
-  /** The newest of each of the last weeks that have one. */
+  /** Keeps the newest backup of each week, for this many weeks. Weeks without a backup do not count. */
   readonly weekly?: number;
-  /** The newest of each of the last months that have one. */
+  /** Keeps the newest backup of each month, for this many months. Months without a backup do not count. */
   readonly monthly?: number;
 }
 
@@ -1434,7 +1563,7 @@ export interface BackupTemplateMetadata {
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
-/** The backup that is created each time. */
+/** Template for the QuorateBackups that this schedule creates. */
 export interface BackupTemplate {
   /** Labels and annotations of the backups. */
   readonly metadata?: BackupTemplateMetadata;
@@ -1444,28 +1573,34 @@ export interface BackupTemplate {
 
 /** When to back up, and what to keep. */
 export interface QuorateBackupScheduleSpec {
-  /** Time of the backups: five fields as in cron, "0 *\/6 * * *", or @hourly, @daily, @weekly, @monthly, @yearly. */
+  /**
+   * When to take backups, in cron format, such as "0 *\/6 * * *". You can also use @hourly, @daily, @weekly,
+   * @monthly, or @yearly.
+   */
   readonly schedule: string;
   /** IANA name of the time zone of the schedule. */
   readonly timeZone?: string;
-  /** Make no backups for now. */
+  /** If true, no new backups are started. */
   readonly suspend?: boolean;
-  /** Make the first backup at once instead of at the first scheduled time. */
+  /** If true, the first backup starts immediately instead of at the first scheduled time. */
   readonly immediate?: boolean;
-  /** If the previous backup is not finished: Forbid skips this one, Replace deletes the previous one. */
+  /**
+   * What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the
+   * previous one.
+   */
   readonly concurrencyPolicy?: "Forbid" | "Replace";
-  /** How late a backup may begin. After that it is skipped. */
+  /** How many seconds after its scheduled time a backup can still start. A later backup is skipped. */
   readonly startingDeadlineSeconds?: number;
   /**
-   * Which backups of this schedule are kept: those that any of the fields keeps; absent: all. A backup is deleted
-   * only after a newer one was verified.
+   * Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all
+   * backups are kept. A backup is deleted only after a newer one has been verified.
    */
   readonly retention?: BackupRetention;
-  /** The backup that is created each time. */
+  /** Template for the QuorateBackups that this schedule creates. */
   readonly backupTemplate: BackupTemplate;
 }
 
-/** The backup that is created each time. */
+/** Template for the QuorateBackups that this schedule creates. */
 export interface DefaultedBackupTemplate {
   /** Labels and annotations of the backups. */
   readonly metadata?: BackupTemplateMetadata;
@@ -1475,24 +1610,30 @@ export interface DefaultedBackupTemplate {
 
 /** When to back up, and what to keep. */
 export interface DefaultedBackupScheduleSpec {
-  /** Time of the backups: five fields as in cron, "0 *\/6 * * *", or @hourly, @daily, @weekly, @monthly, @yearly. */
+  /**
+   * When to take backups, in cron format, such as "0 *\/6 * * *". You can also use @hourly, @daily, @weekly,
+   * @monthly, or @yearly.
+   */
   readonly schedule: string;
   /** IANA name of the time zone of the schedule. */
   readonly timeZone: string;
-  /** Make no backups for now. */
+  /** If true, no new backups are started. */
   readonly suspend: boolean;
-  /** Make the first backup at once instead of at the first scheduled time. */
+  /** If true, the first backup starts immediately instead of at the first scheduled time. */
   readonly immediate: boolean;
-  /** If the previous backup is not finished: Forbid skips this one, Replace deletes the previous one. */
+  /**
+   * What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the
+   * previous one.
+   */
   readonly concurrencyPolicy: "Forbid" | "Replace";
-  /** How late a backup may begin. After that it is skipped. */
+  /** How many seconds after its scheduled time a backup can still start. A later backup is skipped. */
   readonly startingDeadlineSeconds: number;
   /**
-   * Which backups of this schedule are kept: those that any of the fields keeps; absent: all. A backup is deleted
-   * only after a newer one was verified.
+   * Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all
+   * backups are kept. A backup is deleted only after a newer one has been verified.
    */
   readonly retention?: BackupRetention;
-  /** The backup that is created each time. */
+  /** Template for the QuorateBackups that this schedule creates. */
   readonly backupTemplate: DefaultedBackupTemplate;
 }
 
@@ -1504,7 +1645,7 @@ export interface QuorateBackupScheduleStatus {
   readonly lastScheduleTime?: string | undefined;
   /** When the next backup is due. */
   readonly nextScheduleTime?: string | undefined;
-  /** When a backup was last complete. */
+  /** When a backup last completed successfully. */
   readonly lastSuccessTime?: string | undefined;
   /** Name of the newest QuorateBackup. */
   readonly lastBackup?: string | undefined;
@@ -1514,170 +1655,233 @@ export interface QuorateBackupScheduleStatus {
   readonly active?: readonly string[] | undefined;
   /** Number of complete backups of this schedule. */
   readonly kept?: number | undefined;
-  /** Scheduled times without a backup since the last one. */
+  /** Number of scheduled times that have passed without a backup since the last one. */
   readonly missed?: number | undefined;
-  /** What the schedule waits for, or why the last backup failed. */
+  /** What the schedule is waiting for, or why the last backup failed. */
   readonly message?: string | undefined;
-  /** Ready, Reconciling, Stalled. */
+  /** Conditions of the schedule: Ready, Reconciling, and Stalled. */
   readonly conditions?: readonly Condition[] | undefined;
 }
 
-/** Makes QuorateBackups regularly, and deletes old ones. */
+/** Creates QuorateBackups on a schedule, and deletes old ones. */
 export interface QuorateBackupSchedule extends KubeObject {
   spec: QuorateBackupScheduleSpec;
   status?: QuorateBackupScheduleStatus;
 }
 
-/** How the store encrypts the files; absent: as the bucket says. */
+/** Server-side encryption of the uploaded files. Defaults to the bucket's setting. */
 export interface S3Encryption {
-  /** AES256: with keys of the store; aws:kms and aws:kms:dsse: with a key of the key management service. */
+  /**
+   * Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key
+   * management service.
+   */
   readonly algorithm?: "AES256" | "aws:kms" | "aws:kms:dsse";
-  /** ARN or id of the key; absent: the bucket's, or Amazon's own. */
+  /** ARN or ID of the KMS key. Defaults to the bucket's key, or else to the key that Amazon manages. */
   readonly kmsKeyID?: string;
 }
 
-/** Protects the files from deletion. The bucket must have Object Lock. Absent: as the bucket says. */
+/**
+ * Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's
+ * setting.
+ */
 export interface S3ObjectLock {
-  /** In mode Governance, users with a special permission can still delete them; in mode Compliance no user can. */
+  /**
+   * Retention mode. With Governance, users who have a special permission can still delete the files. With
+   * Compliance, nobody can.
+   */
   readonly mode?: "Governance" | "Compliance";
-  /** How long, from the upload on. */
+  /** Number of days for which a file is locked after its upload. */
   readonly days: number;
 }
 
-/** A bucket of Amazon S3 or a compatible store. */
+/** A bucket in Amazon S3 or an S3-compatible store. */
 export interface S3StoreSpec {
   /** Name of the bucket. */
   readonly bucket: string;
-  /** Region; stores without regions ignore it. */
+  /** Region of the bucket. Stores that have no regions ignore this field. */
   readonly region?: string;
-  /** URL of the store; absent: Amazon's for the region. */
+  /** URL of the store. Defaults to Amazon's endpoint for the region. */
   readonly endpoint?: string;
-  /** Put the bucket into the path instead of the host name. Most stores other than Amazon's need it. */
+  /**
+   * If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3
+   * require this.
+   */
   readonly forcePathStyle?: boolean;
   /**
-   * Kind of checksum: WhenRequired sends an MD5, which all stores know; WhenSupported a CRC32, as Amazon's own
-   * clients do.
+   * Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends
+   * CRC32, as Amazon's own clients do.
    */
   readonly checksums?: "WhenRequired" | "WhenSupported";
-  /** A Secret whose key ca.crt holds the certificate authorities of the endpoint; absent: the public ones. */
+  /**
+   * A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate
+   * authorities.
+   */
   readonly caSecretRef?: LocalReference;
   /**
-   * A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN; absent:
-   * the credentials of the Job's environment.
+   * A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted,
+   * the Job uses the credentials from its environment.
    */
   readonly credentialsSecretRef?: LocalReference;
-  /** ServiceAccount of the Jobs, if it carries the credentials; absent: one without rights. */
+  /**
+   * Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an
+   * account without permissions.
+   */
   readonly serviceAccountName?: string;
-  /** Storage class of the files; absent: the store's standard class. */
+  /** Storage class of the uploaded files. Defaults to the store's standard class. */
   readonly storageClass?: string;
-  /** How the store encrypts the files; absent: as the bucket says. */
+  /** Server-side encryption of the uploaded files. Defaults to the bucket's setting. */
   readonly encryption?: S3Encryption;
-  /** Protects the files from deletion. The bucket must have Object Lock. Absent: as the bucket says. */
+  /**
+   * Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's
+   * setting.
+   */
   readonly objectLock?: S3ObjectLock;
 }
 
-/** A bucket of Google Cloud Storage. It decides on storage class, encryption and retention. */
+/**
+ * A bucket in Google Cloud Storage. The bucket's own settings determine the storage class, encryption, and
+ * retention.
+ */
 export interface GCSStoreSpec {
   /** Name of the bucket. */
   readonly bucket: string;
-  /** URL of the service; absent: Google's public one. */
+  /** URL of the service. Defaults to Google's public endpoint. */
   readonly endpoint?: string;
   /**
-   * A Secret whose key credentials.json holds the key of a Google service account; absent: the Jobs log in as
-   * their ServiceAccount.
+   * A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as
+   * their Kubernetes ServiceAccount.
    */
   readonly credentialsSecretRef?: LocalReference;
-  /** ServiceAccount of the Jobs, if it may use the bucket; absent: one without rights. */
+  /**
+   * Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an
+   * account without permissions.
+   */
   readonly serviceAccountName?: string;
-  /** Outside of GKE: the provider of Workload Identity Federation that knows this Kubernetes. */
+  /** The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE. */
   readonly workloadIdentityProvider?: string;
 }
 
-/** A container of Azure Blob Storage. It decides on access tier, encryption and immutability. */
+/**
+ * A container in Azure Blob Storage. The container's own settings determine the access tier, encryption, and
+ * immutability.
+ */
 export interface AzureStoreSpec {
   /** Name of the storage account. */
   readonly account: string;
   /** Name of the container. */
   readonly container: string;
-  /** URL of the account; absent: https://ACCOUNT.blob.core.windows.net. */
+  /** URL of the storage account. Defaults to https://ACCOUNT.blob.core.windows.net. */
   readonly endpoint?: string;
   /**
-   * A Secret whose key AZURE_STORAGE_KEY holds an access key of the account; absent: the Jobs log in as their
-   * ServiceAccount.
+   * A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as
+   * their Kubernetes ServiceAccount.
    */
   readonly credentialsSecretRef?: LocalReference;
   /**
-   * ServiceAccount of the Jobs, if Microsoft Entra Workload ID lets it use the container; absent: one without
-   * rights.
+   * Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft
+   * Entra Workload ID. Defaults to an account without permissions.
    */
   readonly serviceAccountName?: string;
 }
 
-/** Where snapshots are kept: s3, gcs or azure. */
+/** Where snapshots are stored. Set exactly one of s3, gcs, and azure. */
 export interface QuorateBackupStoreSpec {
-  /** A bucket of Amazon S3 or a compatible store. */
+  /** A bucket in Amazon S3 or an S3-compatible store. */
   readonly s3?: S3StoreSpec;
-  /** A bucket of Google Cloud Storage. It decides on storage class, encryption and retention. */
+  /**
+   * A bucket in Google Cloud Storage. The bucket's own settings determine the storage class, encryption, and
+   * retention.
+   */
   readonly gcs?: GCSStoreSpec;
-  /** A container of Azure Blob Storage. It decides on access tier, encryption and immutability. */
+  /**
+   * A container in Azure Blob Storage. The container's own settings determine the access tier, encryption, and
+   * immutability.
+   */
   readonly azure?: AzureStoreSpec;
 }
 
-/** How the store encrypts the files; absent: as the bucket says. */
+/** Server-side encryption of the uploaded files. Defaults to the bucket's setting. */
 export interface DefaultedS3Encryption {
-  /** AES256: with keys of the store; aws:kms and aws:kms:dsse: with a key of the key management service. */
+  /**
+   * Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key
+   * management service.
+   */
   readonly algorithm: "AES256" | "aws:kms" | "aws:kms:dsse";
-  /** ARN or id of the key; absent: the bucket's, or Amazon's own. */
+  /** ARN or ID of the KMS key. Defaults to the bucket's key, or else to the key that Amazon manages. */
   readonly kmsKeyID?: string;
 }
 
-/** Protects the files from deletion. The bucket must have Object Lock. Absent: as the bucket says. */
+/**
+ * Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's
+ * setting.
+ */
 export interface DefaultedS3ObjectLock {
-  /** In mode Governance, users with a special permission can still delete them; in mode Compliance no user can. */
+  /**
+   * Retention mode. With Governance, users who have a special permission can still delete the files. With
+   * Compliance, nobody can.
+   */
   readonly mode: "Governance" | "Compliance";
-  /** How long, from the upload on. */
+  /** Number of days for which a file is locked after its upload. */
   readonly days: number;
 }
 
-/** A bucket of Amazon S3 or a compatible store. */
+/** A bucket in Amazon S3 or an S3-compatible store. */
 export interface DefaultedS3StoreSpec {
   /** Name of the bucket. */
   readonly bucket: string;
-  /** Region; stores without regions ignore it. */
+  /** Region of the bucket. Stores that have no regions ignore this field. */
   readonly region: string;
-  /** URL of the store; absent: Amazon's for the region. */
+  /** URL of the store. Defaults to Amazon's endpoint for the region. */
   readonly endpoint?: string;
-  /** Put the bucket into the path instead of the host name. Most stores other than Amazon's need it. */
+  /**
+   * If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3
+   * require this.
+   */
   readonly forcePathStyle: boolean;
   /**
-   * Kind of checksum: WhenRequired sends an MD5, which all stores know; WhenSupported a CRC32, as Amazon's own
-   * clients do.
+   * Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends
+   * CRC32, as Amazon's own clients do.
    */
   readonly checksums: "WhenRequired" | "WhenSupported";
-  /** A Secret whose key ca.crt holds the certificate authorities of the endpoint; absent: the public ones. */
+  /**
+   * A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate
+   * authorities.
+   */
   readonly caSecretRef?: LocalReference;
   /**
-   * A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN; absent:
-   * the credentials of the Job's environment.
+   * A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted,
+   * the Job uses the credentials from its environment.
    */
   readonly credentialsSecretRef?: LocalReference;
-  /** ServiceAccount of the Jobs, if it carries the credentials; absent: one without rights. */
+  /**
+   * Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an
+   * account without permissions.
+   */
   readonly serviceAccountName?: string;
-  /** Storage class of the files; absent: the store's standard class. */
+  /** Storage class of the uploaded files. Defaults to the store's standard class. */
   readonly storageClass?: string;
-  /** How the store encrypts the files; absent: as the bucket says. */
+  /** Server-side encryption of the uploaded files. Defaults to the bucket's setting. */
   readonly encryption?: DefaultedS3Encryption;
-  /** Protects the files from deletion. The bucket must have Object Lock. Absent: as the bucket says. */
+  /**
+   * Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's
+   * setting.
+   */
   readonly objectLock?: DefaultedS3ObjectLock;
 }
 
-/** Where snapshots are kept: s3, gcs or azure. */
+/** Where snapshots are stored. Set exactly one of s3, gcs, and azure. */
 export interface DefaultedBackupStoreSpec {
-  /** A bucket of Amazon S3 or a compatible store. */
+  /** A bucket in Amazon S3 or an S3-compatible store. */
   readonly s3?: DefaultedS3StoreSpec;
-  /** A bucket of Google Cloud Storage. It decides on storage class, encryption and retention. */
+  /**
+   * A bucket in Google Cloud Storage. The bucket's own settings determine the storage class, encryption, and
+   * retention.
+   */
   readonly gcs?: GCSStoreSpec;
-  /** A container of Azure Blob Storage. It decides on access tier, encryption and immutability. */
+  /**
+   * A container in Azure Blob Storage. The container's own settings determine the access tier, encryption, and
+   * immutability.
+   */
   readonly azure?: AzureStoreSpec;
 }
 
@@ -1685,9 +1889,9 @@ export interface DefaultedBackupStoreSpec {
 export interface QuorateBackupStoreStatus {
   /** Generation of the spec that this status describes. */
   readonly observedGeneration?: number | undefined;
-  /** What is missing. */
+  /** Why the store cannot be used. */
   readonly message?: string | undefined;
-  /** Ready, Stalled. */
+  /** Conditions of the store: Ready and Stalled. */
   readonly conditions?: readonly Condition[] | undefined;
 }
 
@@ -1697,117 +1901,138 @@ export interface QuorateBackupStore extends KubeObject {
   status?: QuorateBackupStoreStatus;
 }
 
-/** Return free space in the database files to the file system, one member at a time, the leader last. */
+/**
+ * Returns unused space in the database files to the file system. Members are defragmented one at a time, and the
+ * leader is last.
+ */
 export interface DefragmentAction {
-  /** Names of the members' pods; absent: all. */
+  /** Names of the pods to defragment. Defaults to all members. */
   readonly members?: readonly string[];
 }
 
-/** Move the leadership. */
+/** Transfers leadership to another member. */
 export interface MoveLeaderAction {
-  /** Pod of the new leader; absent: the member with the longest log. */
+  /** Name of the pod that becomes the leader. Defaults to the member with the longest log. */
   readonly to?: string;
 }
 
-/** Remove a member with its disk, and let an empty one join in its place. The others must be a quorum. */
+/** Removes a member and its volume, and adds a new member in its place. The other members must have a quorum. */
 export interface ReplaceMemberAction {
-  /** Name of its pod. */
+  /** Name of the pod whose member is replaced. */
   readonly member: string;
 }
 
 /**
- * Replace the members in status.outdatedVolumes of the cluster, one at a time. An additional member first joins
- * with a new volume. If it cannot, the task fails and removes nothing.
+ * Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member
+ * joins on a new volume first. If that member cannot join, the task fails without removing anything.
  */
 export interface MoveVolumesAction {
 }
 
-/** Allow the previous minor version. Then set spec.version of the cluster to it. */
+/**
+ * Prepares the cluster for the previous minor version. After the task has completed, set the cluster's
+ * spec.version to that version.
+ */
 export interface DowngradeAction {
-  /** A version of the previous minor version. */
+  /** The version to downgrade to. Must belong to the previous minor version. */
   readonly version: string;
 }
 
 /**
- * Continue with the data of one member, after a majority was lost for good. The others join again with empty
- * disks.
+ * Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members
+ * rejoin with empty volumes.
  */
 export interface RecoverQuorumAction {
-  /** Pod of the member whose data are kept: the one with the highest term and index. */
+  /**
+   * Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest
+   * raftIndex.
+   */
   readonly survivor: string;
-  /** Must be true: what the survivor does not have is lost. */
+  /** Must be true, to confirm that writes which the survivor does not have are lost. */
   readonly acknowledgeDataLoss: boolean;
 }
 
 /**
- * Replace the data of the cluster with a snapshot. It is checked first; then the members stop, and their disks
- * are wiped.
+ * Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members
+ * and erases their volumes.
  */
 export interface RestoreAction {
-  /** The snapshot, or a moment in an archive. */
+  /** The snapshot to restore, or a moment in an archive. */
   readonly from: RestoreSource;
-  /** Must be true: what was written since the snapshot is lost. */
+  /** Must be true, to confirm that writes made after the snapshot are lost. */
   readonly acknowledgeDataLoss: boolean;
 }
 
-/** What to do: exactly one action. Cannot be changed: create another QuorateTask. */
+/** The task to run. Set exactly one action. Cannot be updated. */
 export interface QuorateTaskSpec {
   /** The QuorateCluster to act on. */
   readonly clusterRef: LocalReference;
-  /** How long the task is kept after it is complete or has failed. */
+  /** How many seconds to keep the task after it has completed or failed. */
   readonly ttlSecondsAfterFinished?: number;
-  /** Return free space in the database files to the file system, one member at a time, the leader last. */
+  /**
+   * Returns unused space in the database files to the file system. Members are defragmented one at a time, and the
+   * leader is last.
+   */
   readonly defragment?: DefragmentAction;
-  /** Move the leadership. */
+  /** Transfers leadership to another member. */
   readonly moveLeader?: MoveLeaderAction;
-  /** Remove a member with its disk, and let an empty one join in its place. The others must be a quorum. */
+  /** Removes a member and its volume, and adds a new member in its place. The other members must have a quorum. */
   readonly replaceMember?: ReplaceMemberAction;
   /**
-   * Replace the members in status.outdatedVolumes of the cluster, one at a time. An additional member first joins
-   * with a new volume. If it cannot, the task fails and removes nothing.
+   * Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member
+   * joins on a new volume first. If that member cannot join, the task fails without removing anything.
    */
   readonly moveVolumes?: MoveVolumesAction;
-  /** Allow the previous minor version. Then set spec.version of the cluster to it. */
+  /**
+   * Prepares the cluster for the previous minor version. After the task has completed, set the cluster's
+   * spec.version to that version.
+   */
   readonly downgrade?: DowngradeAction;
   /**
-   * Continue with the data of one member, after a majority was lost for good. The others join again with empty
-   * disks.
+   * Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members
+   * rejoin with empty volumes.
    */
   readonly recoverQuorum?: RecoverQuorumAction;
   /**
-   * Replace the data of the cluster with a snapshot. It is checked first; then the members stop, and their disks
-   * are wiped.
+   * Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members
+   * and erases their volumes.
    */
   readonly restore?: RestoreAction;
 }
 
-/** What to do: exactly one action. Cannot be changed: create another QuorateTask. */
+/** The task to run. Set exactly one action. Cannot be updated. */
 export interface DefaultedTaskSpec {
   /** The QuorateCluster to act on. */
   readonly clusterRef: LocalReference;
-  /** How long the task is kept after it is complete or has failed. */
+  /** How many seconds to keep the task after it has completed or failed. */
   readonly ttlSecondsAfterFinished: number;
-  /** Return free space in the database files to the file system, one member at a time, the leader last. */
+  /**
+   * Returns unused space in the database files to the file system. Members are defragmented one at a time, and the
+   * leader is last.
+   */
   readonly defragment?: DefragmentAction;
-  /** Move the leadership. */
+  /** Transfers leadership to another member. */
   readonly moveLeader?: MoveLeaderAction;
-  /** Remove a member with its disk, and let an empty one join in its place. The others must be a quorum. */
+  /** Removes a member and its volume, and adds a new member in its place. The other members must have a quorum. */
   readonly replaceMember?: ReplaceMemberAction;
   /**
-   * Replace the members in status.outdatedVolumes of the cluster, one at a time. An additional member first joins
-   * with a new volume. If it cannot, the task fails and removes nothing.
+   * Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member
+   * joins on a new volume first. If that member cannot join, the task fails without removing anything.
    */
   readonly moveVolumes?: MoveVolumesAction;
-  /** Allow the previous minor version. Then set spec.version of the cluster to it. */
+  /**
+   * Prepares the cluster for the previous minor version. After the task has completed, set the cluster's
+   * spec.version to that version.
+   */
   readonly downgrade?: DowngradeAction;
   /**
-   * Continue with the data of one member, after a majority was lost for good. The others join again with empty
-   * disks.
+   * Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members
+   * rejoin with empty volumes.
    */
   readonly recoverQuorum?: RecoverQuorumAction;
   /**
-   * Replace the data of the cluster with a snapshot. It is checked first; then the members stop, and their disks
-   * are wiped.
+   * Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members
+   * and erases their volumes.
    */
   readonly restore?: RestoreAction;
 }
@@ -1816,29 +2041,29 @@ export interface DefaultedTaskSpec {
 export interface QuorateTaskStatus {
   /** Generation of the spec that this status describes. */
   readonly observedGeneration?: number | undefined;
-  /** Phase of the task. Pending waits for another operation of the cluster. */
+  /** Phase of the task. A Pending task is waiting for another operation on the cluster to finish. */
   readonly phase?: "Pending" | "Running" | "Complete" | "Failed" | undefined;
-  /** What it waits for, or why it failed. */
+  /** What the task is waiting for, or why it failed. */
   readonly message?: string | undefined;
-  /** Id of the operation in status.operation of the cluster. */
+  /** ID of the task's operation, as shown in the cluster's status.operation. */
   readonly operationID?: string | undefined;
-  /** When it began. */
+  /** When the task started. */
   readonly startedAt?: string | undefined;
-  /** When it was complete or failed. */
+  /** When the task completed or failed. */
   readonly completedAt?: string | undefined;
-  /** Revision of the store afterwards. */
+  /** Revision of the store after the task. */
   readonly revision?: number | undefined;
-  /** Complete, Failed, Reconciling, Stalled. */
+  /** Conditions of the task: Complete, Failed, Reconciling, and Stalled. */
   readonly conditions?: readonly Condition[] | undefined;
 }
 
-/** An action that runs once. A GitOps tool that applies it again does not repeat it. */
+/** An action that runs once on a cluster. The action does not run again if a GitOps tool reapplies the task. */
 export interface QuorateTask extends KubeObject {
   spec: QuorateTaskSpec;
   status?: QuorateTaskStatus;
 }
 
-/** All keys from `from` up to, but without, `end`. */
+/** A range of keys, which includes `from` and excludes `end`. */
 export interface UserKeyRange {
   /** The first key. */
   readonly from: string;
@@ -1846,65 +2071,77 @@ export interface UserKeyRange {
   readonly end: string;
 }
 
-/** Access to a key, a prefix or a range. */
+/** Access to a key, a prefix, or a range. Set exactly one of them. */
 export interface UserPermission {
   /** A single key. */
   readonly key?: string;
-  /** All keys that begin with this. An empty prefix means every key. */
+  /** All keys that begin with this prefix. An empty prefix matches every key. */
   readonly prefix?: string;
-  /** All keys from `from` up to, but without, `end`. */
+  /** A range of keys, which includes `from` and excludes `end`. */
   readonly range?: UserKeyRange;
-  /** What the user may do there. */
+  /** What the user can do with these keys. */
   readonly access?: "Read" | "Write" | "ReadWrite";
 }
 
-/** The user, and what it may do. */
+/** The user and its permissions. */
 export interface QuorateUserSpec {
   /** The QuorateCluster that the user belongs to. */
   readonly clusterRef: LocalReference;
-  /** Name of the user in the cluster; absent: the name of this object. */
+  /** Name of the user in the cluster. Defaults to the name of this object. */
   readonly userName?: string;
-  /** What the user may do. The operator keeps a role of its own for them. */
+  /** The keys that the user can access. The operator creates a role for these permissions. */
   readonly permissions?: readonly UserPermission[];
-  /** Further roles of the user, which you create yourself. */
+  /** Additional roles to grant to the user. You must create these roles yourself. */
   readonly roles?: readonly string[];
-  /** How the user logs in. Certificate needs a cluster with tls.client.mode Mutual. */
+  /** How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual. */
   readonly credential?: "Certificate" | "Password";
-  /** A Secret whose key password holds the password; absent: the operator generates one. Only with Password. */
+  /**
+   * A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid
+   * only if credential is Password.
+   */
   readonly passwordSecretRef?: LocalReference;
-  /** Name of the Secret that the operator writes for applications; absent: the name of this object. */
+  /**
+   * Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of
+   * this object.
+   */
   readonly secretName?: string;
   /** What happens to the user in the cluster when this object is deleted. */
   readonly deletionPolicy?: "Delete" | "Retain";
 }
 
-/** Access to a key, a prefix or a range. */
+/** Access to a key, a prefix, or a range. Set exactly one of them. */
 export interface DefaultedUserPermission {
   /** A single key. */
   readonly key?: string;
-  /** All keys that begin with this. An empty prefix means every key. */
+  /** All keys that begin with this prefix. An empty prefix matches every key. */
   readonly prefix?: string;
-  /** All keys from `from` up to, but without, `end`. */
+  /** A range of keys, which includes `from` and excludes `end`. */
   readonly range?: UserKeyRange;
-  /** What the user may do there. */
+  /** What the user can do with these keys. */
   readonly access: "Read" | "Write" | "ReadWrite";
 }
 
-/** The user, and what it may do. */
+/** The user and its permissions. */
 export interface DefaultedUserSpec {
   /** The QuorateCluster that the user belongs to. */
   readonly clusterRef: LocalReference;
-  /** Name of the user in the cluster; absent: the name of this object. */
+  /** Name of the user in the cluster. Defaults to the name of this object. */
   readonly userName?: string;
-  /** What the user may do. The operator keeps a role of its own for them. */
+  /** The keys that the user can access. The operator creates a role for these permissions. */
   readonly permissions: readonly DefaultedUserPermission[];
-  /** Further roles of the user, which you create yourself. */
+  /** Additional roles to grant to the user. You must create these roles yourself. */
   readonly roles: readonly string[];
-  /** How the user logs in. Certificate needs a cluster with tls.client.mode Mutual. */
+  /** How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual. */
   readonly credential: "Certificate" | "Password";
-  /** A Secret whose key password holds the password; absent: the operator generates one. Only with Password. */
+  /**
+   * A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid
+   * only if credential is Password.
+   */
   readonly passwordSecretRef?: LocalReference;
-  /** Name of the Secret that the operator writes for applications; absent: the name of this object. */
+  /**
+   * Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of
+   * this object.
+   */
   readonly secretName?: string;
   /** What happens to the user in the cluster when this object is deleted. */
   readonly deletionPolicy: "Delete" | "Retain";
@@ -1916,19 +2153,22 @@ export interface QuorateUserStatus {
   readonly observedGeneration?: number | undefined;
   /** Name of the user in the cluster. */
   readonly userName?: string | undefined;
-  /** Secret with what an application needs to log in. */
+  /** Name of the Secret that an application uses to log in. */
   readonly secretName?: string | undefined;
-  /** Identifies the credential that the cluster knows. If it changes, the operator sets the credential again. */
+  /**
+   * Identifies the credential that is currently set in the cluster. The operator uses this value to detect that
+   * the credential has changed.
+   */
   readonly credentialID?: string | undefined;
-  /** When the certificate ends. It is renewed before that. */
+  /** When the user's certificate expires. The operator renews the certificate before then. */
   readonly certificateExpires?: string | undefined;
-  /** What is missing. */
+  /** Why the user is not ready. */
   readonly message?: string | undefined;
-  /** Ready, Reconciling, Stalled. */
+  /** Conditions of the user: Ready, Reconciling, and Stalled. */
   readonly conditions?: readonly Condition[] | undefined;
 }
 
-/** A user of a cluster, with its permissions and a Secret from which an application logs in. */
+/** A user of a cluster, with its permissions and a Secret that an application uses to log in. */
 export interface QuorateUser extends KubeObject {
   spec: QuorateUserSpec;
   status?: QuorateUserStatus;

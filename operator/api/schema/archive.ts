@@ -15,23 +15,26 @@ function between(least: string, most: string): readonly Rule[] {
 
 export const archive: ObjectNode = object(
   "ArchiveSpec",
-  "Stores every change within seconds, so that the cluster can go back to any moment. Absent: there is no archive.",
+  "Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster has no archive.",
   {
     ...ARCHIVE_PLACE,
-    interval: duration("How often changes are stored. What is younger is lost with the cluster.", {
-      value: "5s",
-      rules: between("1s", "5m"),
-    }),
-    baseEvery: duration(
-      "Time between two full snapshots. With fewer of them a restore takes longer.",
-      { value: "6h", rules: between("1m", "168h") },
+    interval: duration(
+      "How often changes are written to the archive. If the cluster is lost, newer changes are lost too.",
+      {
+        value: "5s",
+        rules: between("1s", "5m"),
+      },
     ),
-    window: duration("How far back the cluster can go. Older files are deleted.", {
+    baseEvery: duration("Time between two full snapshots. A longer time makes a restore slower.", {
+      value: "6h",
+      rules: between("1m", "168h"),
+    }),
+    window: duration("How far back the cluster can be restored. Older files are deleted.", {
       value: "168h",
       rules: between("10m", "8760h"),
     }),
     prove: choice(
-      "How often a Job restores the archive and compares the result with the cluster.",
+      "How often a Job verifies the archive, by restoring it and comparing the result with the cluster.",
       ["Never", "Daily", "Weekly"],
       { value: "Daily" },
     ),
@@ -51,21 +54,26 @@ export const archive: ObjectNode = object(
 
 export const ARCHIVE_STATUS: ObjectNode = object(
   "ArchiveStatus",
-  "The moments that can be restored. Written at most once a minute; kubectl quorate archive shows the present.",
+  "The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive for current values.",
   {
     restorableFrom: time("The earliest moment that can be restored."),
-    restorableTo: time("The latest one."),
-    revision: int64("The revision at that moment.", { minimum: 0 }),
-    lagSeconds: int64("How long ago that was.", { minimum: 0 }),
+    restorableTo: time("The latest moment that can be restored."),
+    revision: int64("The revision at restorableTo.", { minimum: 0 }),
+    lagSeconds: int64(
+      "The number of seconds from restorableTo to the last update of this status.",
+      { minimum: 0 },
+    ),
     gaps: list(
-      "Times in between that cannot be restored.",
-      object("ArchiveGap", "A time that cannot be restored.", {
-        from: time("When it begins.", { required: true }),
-        to: time("When it ends.", { required: true }),
+      "Periods between restorableFrom and restorableTo that cannot be restored.",
+      object("ArchiveGap", "A period that cannot be restored.", {
+        from: time("The start of the period.", { required: true }),
+        to: time("The end of the period.", { required: true }),
       }),
       { maxItems: 16 },
     ),
-    provedAt: time("When the archive was last restored and found equal to the cluster."),
-    message: string("What is wrong.", { maxLength: 32768 }),
+    provedAt: time("When the archive was last verified against the cluster."),
+    message: string("A description of the archive's current problem, if it has one.", {
+      maxLength: 32768,
+    }),
   },
 );

@@ -20,22 +20,26 @@ const WORD = { maxLength: 253 } as const;
 
 const destination: ObjectNode = object(
   "BackupDestination",
-  "Where the snapshot goes: storeRef, pvc or volumeSnapshot.",
+  "Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot.",
   {
-    storeRef: localReference("A QuorateBackupStore."),
+    storeRef: localReference("The QuorateBackupStore to write the snapshot to."),
     path: folder(
-      "Prefix of the key in the store; the name of the backup follows. Only with storeRef.",
+      "Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.",
     ),
-    pvc: object("ClaimLocation", "A PersistentVolumeClaim of the same namespace.", {
-      claimName: dnsSubdomain("Name of the PersistentVolumeClaim.", { required: true }),
-      subPath: folder("Folder on the volume; absent: its root."),
-    }),
+    pvc: object(
+      "ClaimLocation",
+      "A PersistentVolumeClaim in the same namespace to write the snapshot to.",
+      {
+        claimName: dnsSubdomain("Name of the PersistentVolumeClaim.", { required: true }),
+        subPath: folder("Directory on the volume. Defaults to the root of the volume."),
+      },
+    ),
     volumeSnapshot: object(
       "VolumeSnapshotDestination",
-      "A VolumeSnapshot of one member's volume, with the name of the backup. The storage takes it in seconds, and no file is written.",
+      "Takes a VolumeSnapshot of one member's volume instead of writing a file. The VolumeSnapshot has the name of the backup.",
       {
         className: dnsSubdomain(
-          "VolumeSnapshotClass; absent: the default one for the driver of the volume.",
+          "Name of the VolumeSnapshotClass. Defaults to the default class of the volume's driver.",
         ),
       },
     ),
@@ -65,14 +69,14 @@ export function backupSpec(doc: string): ObjectNode {
     {
       clusterRef: localReference("The QuorateCluster to back up.", { required: true }),
       source: choice(
-        "Which member the snapshot is read from: PreferFollower spares the leader.",
+        "Which member to take the snapshot from. PreferFollower keeps the load away from the leader.",
         ["PreferFollower", "Leader", "Any"],
         { value: "PreferFollower" },
       ),
       destination,
       compression: choice("Compression of the stored file.", ["Gzip", "None"], { value: "Gzip" }),
       verify: boolean(
-        "Read the stored file back and check every byte before the backup is complete.",
+        "Whether to read the stored file back and verify it before the backup is marked complete.",
         {
           value: true,
         },
@@ -83,7 +87,7 @@ export function backupSpec(doc: string): ObjectNode {
         { value: "Retain" },
       ),
       activeDeadlineSeconds: int32(
-        "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy.",
+        "How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.",
         {
           minimum: 30,
           maximum: 86400,
@@ -94,9 +98,7 @@ export function backupSpec(doc: string): ObjectNode {
   );
 }
 
-const BACKUP = backupSpec(
-  "What to save, and where to. Cannot be changed: create another QuorateBackup.",
-);
+const BACKUP = backupSpec("What to back up, and where to store it. Cannot be updated.");
 /** 0.1.0 stored a deadline of 900 as the default. `kubectl replace` with the same manifest removes it, which is no change. */
 const DROPS_STORED_DEADLINE =
   "!has(self.activeDeadlineSeconds) && oldSelf.activeDeadlineSeconds == 900";
@@ -121,46 +123,49 @@ export const BACKUP_SPEC: ObjectNode = {
 export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The state of the backup.", {
   observedGeneration: observedGeneration(),
   phase: choice("Phase of the backup.", ["Pending", "Running", "Complete", "Failed", "Deleting"]),
-  message: string("What it waits for, or why it failed.", TEXT),
-  member: string("Member that the snapshot was read from.", WORD),
-  jobName: string("Job that makes the backup.", WORD),
+  message: string("What the backup is waiting for, or why it failed.", TEXT),
+  member: string("The member that the snapshot was taken from.", WORD),
+  jobName: string("Name of the Job that takes the backup.", WORD),
   revision: int64("Revision of the snapshot.", { minimum: 0 }),
-  clusterID: string("Id of the cluster, hexadecimal.", WORD),
+  clusterID: string("ID of the cluster, in hexadecimal.", WORD),
   clusterUID: string("UID of the QuorateCluster.", WORD),
   serverVersion: string("Version of the member.", WORD),
   sizeBytes: int64("Size of the snapshot, before compression.", { minimum: 0 }),
   storedBytes: int64("Size of the stored file, or of the volume in a VolumeSnapshot.", {
     minimum: 0,
   }),
-  sha256: string("SHA-256 of the stored file, hexadecimal.", { maxLength: 64 }),
+  sha256: string("SHA-256 checksum of the stored file, in hexadecimal.", { maxLength: 64 }),
   uri: string(
-    "Where the snapshot is, such as s3://bucket/key, pvc://claim/path or volumesnapshot://name.",
+    "Location of the snapshot, such as s3://bucket/key, pvc://claim/path, or volumesnapshot://name.",
     { maxLength: 2048 },
   ),
   authEnabled: boolean(
-    "Whether authentication was on. If so, a restored cluster has the passwords of that time.",
+    "Whether authentication was enabled when the snapshot was taken. If so, a restored cluster has the passwords from that time.",
   ),
-  verified: boolean("Whether the stored file was read back and is complete."),
+  verified: boolean("Whether the stored file was read back and verified."),
   lastCheck: object(
     "BackupCheck",
-    "The last check of whether the snapshot still exists. Only a schedule checks its backups.",
+    "The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked.",
     {
       time: time("When the check ended.", { required: true }),
-      missing: boolean("Whether the snapshot was gone at the last check that got an answer.", {
-        required: true,
-      }),
-      error: string("Why this check got no answer.", TEXT),
+      missing: boolean(
+        "Whether the snapshot was missing at the most recent check that reached the storage.",
+        {
+          required: true,
+        },
+      ),
+      error: string("Why this check could not reach the storage.", TEXT),
     },
   ),
   jobTemplate: opaque(
-    "How the cluster shaped its Jobs when this backup began. The Job that deletes the file follows it when the cluster is gone.",
+    "A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the file after the cluster is gone.",
   ),
-  startedAt: time("When the backup began."),
+  startedAt: time("When the backup started."),
   takenAt: time(
-    "When the storage had taken the VolumeSnapshot. From then on it needs no member, also while it is being copied.",
+    "When the storage system took the VolumeSnapshot. After this time, the backup no longer depends on the member, even if its data is still being copied.",
   ),
-  completedAt: time("When it was complete or failed."),
-  conditions: conditions("Complete, Failed, Reconciling, Stalled."),
+  completedAt: time("When the backup completed or failed."),
+  conditions: conditions("Conditions of the backup: Complete, Failed, Reconciling, and Stalled."),
 });
 
 function kept(doc: string): ReturnType<typeof int32> {
@@ -169,13 +174,21 @@ function kept(doc: string): ReturnType<typeof int32> {
 
 const retention: ObjectNode = object(
   "BackupRetention",
-  "Which backups of this schedule are kept: those that any of the fields keeps; absent: all. A backup is deleted only after a newer one was verified.",
+  "Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all backups are kept. A backup is deleted only after a newer one has been verified.",
   {
-    keepLast: kept("The newest backups."),
-    hourly: kept("The newest of each of the last hours that have one."),
-    daily: kept("The newest of each of the last days that have one."),
-    weekly: kept("The newest of each of the last weeks that have one."),
-    monthly: kept("The newest of each of the last months that have one."),
+    keepLast: kept("Keeps this many of the newest backups."),
+    hourly: kept(
+      "Keeps the newest backup of each hour, for this many hours. Hours without a backup do not count.",
+    ),
+    daily: kept(
+      "Keeps the newest backup of each day, for this many days. Days without a backup do not count.",
+    ),
+    weekly: kept(
+      "Keeps the newest backup of each week, for this many weeks. Weeks without a backup do not count.",
+    ),
+    monthly: kept(
+      "Keeps the newest backup of each month, for this many months. Months without a backup do not count.",
+    ),
   },
   {
     rules: [
@@ -193,28 +206,34 @@ export const SCHEDULE_SPEC: ObjectNode = object(
   "When to back up, and what to keep.",
   {
     schedule: string(
-      'Time of the backups: five fields as in cron, "0 */6 * * *", or @hourly, @daily, @weekly, @monthly, @yearly.',
+      'When to take backups, in cron format, such as "0 */6 * * *". You can also use @hourly, @daily, @weekly, @monthly, or @yearly.',
       { required: true, maxLength: 128, pattern: CRON, rules: CRON_RULES },
     ),
     timeZone: timeZone("IANA name of the time zone of the schedule."),
-    suspend: boolean("Make no backups for now.", { value: false }),
-    immediate: boolean("Make the first backup at once instead of at the first scheduled time.", {
-      value: false,
-    }),
+    suspend: boolean("If true, no new backups are started.", { value: false }),
+    immediate: boolean(
+      "If true, the first backup starts immediately instead of at the first scheduled time.",
+      {
+        value: false,
+      },
+    ),
     concurrencyPolicy: choice(
-      "If the previous backup is not finished: Forbid skips this one, Replace deletes the previous one.",
+      "What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the previous one.",
       ["Forbid", "Replace"],
       { value: "Forbid" },
     ),
-    startingDeadlineSeconds: int32("How late a backup may begin. After that it is skipped.", {
-      value: 1800,
-      minimum: 10,
-      maximum: 604800,
-    }),
+    startingDeadlineSeconds: int32(
+      "How many seconds after its scheduled time a backup can still start. A later backup is skipped.",
+      {
+        value: 1800,
+        minimum: 10,
+        maximum: 604800,
+      },
+    ),
     retention,
     backupTemplate: object(
       "BackupTemplate",
-      "The backup that is created each time.",
+      "Template for the QuorateBackups that this schedule creates.",
       {
         metadata: object("BackupTemplateMetadata", "Labels and annotations of the backups.", {
           labels: labels("Labels to add.", 32),
@@ -235,7 +254,7 @@ export const SCHEDULE_STATUS: ObjectNode = object(
     observedGeneration: observedGeneration(),
     lastScheduleTime: time("Scheduled time of the last backup."),
     nextScheduleTime: time("When the next backup is due."),
-    lastSuccessTime: time("When a backup was last complete."),
+    lastSuccessTime: time("When a backup last completed successfully."),
     lastBackup: string("Name of the newest QuorateBackup.", WORD),
     lastRevision: int64("Revision of the newest complete backup.", { minimum: 0 }),
     active: list("Names of the unfinished backups.", string("Name of a QuorateBackup.", WORD), {
@@ -243,9 +262,12 @@ export const SCHEDULE_STATUS: ObjectNode = object(
       keys: [],
     }),
     kept: int32("Number of complete backups of this schedule.", { minimum: 0 }),
-    missed: int32("Scheduled times without a backup since the last one.", { minimum: 0 }),
-    message: string("What the schedule waits for, or why the last backup failed.", TEXT),
-    conditions: conditions("Ready, Reconciling, Stalled."),
+    missed: int32(
+      "Number of scheduled times that have passed without a backup since the last one.",
+      { minimum: 0 },
+    ),
+    message: string("What the schedule is waiting for, or why the last backup failed.", TEXT),
+    conditions: conditions("Conditions of the schedule: Ready, Reconciling, and Stalled."),
   },
 );
 
@@ -254,7 +276,7 @@ const ENDPOINT: Pattern = {
   says: 'must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"',
 };
 
-const s3: ObjectNode = object("S3StoreSpec", "A bucket of Amazon S3 or a compatible store.", {
+const s3: ObjectNode = object("S3StoreSpec", "A bucket in Amazon S3 or an S3-compatible store.", {
   bucket: string("Name of the bucket.", {
     required: true,
     minLength: 3,
@@ -264,62 +286,68 @@ const s3: ObjectNode = object("S3StoreSpec", "A bucket of Amazon S3 or a compati
       says: "must be the name of a bucket: lowercase letters, digits, hyphens and dots",
     },
   }),
-  region: string("Region; stores without regions ignore it.", {
+  region: string("Region of the bucket. Stores that have no regions ignore this field.", {
     value: "us-east-1",
     minLength: 1,
     maxLength: 64,
     pattern: { regex: "^[A-Za-z0-9-]+$", says: "must be a region, such as eu-central-1" },
   }),
-  endpoint: string("URL of the store; absent: Amazon's for the region.", {
+  endpoint: string("URL of the store. Defaults to Amazon's endpoint for the region.", {
     maxLength: 512,
     pattern: ENDPOINT,
   }),
   forcePathStyle: boolean(
-    "Put the bucket into the path instead of the host name. Most stores other than Amazon's need it.",
+    "If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this.",
     { value: false },
   ),
   checksums: choice(
-    "Kind of checksum: WhenRequired sends an MD5, which all stores know; WhenSupported a CRC32, as Amazon's own clients do.",
+    "Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends CRC32, as Amazon's own clients do.",
     ["WhenRequired", "WhenSupported"],
     { value: "WhenRequired" },
   ),
   caSecretRef: localReference(
-    "A Secret whose key ca.crt holds the certificate authorities of the endpoint; absent: the public ones.",
+    "A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate authorities.",
   ),
   credentialsSecretRef: localReference(
-    "A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN; absent: the credentials of the Job's environment.",
+    "A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, the Job uses the credentials from its environment.",
   ),
   serviceAccountName: dnsSubdomain(
-    "ServiceAccount of the Jobs, if it carries the credentials; absent: one without rights.",
+    "Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an account without permissions.",
   ),
-  storageClass: string("Storage class of the files; absent: the store's standard class.", {
-    minLength: 1,
-    maxLength: 64,
-    pattern: {
-      regex: "^[A-Z][A-Z0-9_-]*$",
-      says: "must be a storage class, such as STANDARD_IA",
-    },
-    rules: [
-      {
-        rule: "!(self in ['GLACIER', 'DEEP_ARCHIVE'])",
-        message:
-          "must be a class whose files can be read at once, such as GLACIER_IR: a backup is read back, and a restore cannot wait for hours",
+  storageClass: string(
+    "Storage class of the uploaded files. Defaults to the store's standard class.",
+    {
+      minLength: 1,
+      maxLength: 64,
+      pattern: {
+        regex: "^[A-Z][A-Z0-9_-]*$",
+        says: "must be a storage class, such as STANDARD_IA",
       },
-    ],
-  }),
+      rules: [
+        {
+          rule: "!(self in ['GLACIER', 'DEEP_ARCHIVE'])",
+          message:
+            "must be a class whose files can be read at once, such as GLACIER_IR: a backup is read back, and a restore cannot wait for hours",
+        },
+      ],
+    },
+  ),
   encryption: object(
     "S3Encryption",
-    "How the store encrypts the files; absent: as the bucket says.",
+    "Server-side encryption of the uploaded files. Defaults to the bucket's setting.",
     {
       algorithm: choice(
-        "AES256: with keys of the store; aws:kms and aws:kms:dsse: with a key of the key management service.",
+        "Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key management service.",
         ["AES256", "aws:kms", "aws:kms:dsse"],
         { value: "aws:kms" },
       ),
-      kmsKeyID: string("ARN or id of the key; absent: the bucket's, or Amazon's own.", {
-        minLength: 1,
-        maxLength: 2048,
-      }),
+      kmsKeyID: string(
+        "ARN or ID of the KMS key. Defaults to the bucket's key, or else to the key that Amazon manages.",
+        {
+          minLength: 1,
+          maxLength: 2048,
+        },
+      ),
     },
     {
       rules: [
@@ -333,14 +361,14 @@ const s3: ObjectNode = object("S3StoreSpec", "A bucket of Amazon S3 or a compati
   ),
   objectLock: object(
     "S3ObjectLock",
-    "Protects the files from deletion. The bucket must have Object Lock. Absent: as the bucket says.",
+    "Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's setting.",
     {
       mode: choice(
-        "In mode Governance, users with a special permission can still delete them; in mode Compliance no user can.",
+        "Retention mode. With Governance, users who have a special permission can still delete the files. With Compliance, nobody can.",
         ["Governance", "Compliance"],
         { value: "Governance" },
       ),
-      days: int32("How long, from the upload on.", {
+      days: int32("Number of days for which a file is locked after its upload.", {
         required: true,
         minimum: 1,
         maximum: 36500,
@@ -351,7 +379,7 @@ const s3: ObjectNode = object("S3StoreSpec", "A bucket of Amazon S3 or a compati
 
 const gcs: ObjectNode = object(
   "GCSStoreSpec",
-  "A bucket of Google Cloud Storage. It decides on storage class, encryption and retention.",
+  "A bucket in Google Cloud Storage. The bucket's own settings determine the storage class, encryption, and retention.",
   {
     bucket: string("Name of the bucket.", {
       required: true,
@@ -362,18 +390,18 @@ const gcs: ObjectNode = object(
         says: "must be the name of a bucket, without gs://: lowercase letters, digits, hyphens, underscores and dots",
       },
     }),
-    endpoint: string("URL of the service; absent: Google's public one.", {
+    endpoint: string("URL of the service. Defaults to Google's public endpoint.", {
       maxLength: 512,
       pattern: ENDPOINT,
     }),
     credentialsSecretRef: localReference(
-      "A Secret whose key credentials.json holds the key of a Google service account; absent: the Jobs log in as their ServiceAccount.",
+      "A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.",
     ),
     serviceAccountName: dnsSubdomain(
-      "ServiceAccount of the Jobs, if it may use the bucket; absent: one without rights.",
+      "Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.",
     ),
     workloadIdentityProvider: string(
-      "Outside of GKE: the provider of Workload Identity Federation that knows this Kubernetes.",
+      "The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE.",
       {
         maxLength: 256,
         pattern: {
@@ -398,7 +426,7 @@ const gcs: ObjectNode = object(
 
 const azure: ObjectNode = object(
   "AzureStoreSpec",
-  "A container of Azure Blob Storage. It decides on access tier, encryption and immutability.",
+  "A container in Azure Blob Storage. The container's own settings determine the access tier, encryption, and immutability.",
   {
     account: string("Name of the storage account.", {
       required: true,
@@ -418,22 +446,25 @@ const azure: ObjectNode = object(
         says: "must be the name of a container: lowercase letters, digits and single hyphens",
       },
     }),
-    endpoint: string("URL of the account; absent: https://ACCOUNT.blob.core.windows.net.", {
-      maxLength: 512,
-      pattern: ENDPOINT,
-    }),
+    endpoint: string(
+      "URL of the storage account. Defaults to https://ACCOUNT.blob.core.windows.net.",
+      {
+        maxLength: 512,
+        pattern: ENDPOINT,
+      },
+    ),
     credentialsSecretRef: localReference(
-      "A Secret whose key AZURE_STORAGE_KEY holds an access key of the account; absent: the Jobs log in as their ServiceAccount.",
+      "A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.",
     ),
     serviceAccountName: dnsSubdomain(
-      "ServiceAccount of the Jobs, if Microsoft Entra Workload ID lets it use the container; absent: one without rights.",
+      "Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.",
     ),
   },
 );
 
 export const STORE_SPEC: ObjectNode = object(
   "QuorateBackupStoreSpec",
-  "Where snapshots are kept: s3, gcs or azure.",
+  "Where snapshots are stored. Set exactly one of s3, gcs, and azure.",
   { s3, gcs, azure },
   {
     required: true,
@@ -452,7 +483,7 @@ export const STORE_STATUS: ObjectNode = object(
   "Whether the store can be used.",
   {
     observedGeneration: observedGeneration(),
-    message: string("What is missing.", TEXT),
-    conditions: conditions("Ready, Stalled."),
+    message: string("Why the store cannot be used.", TEXT),
+    conditions: conditions("Conditions of the store: Ready and Stalled."),
   },
 );

@@ -36,7 +36,7 @@ function condition(type: string, field: "status" | "reason"): string {
   return `.status.conditions[?(@.type=="${type}")].${field}`;
 }
 
-const AGE = column("Age", ".metadata.creationTimestamp", "Time since its creation.", {
+const AGE = column("Age", ".metadata.creationTimestamp", "Time since the object was created.", {
   type: "date",
 });
 const WIDE = { priority: 1 } as const;
@@ -58,14 +58,14 @@ const CLUSTER: ResourceSchema = {
       condition("Ready", "status"),
       "Whether all members are healthy and match the spec.",
     ),
-    column("Status", condition("Ready", "reason"), "Why it is ready or not."),
+    column("Status", condition("Ready", "reason"), "Reason of the Ready condition."),
     column("Replicas", ".spec.replicas", "Desired number of members.", { type: "integer" }),
     column("Version", ".status.version", "Lowest version of a running member."),
     column("Leader", ".status.leader", "Name of the leader."),
     column("Members", ".status.readyMembers", "Ready members, and the desired number."),
     AGE,
     column("DB Size", ".status.dbSize", "Size of the largest database.", WIDE),
-    column("Quota", ".status.dbQuota", "Size above which writes are refused.", WIDE),
+    column("Quota", ".status.dbQuota", "Database size above which writes are rejected.", WIDE),
     column("Last Backup", ".status.backup.lastSuccess", "Time since the newest backup.", {
       type: "date",
       priority: 1,
@@ -83,18 +83,18 @@ const BACKUP: ResourceSchema = {
   resource: QUORATE_BACKUP,
   singular: "quoratebackup",
   shortNames: ["qb"],
-  doc: "One snapshot of a cluster, in a store or on a volume. It stays when the cluster is deleted.",
+  doc: "A single snapshot of a cluster, in an object store or on a volume. A backup is kept when its cluster is deleted.",
   spec: BACKUP_SPEC,
   status: BACKUP_STATUS,
   rules: [nameRule(REQUEST_NAME_MAX, "the name of a Job is made from it")],
   columns: [
     column("Cluster", ".spec.clusterRef.name", "The cluster to back up."),
-    column("Phase", ".status.phase", "Phase."),
+    column("Phase", ".status.phase", "Current phase."),
     column("Revision", ".status.revision", "Revision of the snapshot.", { type: "integer" }),
     column("Size", ".status.storedBytes", "Bytes stored.", { type: "integer" }),
     AGE,
-    column("URI", ".status.uri", "Where the file is.", WIDE),
-    column("Message", ".status.message", "What it waits for, or why it failed.", WIDE),
+    column("URI", ".status.uri", "Location of the snapshot.", WIDE),
+    column("Message", ".status.message", "What the object is waiting for, or why it failed.", WIDE),
   ],
   selectable: [".spec.clusterRef.name"],
 };
@@ -103,21 +103,26 @@ const SCHEDULE: ResourceSchema = {
   resource: QUORATE_BACKUP_SCHEDULE,
   singular: "quoratebackupschedule",
   shortNames: ["qbs"],
-  doc: "Makes QuorateBackups regularly, and deletes old ones.",
+  doc: "Creates QuorateBackups on a schedule, and deletes old ones.",
   spec: SCHEDULE_SPEC,
   status: SCHEDULE_STATUS,
   rules: [nameRule(36, "the names of its backups are made from it and the time")],
   columns: [
-    column("Schedule", ".spec.schedule", "When."),
+    column("Schedule", ".spec.schedule", "The schedule, in cron format."),
     column("Cluster", ".spec.backupTemplate.spec.clusterRef.name", "The cluster to back up."),
-    column("Suspend", ".spec.suspend", "Whether it is suspended.", { type: "boolean" }),
+    column("Suspend", ".spec.suspend", "Whether the schedule is suspended.", { type: "boolean" }),
     column("Last Success", ".status.lastSuccessTime", "Time since the newest backup.", {
       type: "date",
     }),
     column("Kept", ".status.kept", "Number of complete backups.", { type: "integer" }),
     AGE,
     column("Next", ".status.nextScheduleTime", "When the next backup is due.", WIDE),
-    column("Message", ".status.message", "What it waits for, or why the last backup failed.", WIDE),
+    column(
+      "Message",
+      ".status.message",
+      "What the schedule is waiting for, or why the last backup failed.",
+      WIDE,
+    ),
   ],
   selectable: [".spec.backupTemplate.spec.clusterRef.name"],
 };
@@ -131,11 +136,11 @@ const STORE: ResourceSchema = {
   status: STORE_STATUS,
   rules: [],
   columns: [
-    column("Ready", condition("Ready", "status"), "Whether it can be used."),
+    column("Ready", condition("Ready", "status"), "Whether the store can be used."),
     column("Bucket", ".spec.s3.bucket", "Name of the bucket."),
     column("Endpoint", ".spec.s3.endpoint", "URL of the service."),
     AGE,
-    column("Message", ".status.message", "What is missing.", WIDE),
+    column("Message", ".status.message", "Why the object is not ready.", WIDE),
   ],
 };
 
@@ -143,15 +148,15 @@ const TASK: ResourceSchema = {
   resource: QUORATE_TASK,
   singular: "quoratetask",
   shortNames: ["qt"],
-  doc: "An action that runs once. A GitOps tool that applies it again does not repeat it.",
+  doc: "An action that runs once on a cluster. The action does not run again if a GitOps tool reapplies the task.",
   spec: TASK_SPEC,
   status: TASK_STATUS,
   rules: [nameRule(REQUEST_NAME_MAX, "the names of what it makes are made from it")],
   columns: [
     column("Cluster", ".spec.clusterRef.name", "The cluster of the task."),
-    column("Phase", ".status.phase", "Phase."),
+    column("Phase", ".status.phase", "Current phase."),
     AGE,
-    column("Message", ".status.message", "What it waits for, or why it failed.", WIDE),
+    column("Message", ".status.message", "What the object is waiting for, or why it failed.", WIDE),
   ],
   selectable: [".spec.clusterRef.name"],
 };
@@ -160,7 +165,7 @@ const USER: ResourceSchema = {
   resource: QUORATE_USER,
   singular: "quorateuser",
   shortNames: ["qu"],
-  doc: "A user of a cluster, with its permissions and a Secret from which an application logs in.",
+  doc: "A user of a cluster, with its permissions and a Secret that an application uses to log in.",
   spec: USER_SPEC,
   status: USER_STATUS,
   rules: [
@@ -176,7 +181,7 @@ const USER: ResourceSchema = {
     column("Ready", condition("Ready", "status"), "Whether an application can log in."),
     column("Secret", ".status.secretName", "The Secret for applications."),
     AGE,
-    column("Message", ".status.message", "What is missing.", WIDE),
+    column("Message", ".status.message", "Why the object is not ready.", WIDE),
   ],
   selectable: [".spec.clusterRef.name"],
 };

@@ -21,12 +21,12 @@ export function hostNames(doc: string): ListNode {
 const TAKEN = ["client", "peers"];
 
 export const listeners: ListNode = list(
-  "Further Services through which clients reach the members, such as from outside of Kubernetes.",
+  "Additional Services through which clients reach the members, for example from outside Kubernetes.",
   object(
     "ListenerSpec",
-    "One Service, or with memberHostName also one for each member.",
+    "An additional Service. If memberHostName is set, each member also gets a Service of its own.",
     {
-      name: dnsLabel("Its Service is <cluster>-<name>.", {
+      name: dnsLabel("Name of the listener. Its Service is named <cluster>-<name>.", {
         required: true,
         maxLength: 15,
         rules: [
@@ -39,9 +39,11 @@ export const listeners: ListNode = list(
       type: choice("Type of the Service.", ["ClusterIP", "NodePort", "LoadBalancer"], {
         value: "LoadBalancer",
       }),
-      hostNames: hostNames("Names by which clients reach it. The members' certificate gets them."),
+      hostNames: hostNames(
+        "Host names by which clients reach the listener. They are added to the members' certificate.",
+      ),
       memberHostName: string(
-        "For clients that must reach each member by itself: its name, with {ordinal} for the number of its pod. Each member then has a Service <cluster>-<name>-<ordinal>.",
+        "Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.",
         {
           maxLength: 200,
           pattern: {
@@ -51,12 +53,14 @@ export const listeners: ListNode = list(
         },
       ),
       gateways: list(
-        "Gateways that pass TLS on to the members by these names: for each name there is a TLSRoute of the Gateway API.",
-        opaque("A ParentReference, such as name, namespace and sectionName."),
+        "Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name.",
+        opaque(
+          "A Gateway API ParentReference, with fields such as name, namespace, and sectionName.",
+        ),
         { maxItems: 8 },
       ),
       annotations: addedAnnotations(
-        "Annotations of its Services. {ordinal} and {host} in a value stand for the member's number and name.",
+        "Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and {host} with its host name.",
       ),
       ...SERVICE_FIELDS,
     },
@@ -74,7 +78,7 @@ export const listeners: ListNode = list(
 );
 
 export const allowedClients: ListNode = list(
-  "Pods, namespaces and networks that may reach the client port; absent: all. Members, the operator and the Jobs of backups always may. Needs networkPolicy: Enabled.",
-  opaque("A NetworkPolicyPeer: podSelector, namespaceSelector or ipBlock."),
+  "Pods, namespaces, and networks that can reach the client port. If omitted, any client can. Members, the operator, and backup Jobs are always allowed. Requires networkPolicy to be Enabled.",
+  opaque("A NetworkPolicyPeer, with a podSelector, a namespaceSelector, or an ipBlock."),
   { maxItems: 32 },
 );

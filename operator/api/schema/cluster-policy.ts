@@ -11,11 +11,13 @@ export const scheduling: ObjectNode = object(
   "How members are spread over nodes and zones.",
   {
     hosts: choice(
-      "Members run on different nodes. Required: a member without a node of its own does not start.",
+      "Whether members run on different nodes. With Required, a member stays pending until it has a node of its own.",
       SPREAD,
       { value: "Preferred" },
     ),
-    zones: choice("Members are spread evenly over zones.", SPREAD, { value: "Preferred" }),
+    zones: choice("Whether members are spread evenly across zones.", SPREAD, {
+      value: "Preferred",
+    }),
   },
   { value: {} },
 );
@@ -32,7 +34,7 @@ function reservedKeys(what: string, prefixes: readonly string[]): readonly Rule[
 
 export const podTemplate: ObjectNode = object(
   "PodTemplateSpec",
-  "Merged into the pods of the members. It cannot change the operator's names, ports, probes and volumes.",
+  "Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the operator sets.",
   {
     metadata: object("PodTemplateMetadata", "Labels and annotations to add.", {
       labels: {
@@ -45,8 +47,7 @@ export const podTemplate: ObjectNode = object(
       },
     }),
     spec: opaque(
-      "A partial PodSpec as Kubernetes defines it: resources, nodeSelector, tolerations, priorityClassName, sidecars and " +
-        "so on. The member's container is named quorate.",
+      "A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The member's container is named quorate.",
     ),
   },
 );
@@ -56,18 +57,17 @@ const CLOCK = "([01][0-9]|2[0-3]):[0-5][0-9]";
 
 export const update: ObjectNode = object(
   "UpdateSpec",
-  "When pods restart for a change: one at a time, the leader last.",
+  "Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last.",
   {
     strategy: choice(
-      "Manual: the operator restarts no pod for a change. A pod that you delete starts with the change.",
+      "Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it.",
       ["Automatic", "Manual"],
       { value: "Automatic" },
     ),
     windows: list(
-      "When pods may restart for a change; none: always.",
+      "Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time.",
       string(
-        'Days and a time of day: "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", "* 03:00-04:00". A window that ends before it begins ' +
-          "ends on the next day.",
+        'Days and a time range, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", or "* 03:00-04:00". If the end is earlier than the start, the window ends on the next day.',
         {
           maxLength: 32,
           pattern: {
@@ -92,17 +92,17 @@ export const update: ObjectNode = object(
 
 export const repair: ObjectNode = object(
   "RepairSpec",
-  "What the operator repairs by itself.",
+  "Controls which failures the operator repairs automatically.",
   {
     mode: choice(
-      "Manual: the operator reports problems and repairs nothing.",
+      "Whether the operator repairs members. With Manual, the operator only reports problems.",
       ["Automatic", "Manual"],
       {
         value: "Automatic",
       },
     ),
     notReadyAfter: duration(
-      "How long a member may be unready before its pod is recreated: from 30s to 24h.",
+      "How long a member can be unready before its pod is recreated. Must be between 30s and 24h.",
       {
         value: "5m",
         rules: [
@@ -114,7 +114,7 @@ export const repair: ObjectNode = object(
       },
     ),
     maxRecreates: int32(
-      "How often the pod of an unready member is recreated before the member is replaced.",
+      "How many times the pod of an unready member is recreated before the member is replaced.",
       {
         value: 3,
         minimum: 0,
@@ -122,12 +122,12 @@ export const repair: ObjectNode = object(
       },
     ),
     onDataLoss: choice(
-      "For a member with a lost, empty or damaged disk, while the others are a quorum. Replace: an empty member joins in its place.",
+      "What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member joins in its place.",
       ["Replace", "Manual"],
       { value: "Replace" },
     ),
     onQuorumLoss: choice(
-      "If a majority is lost, the operator does nothing until you create a QuorateTask recoverQuorum.",
+      "What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a recoverQuorum QuorateTask.",
       ["Manual"],
       { value: "Manual" },
     ),
@@ -137,10 +137,10 @@ export const repair: ObjectNode = object(
 
 export const disruption: ObjectNode = object(
   "DisruptionSpec",
-  "Protection while nodes are drained.",
+  "Protects the cluster while nodes are drained.",
   {
     podDisruptionBudget: choice(
-      "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is being deleted.",
+      "With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has a budget only while its claim is being deleted.",
       ["Auto", "Disabled"],
       { value: "Auto" },
     ),
@@ -150,7 +150,7 @@ export const disruption: ObjectNode = object(
 
 export const clientService: ObjectNode = object(
   "ClientServiceSpec",
-  "The Service <name>-client.",
+  "Settings for the Service <name>-client, which clients connect to.",
   {
     type: choice("Type of the Service.", ["ClusterIP", "NodePort", "LoadBalancer"], {
       value: "ClusterIP",
@@ -167,33 +167,44 @@ export const clientService: ObjectNode = object(
 
 export const monitoring: ObjectNode = object(
   "MonitoringSpec",
-  "Objects for the Prometheus operator, if it is installed.",
+  "Objects to create for the Prometheus Operator, if it is installed.",
   {
-    podMonitor: choice("A PodMonitor for the members.", ["IfAvailable", "Disabled"], {
-      value: "IfAvailable",
-    }),
-    rules: choice("A PrometheusRule with the alerts.", ["IfAvailable", "Disabled"], {
-      value: "IfAvailable",
-    }),
-    labels: labels("Labels by which your Prometheus selects both.", 16),
+    podMonitor: choice(
+      "Whether to create a PodMonitor for the members.",
+      ["IfAvailable", "Disabled"],
+      {
+        value: "IfAvailable",
+      },
+    ),
+    rules: choice(
+      "Whether to create a PrometheusRule with the cluster's alerts.",
+      ["IfAvailable", "Disabled"],
+      {
+        value: "IfAvailable",
+      },
+    ),
+    labels: labels(
+      "Labels to add to the PodMonitor and the PrometheusRule, so that your Prometheus selects them.",
+      16,
+    ),
   },
   { value: {} },
 );
 
 export const unsafe: ObjectNode = object(
   "UnsafeSpec",
-  "Settings that are rejected unless you name them here.",
+  "Allows settings that are unsafe in production.",
   {
     evenReplicas: boolean(
-      "Allows an even number of replicas, which survives no more failures than one member fewer.",
+      "Allows an even number of replicas. Four members tolerate no more failures than three.",
       { value: false },
     ),
     plaintext: boolean(
-      "No TLS for clients or between members. It can change while the cluster runs: pods restart twice, one at a time.",
+      "Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod restarts twice, one at a time.",
       { value: false },
     ),
     acceptPlaintext: boolean(
-      "Clients without TLS are served too, and need no certificate. For the time in which clients move to TLS or away from it.",
+      "Also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.",
       { value: false },
     ),
   },

@@ -49,9 +49,9 @@ export const accessModeStays: Rule = {
 
 export const image: ObjectNode = object(
   "ImageSpec",
-  "Where the image of the members comes from. Its tag is the version.",
+  "The container image of the members. Its tag is spec.version.",
   {
-    repository: string("Repository without a tag; absent: that of the operator.", {
+    repository: string("Image repository, without a tag. Defaults to the operator's repository.", {
       minLength: 1,
       maxLength: 512,
       pattern: {
@@ -60,7 +60,7 @@ export const image: ObjectNode = object(
       },
     }),
     digest: string(
-      "Digest of the image, which the nodes pull instead of the tag. It needs spec.version, and both must change together.",
+      "Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together.",
       {
         maxLength: 71,
         pattern: {
@@ -70,7 +70,7 @@ export const image: ObjectNode = object(
       },
     ),
     pullPolicy: choice(
-      "When the kubelet pulls the image; absent: IfNotPresent, but Never for the default repository of the chart, which the project does not own.",
+      "Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not own, it defaults to Never.",
       ["IfNotPresent", "Always", "Never"],
       { implied: "IfNotPresent" },
     ),
@@ -85,10 +85,10 @@ export const image: ObjectNode = object(
 
 export const storage: ObjectNode = object(
   "StorageSpec",
-  "The volume of each member.",
+  "The persistent volume of each member.",
   {
     size: quantity(
-      "Size of each volume, more than twice server.quotaBackend. Volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.",
+      "Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.",
       {
         required: true,
         rules: sizeRules("256Mi", "a smaller volume has no room for the log and snapshots"),
@@ -98,27 +98,35 @@ export const storage: ObjectNode = object(
       "StorageClass of the volumes. Defaults to the default class for a new cluster, and to the current class afterward. A change takes effect only through a moveVolumes QuorateTask.",
     ),
     volumeAttributesClassName: dnsSubdomain(
-      "VolumeAttributesClass of the volumes, such as one with more IOPS. Changed in place; absent: the operator does not change it.",
+      "VolumeAttributesClass of the volumes, for example one with more IOPS. A change is applied in place. If omitted, the operator leaves the class unchanged.",
     ),
     accessMode: choice(
-      "ReadWriteOncePod lets only one pod use the volume; absent: that mode for CSI volumes, and ReadWriteOnce for others. A cluster keeps the mode that it was created with, which is status.accessMode.",
+      "Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A cluster keeps the mode that it was created with, which status.accessMode shows.",
       ACCESS_MODES,
       { implied: "ReadWriteOncePod" },
     ),
-    labels: addedLabels("Labels of the claims."),
+    labels: addedLabels("Labels to add to the PersistentVolumeClaims."),
     annotations: addedAnnotations(
-      "Annotations of the claims, for tools that grow or back up volumes.",
+      "Annotations to add to the PersistentVolumeClaims, for example for tools that resize or back up volumes.",
     ),
     retention: object(
       "RetentionSpec",
-      "What happens to volumes that no member needs any more.",
+      "What happens to volumes that are no longer needed.",
       {
-        onScaleIn: choice("The volume of a removed member.", ["Delete", "Retain"], {
-          value: "Delete",
-        }),
-        onDelete: choice("All volumes, when the cluster is deleted.", ["Retain", "Delete"], {
-          value: "Retain",
-        }),
+        onScaleIn: choice(
+          "What happens to the volume of a member that is removed when the cluster scales down.",
+          ["Delete", "Retain"],
+          {
+            value: "Delete",
+          },
+        ),
+        onDelete: choice(
+          "What happens to the volumes when the cluster is deleted.",
+          ["Retain", "Delete"],
+          {
+            value: "Retain",
+          },
+        ),
       },
       { value: {} },
     ),
@@ -139,7 +147,7 @@ export const storage: ObjectNode = object(
 
 const autoCompaction: ObjectNode = object(
   "AutoCompactionSpec",
-  "How much history is kept.",
+  "Automatic compaction, which limits how much history is kept.",
   {
     mode: choice(
       "Whether retention is a time or a number of revisions.",
@@ -147,7 +155,7 @@ const autoCompaction: ObjectNode = object(
       { value: "Periodic" },
     ),
     retention: string(
-      'With Periodic a duration such as "5m", with Revision a number such as "10000"; "0" keeps everything.',
+      'How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number of revisions such as "10000". "0" keeps all history.',
       { value: "5m", minLength: 1, maxLength: 32 },
     ),
   },
@@ -174,31 +182,35 @@ const autoCompaction: ObjectNode = object(
 export const PREFIX_LIMIT_BYTES_MIN = 1024;
 
 const prefixLimits: ReturnType<typeof list> = list(
-  "Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the members, one at a time, so with update.windows it takes effect only in the next window.",
-  object("PrefixLimit", "Above its size, a prefix gets no new or clearly larger keys.", {
-    prefix: string('Beginning of the keys, such as "/registry/example.com/widgets/".', {
-      required: true,
-      minLength: 1,
-      maxLength: 512,
-      // A comma would end the item of the flag, and the kubelet expands `$(NAME)` in arguments.
-      pattern: {
-        regex: "^[!-#%-+.-~-]+$",
-        says: "must be printable ASCII without spaces, commas, or dollar signs",
-      },
-    }),
-    size: quantity(
-      'Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki.',
-      {
+  "Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.",
+  object(
+    "PrefixLimit",
+    "A size limit for one prefix. Above the limit, the cluster rejects writes that add keys under the prefix or make them noticeably larger.",
+    {
+      prefix: string('The key prefix, such as "/registry/example.com/widgets/".', {
         required: true,
-        minimum: PREFIX_LIMIT_BYTES_MIN,
-      },
-    ),
-  }),
+        minLength: 1,
+        maxLength: 512,
+        // A comma would end the item of the flag, and the kubelet expands `$(NAME)` in arguments.
+        pattern: {
+          regex: "^[!-#%-+.-~-]+$",
+          says: "must be printable ASCII without spaces, commas, or dollar signs",
+        },
+      }),
+      size: quantity(
+        'Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least 1Ki.',
+        {
+          required: true,
+          minimum: PREFIX_LIMIT_BYTES_MIN,
+        },
+      ),
+    },
+  ),
   { maxItems: 32, keys: ["prefix"] },
 );
 
 const extraArgs: ReturnType<typeof map> = map(
-  "Further flags of the members, without the leading hyphens. Flags that the operator sets itself are rejected.",
+  "Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are not allowed.",
   string("Value of the flag.", { maxLength: 1024 }),
   {
     maxProperties: 32,
@@ -221,20 +233,20 @@ const MILLISECONDS = "getMilliseconds()";
 
 export const server: ObjectNode = object(
   "ServerSpec",
-  "How the members run.",
+  "Settings of the members.",
   {
     quotaBackend: quantity(
-      "Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size.",
+      "Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of storage.size.",
       { rules: sizeRules("16Mi", "a smaller database is full at once") },
     ),
     prefixLimits,
     autoCompaction,
     heartbeatInterval: duration(
-      "Time between a leader's heartbeats. It may skip one for a follower that has just answered.",
+      "Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded.",
       { value: "100ms" },
     ),
     electionTimeout: duration(
-      "Time without a leader before an election: at least five heartbeats, at most 50s.",
+      "How long a follower waits for the leader before it starts an election. Must be at least five times heartbeatInterval, and at most 50s.",
       { value: "1s" },
     ),
     extraArgs,
@@ -266,10 +278,13 @@ export const server: ObjectNode = object(
 
 export const bootstrap: ObjectNode = object(
   "BootstrapSpec",
-  "First data of a new cluster. Read once, at its creation, and cannot be changed. To restore an existing cluster use a QuorateTask.",
+  "Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.",
   {
-    restoreFrom: restoreSource("Start with this snapshot instead of an empty store.", {
-      required: true,
-    }),
+    restoreFrom: restoreSource(
+      "The snapshot to start the cluster from, instead of an empty store.",
+      {
+        required: true,
+      },
+    ),
   },
 );

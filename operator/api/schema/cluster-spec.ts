@@ -67,19 +67,19 @@ const RULES: readonly Rule[] = [
 
 export const CLUSTER_SPEC: ObjectNode = object(
   "QuorateClusterSpec",
-  "The desired cluster.",
+  "The desired state of the cluster.",
   {
     replicas: int32(
-      "Number of members: odd, at most 7. 0 hibernates: pods stop, volumes stay, and a later number starts the cluster again.",
+      "Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again.",
       { value: 3, minimum: 0, maximum: 7 },
     ),
     version: string(
-      "Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was created. It rises by one minor version at a time.",
+      "Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the cluster was created. You can upgrade by one minor version at a time.",
       { maxLength: 64, pattern: QUORATE_VERSION },
     ),
     image,
     layoutRevision: string(
-      "Layout of the pods; absent: the newest when the cluster was created. A newer operator restarts no pod until this is raised.",
+      "Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer operator does not restart pods for its layout until you raise this value.",
       {
         maxLength: 8,
         pattern: {
@@ -91,12 +91,16 @@ export const CLUSTER_SPEC: ObjectNode = object(
     storage,
     server,
     tls,
-    auth: object("AuthSpec", "Authentication; absent: the operator does not change it.", {
-      rootSecretRef: localReference(
-        "A Secret whose key password holds the password of root. The operator sets it, and sets it again when the Secret changes.",
-        { required: true },
-      ),
-    }),
+    auth: object(
+      "AuthSpec",
+      "Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged.",
+      {
+        rootSecretRef: localReference(
+          "A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.",
+          { required: true },
+        ),
+      },
+    ),
     scheduling,
     podTemplate,
     jobTemplate,
@@ -113,12 +117,15 @@ export const CLUSTER_SPEC: ObjectNode = object(
     peerService,
     monitoring,
     networkPolicy: choice(
-      "Enabled: a NetworkPolicy lets only members reach the peer port.",
+      "Whether to create a NetworkPolicy that allows only members to reach the peer port.",
       ["Enabled", "Disabled"],
       { value: "Enabled" },
     ),
     unsafe,
-    paused: boolean("The operator changes nothing, and only updates the status.", { value: false }),
+    paused: boolean(
+      "If true, the operator makes no changes to the cluster, and only updates its status.",
+      { value: false },
+    ),
   },
   { required: true, rules: RULES },
 );

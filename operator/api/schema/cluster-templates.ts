@@ -47,17 +47,16 @@ function addedMetadata(doc: string): ObjectNode {
 }
 
 export const inheritedMetadata: ObjectNode = addedMetadata(
-  "Labels and annotations for every object that the operator makes for the cluster. A change restarts no member.",
+  "Labels and annotations to add to every object that the operator creates for the cluster. Changing them does not restart members.",
 );
 
 export const jobTemplate: ObjectNode = object(
   "JobTemplateSpec",
-  "Merged into the Jobs that back up, check and restore, and into the pod of the archive. Unless set here, they run on the same nodes as members.",
+  "Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default, these pods have the same node constraints as the members.",
   {
     metadata: addedMetadata("Labels and annotations of the Jobs and their pods."),
     spec: opaque(
-      "A partial PodSpec as Kubernetes defines it: nodeSelector, tolerations, priorityClassName, resources, env and so on. " +
-        "The container is named transfer.",
+      "A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's container is named transfer.",
     ),
   },
 );
@@ -66,13 +65,12 @@ export const jobTemplate: ObjectNode = object(
 export const SERVICE_FIELDS: ObjectNode["fields"] = {
   labels: addedLabels("Labels of the Service."),
   spec: opaque(
-    "A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy, loadBalancerSourceRanges and so on. " +
-      "The operator keeps the selector, and where its own ports lead.",
+    "A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.",
   ),
 };
 
 export const peerService: ObjectNode = object(
   "PeerServiceSpec",
-  "The headless Service <name>-peers, which gives each member its name.",
+  "Settings for the headless Service <name>-peers, which gives each member its DNS name.",
   { ...SERVICE_FIELDS, annotations: addedAnnotations("Annotations of the Service.") },
 );

@@ -27,7 +27,7 @@ function optionalDuration(doc: string, least: string): StringNode {
 
 const issuerRef: ObjectNode = object(
   "IssuerReference",
-  "The issuer.",
+  "The cert-manager issuer that signs the certificate.",
   {
     name: dnsSubdomain("Name of the issuer.", { required: true }),
     kind: string("Kind of the issuer.", {
@@ -45,14 +45,14 @@ const issuerRef: ObjectNode = object(
 
 const privateKey: ObjectNode = object(
   "CertificateKeySpec",
-  "The private key; absent: ECDSA with 256 bits.",
+  "Settings of the private key. Defaults to a 256-bit ECDSA key.",
   {
     algorithm: choice(
-      "Algorithm of the key. A role of Vault expects RSA unless it says otherwise.",
+      "Algorithm of the key. Vault roles require RSA by default.",
       ["ECDSA", "RSA"],
       { value: "ECDSA" },
     ),
-    size: int32("Bits; absent: 256 for ECDSA, 2048 for RSA.", {
+    size: int32("Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.", {
       minimum: 256,
       maximum: 8192,
     }),
@@ -70,11 +70,11 @@ const privateKey: ObjectNode = object(
 function certManager(): ObjectNode {
   return object(
     "CertManagerSpec",
-    "cert-manager: the operator creates a Certificate.",
+    "Gets the certificate from cert-manager. The operator creates a Certificate resource.",
     {
       issuerRef,
       commonName: string(
-        "Common name, if the issuer wants one, as Vault does. It is also a user name: the certificate can log in as this user.",
+        "Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.",
         {
           minLength: 1,
           maxLength: 64,
@@ -92,16 +92,16 @@ function certManager(): ObjectNode {
         { maxItems: 8 },
       ),
       duration: optionalDuration(
-        "How long a certificate is valid; absent: cert-manager's default, 90 days.",
+        "How long the certificate is valid. Defaults to cert-manager's default of 90 days.",
         "1h",
       ),
       renewBefore: optionalDuration(
-        "How long before its end it is renewed; absent: after two thirds of its time.",
+        "How long before expiry to renew the certificate. Defaults to a third of its lifetime.",
         "5m",
       ),
       privateKey,
       caSecretRef: localReference(
-        "A Secret whose ca.crt holds the issuer's CA, if the issuer does not return it. Needed for private CAs only.",
+        "A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does not return that certificate.",
       ),
     },
     {
@@ -119,16 +119,16 @@ function certManager(): ObjectNode {
 function issuer(): ObjectNode {
   return object(
     "IssuerSpec",
-    "Issuer of the members' certificates, one of three; absent: operatorCA.",
+    "Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.",
     {
       operatorCA: object(
         "OperatorCASpec",
-        "The operator's certificate authority for this cluster, in the Secret <name>-ca.",
+        "Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.",
         {},
       ),
       certManager: certManager(),
       secretRef: localReference(
-        "A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.",
+        "Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.",
       ),
     },
     {
@@ -146,20 +146,22 @@ function issuer(): ObjectNode {
 
 const client: ObjectNode = object(
   "ClientTLSSpec",
-  "Between clients and members.",
+  "TLS between clients and members.",
   {
     mode: choice(
-      "Mutual: clients must show a certificate. Server: only members do.",
+      "Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one.",
       ["Mutual", "Server"],
       { value: "Mutual" },
     ),
     issuer: issuer(),
     names: choice(
-      "Names of the members' certificate. All: the Services', localhost, loopback addresses and added names. Services: the Services' full names and added names. ExtraNames: only the names that extraNames and listeners add, since public CAs (ACME) sign no others; clients must then connect by one of them.",
+      "Which names the members' certificate contains. Every value includes the names from extraNames and listeners. All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must connect by one of your own names.",
       ["All", "Services", "ExtraNames"],
       { value: "All" },
     ),
-    extraNames: hostNames("Further DNS names and IP addresses by which clients reach the members."),
+    extraNames: hostNames(
+      "Additional DNS names and IP addresses by which clients reach the members.",
+    ),
   },
   {
     value: {},
@@ -174,7 +176,7 @@ const client: ObjectNode = object(
 
 const peer: ObjectNode = object(
   "PeerTLSSpec",
-  "Between members: always mutual.",
+  "TLS between members, which is always mutual.",
   { issuer: issuer() },
   { implied: {} },
 );
@@ -182,12 +184,12 @@ const peer: ObjectNode = object(
 /** Absent means the same as an empty object, unless `unsafe.plaintext` is true. */
 export const tls: ObjectNode = object(
   "TLSSpec",
-  "TLS; absent: for clients and between members, with certificates of the operator. It can change while the cluster runs.",
+  "TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You can change these settings while the cluster runs.",
   {
     client,
     peer,
     authorityOverlap: duration(
-      "When the certificate authority is replaced: how long both are trusted before members use certificates of the new one, and again before the old one is no longer trusted. Clients that do not reload the Secret <name>-client-tls must restart once in each of the two periods. At most 720h.",
+      "How long the old and the new certificate authority are both trusted when the authority is replaced. The operator waits this long before members switch to new certificates, and again before it removes the old authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must be at most 720h.",
       {
         value: "24h",
         rules: [

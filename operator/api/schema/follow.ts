@@ -10,7 +10,7 @@ const CLIENT_URL: Pattern = {
 
 function endpoints(options: { readonly required?: true } = {}): Node {
   return list(
-    "Client URLs of its members.",
+    "Client URLs of the source cluster's members.",
     string("A client URL.", { pattern: CLIENT_URL, minLength: 1, maxLength: 512 }),
     { minItems: 1, maxItems: 16, ...options },
   );
@@ -19,32 +19,36 @@ function endpoints(options: { readonly required?: true } = {}): Node {
 /** How to log in, which both kinds of clusters have. */
 const ACCESS: Readonly<Record<string, Node>> = {
   tlsSecretRef: localReference(
-    "A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate must be that of a root user if the cluster has authentication and no userSecretRef is set.",
+    "A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.",
   ),
   serverName: dnsSubdomain(
-    "Name in the certificates of that cluster; absent: the host of each URL.",
+    "The name to expect in the source cluster's certificates. Defaults to the host of each URL.",
   ),
   userSecretRef: localReference(
-    "A Secret with username and password, of a user with the role root.",
+    "A Secret with the keys username and password, for a user of the source cluster who has the root role.",
   ),
 };
 
-const etcd: ObjectNode = object("FollowedEtcd", "An etcd, version 3.4 or later.", {
-  endpoints: endpoints({ required: true }),
-  ...ACCESS,
-});
+const etcd: ObjectNode = object(
+  "FollowedEtcd",
+  "Follows an etcd cluster of version 3.4 or later.",
+  {
+    endpoints: endpoints({ required: true }),
+    ...ACCESS,
+  },
+);
 
 const cluster: ObjectNode = object(
   "FollowedCluster",
-  "A Quorate cluster.",
+  "Follows a Quorate cluster.",
   {
     clusterRef: localReference(
-      "A QuorateCluster of the same namespace. Its addresses and certificates are known.",
+      "A QuorateCluster in the same namespace. The operator finds its addresses and certificates.",
     ),
     endpoints: endpoints(),
     ...ACCESS,
     maxStaleness: duration(
-      "For read replicas: reads are refused when the data are older, which takes 2s at least. 0s: they are answered however old the data are.",
+      "For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s, or 0s for no limit.",
       { value: "0s" },
     ),
   },
@@ -66,7 +70,7 @@ const cluster: ObjectNode = object(
 
 export const follow: ObjectNode = object(
   "FollowSpec",
-  "Makes a new cluster a copy of another one that stays up to date, until it takes over. It then begins with the data of that one, and bootstrap has no effect. Absent: the cluster follows no other one.",
+  "Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from the source. If this field is set, bootstrap has no effect.",
   { etcd, cluster },
   {
     rules: [
@@ -81,17 +85,19 @@ export const follow: ObjectNode = object(
 
 export const FOLLOW_STATUS: ObjectNode = object(
   "FollowStatus",
-  "How far the cluster has followed the other one. Written at most once a minute; kubectl quorate follow shows the present.",
+  "How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for current values.",
   {
     phase: choice(
-      "Seeding: the first member gets a snapshot. Following: changes arrive. TooFarBehind: the other cluster no longer has what is needed next, so there will be a new snapshot. Diverged: the data differ. Switching: writes are about to move here. Done: this cluster takes writes.",
+      "Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed. Diverged means that the two clusters have different data. While Switching, writes are about to move to this cluster. Done means that this cluster accepts writes.",
       ["Seeding", "Following", "TooFarBehind", "Diverged", "Switching", "Done"],
       { required: true },
     ),
-    revision: int64("The last revision that this cluster has.", { minimum: 0 }),
-    asOf: time("The cluster has everything that was written to the other one until then."),
-    lagSeconds: int64("How long ago that was.", { minimum: 0 }),
+    revision: int64("The latest revision that this cluster has received.", { minimum: 0 }),
+    asOf: time("This cluster has everything that was written to the source up to this time."),
+    lagSeconds: int64("The number of seconds from asOf to the last update of this status.", {
+      minimum: 0,
+    }),
     hashEqualAt: time("When the data of both clusters were last compared and found equal."),
-    message: string("What is wrong.", { maxLength: 32768 }),
+    message: string("A description of the current problem, if there is one.", { maxLength: 32768 }),
   },
 );

@@ -116,15 +116,19 @@ export function annotations(doc: string, maxProperties: number): ReturnType<type
 
 /** Fields that say where an archive is, both for the cluster that writes it and for a restore that reads it. */
 export const ARCHIVE_PLACE: Readonly<Record<string, Node>> = {
-  storeRef: localReference("A QuorateBackupStore."),
-  pvc: object("ArchiveClaim", "A PersistentVolumeClaim of the same namespace.", {
-    claimName: dnsSubdomain("Name of the PersistentVolumeClaim.", { required: true }),
-  }),
+  storeRef: localReference("The QuorateBackupStore that holds the archive."),
+  pvc: object(
+    "ArchiveClaim",
+    "A PersistentVolumeClaim in the same namespace that holds the archive.",
+    {
+      claimName: dnsSubdomain("Name of the PersistentVolumeClaim.", { required: true }),
+    },
+  ),
   path: folder(
-    "Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a folder in it.",
+    "Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.",
   ),
   encryptionKeySecretRef: localReference(
-    "A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first one encrypts, all decrypt. Absent: the archive is not encrypted.",
+    "A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.",
   ),
 };
 
@@ -139,9 +143,11 @@ const archivedMoment: ObjectNode = object(
   "A moment in the archive of a cluster.",
   {
     ...ARCHIVE_PLACE,
-    cluster: dnsLabel("Name of the archived cluster; absent: that of the restored one."),
+    cluster: dnsLabel(
+      "Name of the archived cluster. Defaults to the name of the cluster that is being restored.",
+    ),
     clusterID: string(
-      "Id of the archived cluster: only its data and those of the clusters that it has replaced are restored. Absent: status.clusterID if a cluster is restored from its own archive; otherwise any in the folder.",
+      "ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.",
       {
         pattern: {
           regex: "^[0-9a-f]+$",
@@ -152,10 +158,10 @@ const archivedMoment: ObjectNode = object(
     ),
     at: object(
       "MomentSpec",
-      "The moment: time or revision; absent: the last one.",
+      "The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.",
       {
-        time: time("A time, such as 2026-12-19T10:14:59Z. What was written later is left out."),
-        revision: int64("A revision. It is the last one that is restored.", { minimum: 1 }),
+        time: time("The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out."),
+        revision: int64("The last revision to restore.", { minimum: 1 }),
       },
       {
         rules: [
@@ -179,14 +185,16 @@ const RESTORE_SOURCES = ["backupRef", "store", "pvc", "volumeSnapshot", "archive
  */
 export function restoreSource(doc: string, options: { readonly required?: true } = {}): ObjectNode {
   const sha256 = string(
-    "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked.",
+    "Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.",
     { pattern: SHA256, maxLength: 64 },
   );
   const store = object(
     "StoredSnapshot",
-    "A snapshot in a store: of a deleted QuorateBackup, or one that etcdctl saved.",
+    "A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.",
     {
-      storeRef: localReference("The QuorateBackupStore with the snapshot.", { required: true }),
+      storeRef: localReference("The QuorateBackupStore that holds the snapshot.", {
+        required: true,
+      }),
       key: string("Key of the snapshot in the bucket.", {
         required: true,
         minLength: 1,
@@ -195,7 +203,7 @@ export function restoreSource(doc: string, options: { readonly required?: true }
       sha256,
     },
   );
-  const pvc = object("ClaimedSnapshot", "A snapshot on a volume.", {
+  const pvc = object("ClaimedSnapshot", "A snapshot file on a volume.", {
     claimName: dnsSubdomain("Name of the PersistentVolumeClaim.", { required: true }),
     path: { ...folder("Path of the snapshot on the volume."), required: true },
     sha256,
@@ -206,11 +214,11 @@ export function restoreSource(doc: string, options: { readonly required?: true }
     "RestoreSource",
     doc,
     {
-      backupRef: localReference("A complete QuorateBackup."),
+      backupRef: localReference("A QuorateBackup that has completed."),
       store,
       pvc,
       volumeSnapshot: localReference(
-        "A VolumeSnapshot of a member's volume. Only a new cluster can begin with it.",
+        "A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.",
       ),
       archive: archivedMoment,
     },
@@ -227,12 +235,12 @@ export function conditions(doc: string): ListNode {
       minimum: 0,
     }),
     lastTransitionTime: time("When the status last changed.", { required: true }),
-    reason: string("Reason in one word, for programs.", {
+    reason: string("A CamelCase identifier for the cause of the condition, for programs to read.", {
       required: true,
       minLength: 1,
       maxLength: 1024,
     }),
-    message: string("Reason in a sentence, with what to do.", {
+    message: string("A human-readable description of the cause, and of what to do about it.", {
       required: true,
       maxLength: 32768,
     }),

@@ -27,33 +27,39 @@ function acknowledgement(doc: string): BooleanNode {
 const ACTIONS: Readonly<Record<string, Node>> = {
   defragment: object(
     "DefragmentAction",
-    "Return free space in the database files to the file system, one member at a time, the leader last.",
+    "Returns unused space in the database files to the file system. Members are defragmented one at a time, and the leader is last.",
     {
-      members: list("Names of the members' pods; absent: all.", dnsLabel("Name of a pod."), {
-        maxItems: 7,
-        minItems: 1,
-        keys: [],
-      }),
+      members: list(
+        "Names of the pods to defragment. Defaults to all members.",
+        dnsLabel("Name of a pod."),
+        {
+          maxItems: 7,
+          minItems: 1,
+          keys: [],
+        },
+      ),
     },
   ),
-  moveLeader: object("MoveLeaderAction", "Move the leadership.", {
-    to: dnsLabel("Pod of the new leader; absent: the member with the longest log."),
+  moveLeader: object("MoveLeaderAction", "Transfers leadership to another member.", {
+    to: dnsLabel(
+      "Name of the pod that becomes the leader. Defaults to the member with the longest log.",
+    ),
   }),
   replaceMember: object(
     "ReplaceMemberAction",
-    "Remove a member with its disk, and let an empty one join in its place. The others must be a quorum.",
-    { member: dnsLabel("Name of its pod.", { required: true }) },
+    "Removes a member and its volume, and adds a new member in its place. The other members must have a quorum.",
+    { member: dnsLabel("Name of the pod whose member is replaced.", { required: true }) },
   ),
   moveVolumes: object(
     "MoveVolumesAction",
-    "Replace the members in status.outdatedVolumes of the cluster, one at a time. An additional member first joins with a new volume. If it cannot, the task fails and removes nothing.",
+    "Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member joins on a new volume first. If that member cannot join, the task fails without removing anything.",
     {},
   ),
   downgrade: object(
     "DowngradeAction",
-    "Allow the previous minor version. Then set spec.version of the cluster to it.",
+    "Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.",
     {
-      version: string("A version of the previous minor version.", {
+      version: string("The version to downgrade to. Must belong to the previous minor version.", {
         required: true,
         maxLength: 64,
         pattern: QUORATE_VERSION,
@@ -62,24 +68,26 @@ const ACTIONS: Readonly<Record<string, Node>> = {
   ),
   recoverQuorum: object(
     "RecoverQuorumAction",
-    "Continue with the data of one member, after a majority was lost for good. The others join again with empty disks.",
+    "Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members rejoin with empty volumes.",
     {
       survivor: dnsLabel(
-        "Pod of the member whose data are kept: the one with the highest term and index.",
+        "Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest raftIndex.",
         { required: true },
       ),
       acknowledgeDataLoss: acknowledgement(
-        "Must be true: what the survivor does not have is lost.",
+        "Must be true, to confirm that writes which the survivor does not have are lost.",
       ),
     },
   ),
   restore: object(
     "RestoreAction",
-    "Replace the data of the cluster with a snapshot. It is checked first; then the members stop, and their disks are wiped.",
+    "Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members and erases their volumes.",
     {
-      from: restoreSource("The snapshot, or a moment in an archive.", { required: true }),
+      from: restoreSource("The snapshot to restore, or a moment in an archive.", {
+        required: true,
+      }),
       acknowledgeDataLoss: acknowledgement(
-        "Must be true: what was written since the snapshot is lost.",
+        "Must be true, to confirm that writes made after the snapshot are lost.",
       ),
     },
     {
@@ -111,11 +119,11 @@ function ofThisCluster(action: string, field: string, each = false): Rule {
 
 export const TASK_SPEC: ObjectNode = object(
   "QuorateTaskSpec",
-  "What to do: exactly one action. Cannot be changed: create another QuorateTask.",
+  "The task to run. Set exactly one action. Cannot be updated.",
   {
     clusterRef: localReference("The QuorateCluster to act on.", { required: true }),
     ttlSecondsAfterFinished: int32(
-      "How long the task is kept after it is complete or has failed.",
+      "How many seconds to keep the task after it has completed or failed.",
       {
         value: 3600,
         minimum: 0,
@@ -146,18 +154,16 @@ export const TASK_SPEC: ObjectNode = object(
 
 export const TASK_STATUS: ObjectNode = object("QuorateTaskStatus", "The state of the task.", {
   observedGeneration: observedGeneration(),
-  phase: choice("Phase of the task. Pending waits for another operation of the cluster.", [
-    "Pending",
-    "Running",
-    "Complete",
-    "Failed",
-  ]),
-  message: string("What it waits for, or why it failed.", { maxLength: 32768 }),
-  operationID: string("Id of the operation in status.operation of the cluster.", {
+  phase: choice(
+    "Phase of the task. A Pending task is waiting for another operation on the cluster to finish.",
+    ["Pending", "Running", "Complete", "Failed"],
+  ),
+  message: string("What the task is waiting for, or why it failed.", { maxLength: 32768 }),
+  operationID: string("ID of the task's operation, as shown in the cluster's status.operation.", {
     maxLength: 253,
   }),
-  startedAt: time("When it began."),
-  completedAt: time("When it was complete or failed."),
-  revision: int64("Revision of the store afterwards.", { minimum: 0 }),
-  conditions: conditions("Complete, Failed, Reconciling, Stalled."),
+  startedAt: time("When the task started."),
+  completedAt: time("When the task completed or failed."),
+  revision: int64("Revision of the store after the task.", { minimum: 0 }),
+  conditions: conditions("Conditions of the task: Complete, Failed, Reconciling, and Stalled."),
 });

@@ -18,17 +18,17 @@ function key(doc: string, options: { readonly required?: true } = {}): StringNod
 
 const permission: ObjectNode = object(
   "UserPermission",
-  "Access to a key, a prefix or a range.",
+  "Access to a key, a prefix, or a range. Set exactly one of them.",
   {
     key: key("A single key."),
-    prefix: string("All keys that begin with this. An empty prefix means every key.", {
+    prefix: string("All keys that begin with this prefix. An empty prefix matches every key.", {
       maxLength: KEY_LENGTH_MAX,
     }),
-    range: object("UserKeyRange", "All keys from `from` up to, but without, `end`.", {
+    range: object("UserKeyRange", "A range of keys, which includes `from` and excludes `end`.", {
       from: key("The first key.", { required: true }),
       end: key("The first key after the range.", { required: true }),
     }),
-    access: choice("What the user may do there.", ["Read", "Write", "ReadWrite"], {
+    access: choice("What the user can do with these keys.", ["Read", "Write", "ReadWrite"], {
       value: "ReadWrite",
     }),
   },
@@ -44,10 +44,10 @@ const permission: ObjectNode = object(
 
 export const USER_SPEC: ObjectNode = object(
   "QuorateUserSpec",
-  "The user, and what it may do.",
+  "The user and its permissions.",
   {
     clusterRef: localReference("The QuorateCluster that the user belongs to.", { required: true }),
-    userName: string("Name of the user in the cluster; absent: the name of this object.", {
+    userName: string("Name of the user in the cluster. Defaults to the name of this object.", {
       minLength: 1,
       maxLength: 64,
       pattern: {
@@ -63,25 +63,25 @@ export const USER_SPEC: ObjectNode = object(
       ],
     }),
     permissions: list(
-      "What the user may do. The operator keeps a role of its own for them.",
+      "The keys that the user can access. The operator creates a role for these permissions.",
       permission,
       { value: [], maxItems: 64 },
     ),
     roles: list(
-      "Further roles of the user, which you create yourself.",
+      "Additional roles to grant to the user. You must create these roles yourself.",
       string("Name of a role.", { minLength: 1, maxLength: 253 }),
       { value: [], maxItems: 32, keys: [] },
     ),
     credential: choice(
-      "How the user logs in. Certificate needs a cluster with tls.client.mode Mutual.",
+      "How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual.",
       ["Certificate", "Password"],
       { value: "Certificate" },
     ),
     passwordSecretRef: localReference(
-      "A Secret whose key password holds the password; absent: the operator generates one. Only with Password.",
+      "A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid only if credential is Password.",
     ),
     secretName: dnsSubdomain(
-      "Name of the Secret that the operator writes for applications; absent: the name of this object.",
+      "Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of this object.",
     ),
     deletionPolicy: choice(
       "What happens to the user in the cluster when this object is deleted.",
@@ -116,12 +116,14 @@ export const USER_SPEC: ObjectNode = object(
 export const USER_STATUS: ObjectNode = object("QuorateUserStatus", "The state of the user.", {
   observedGeneration: observedGeneration(),
   userName: string("Name of the user in the cluster.", { maxLength: 253 }),
-  secretName: string("Secret with what an application needs to log in.", { maxLength: 253 }),
+  secretName: string("Name of the Secret that an application uses to log in.", { maxLength: 253 }),
   credentialID: string(
-    "Identifies the credential that the cluster knows. If it changes, the operator sets the credential again.",
+    "Identifies the credential that is currently set in the cluster. The operator uses this value to detect that the credential has changed.",
     { maxLength: 253 },
   ),
-  certificateExpires: time("When the certificate ends. It is renewed before that."),
-  message: string("What is missing.", { maxLength: 32768 }),
-  conditions: conditions("Ready, Reconciling, Stalled."),
+  certificateExpires: time(
+    "When the user's certificate expires. The operator renews the certificate before then.",
+  ),
+  message: string("Why the user is not ready.", { maxLength: 32768 }),
+  conditions: conditions("Conditions of the user: Ready, Reconciling, and Stalled."),
 });

@@ -28,7 +28,7 @@ spec:
         - name: Schedule
           type: string
           jsonPath: .spec.schedule
-          description: When.
+          description: The schedule, in cron format.
         - name: Cluster
           type: string
           jsonPath: .spec.backupTemplate.spec.clusterRef.name
@@ -36,7 +36,7 @@ spec:
         - name: Suspend
           type: boolean
           jsonPath: .spec.suspend
-          description: Whether it is suspended.
+          description: Whether the schedule is suspended.
         - name: Last Success
           type: date
           jsonPath: .status.lastSuccessTime
@@ -48,7 +48,7 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-          description: Time since its creation.
+          description: Time since the object was created.
         - name: Next
           type: string
           jsonPath: .status.nextScheduleTime
@@ -57,14 +57,14 @@ spec:
         - name: Message
           type: string
           jsonPath: .status.message
-          description: What it waits for, or why the last backup failed.
+          description: What the schedule is waiting for, or why the last backup failed.
           priority: 1
       selectableFields:
         - jsonPath: .spec.backupTemplate.spec.clusterRef.name
       schema:
         openAPIV3Schema:
           type: object
-          description: Makes QuorateBackups regularly, and deletes old ones.
+          description: Creates QuorateBackups on a schedule, and deletes old ones.
           required:
             - spec
           x-kubernetes-validations:
@@ -86,7 +86,7 @@ spec:
                 schedule:
                   type: string
                   maxLength: 128
-                  description: 'Time of the backups: five fields as in cron, "0 */6 * * *", or @hourly, @daily, @weekly, @monthly, @yearly.'
+                  description: When to take backups, in cron format, such as "0 */6 * * *". You can also use @hourly, @daily, @weekly, @monthly, or @yearly.
                   x-kubernetes-validations:
                     - rule: self.matches('^(@(hourly|daily|midnight|weekly|monthly|yearly|annually)|(\\*(/([1-9]|[1-5][0-9]))?|([0-5]?[0-9])(-([0-5]?[0-9])(/([1-9]|[1-5][0-9]))?)?)(,(\\*(/([1-9]|[1-5][0-9]))?|([0-5]?[0-9])(-([0-5]?[0-9])(/([1-9]|[1-5][0-9]))?)?))* +(\\*(/([1-9]|1[0-9]|2[0-3]))?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/([1-9]|1[0-9]|2[0-3]))?)?)(,(\\*(/([1-9]|1[0-9]|2[0-3]))?|([01]?[0-9]|2[0-3])(-([01]?[0-9]|2[0-3])(/([1-9]|1[0-9]|2[0-3]))?)?))* +(\\*(/([1-9]|[12][0-9]|3[01]))?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/([1-9]|[12][0-9]|3[01]))?)?)(,(\\*(/([1-9]|[12][0-9]|3[01]))?|(0?[1-9]|[12][0-9]|3[01])(-(0?[1-9]|[12][0-9]|3[01])(/([1-9]|[12][0-9]|3[01]))?)?))* +(\\*(/([1-9]|1[0-2]))?|(0?[1-9]|1[0-2])(-(0?[1-9]|1[0-2])(/([1-9]|1[0-2]))?)?|(JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/([1-9]|1[0-2]))?)?)(,(\\*(/([1-9]|1[0-2]))?|(0?[1-9]|1[0-2])(-(0?[1-9]|1[0-2])(/([1-9]|1[0-2]))?)?|(JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(-(JAN|FEB|MAR|APR|MAY|JUN|JUL|AUG|SEP|OCT|NOV|DEC)(/([1-9]|1[0-2]))?)?))* +(\\*(/([1-7]))?|([0-7])(-([0-7])(/([1-7]))?)?|(SUN|MON|TUE|WED|THU|FRI|SAT)(-(SUN|MON|TUE|WED|THU|FRI|SAT)(/([1-7]))?)?)(,(\\*(/([1-7]))?|([0-7])(-([0-7])(/([1-7]))?)?|(SUN|MON|TUE|WED|THU|FRI|SAT)(-(SUN|MON|TUE|WED|THU|FRI|SAT)(/([1-7]))?)?))*)$')
                       message: must be five fields (minute, hour, day of month, month, day of week) such as "0 */6 * * *", or @hourly, @daily, @weekly, @monthly, @yearly; the time zone is spec.timeZone
@@ -104,25 +104,25 @@ spec:
                       message: must be the IANA name of a time zone, such as "Etc/UTC" or "Europe/Berlin"
                 suspend:
                   type: boolean
-                  description: Make no backups for now.
+                  description: If true, no new backups are started.
                   default: false
                 immediate:
                   type: boolean
-                  description: Make the first backup at once instead of at the first scheduled time.
+                  description: If true, the first backup starts immediately instead of at the first scheduled time.
                   default: false
                 concurrencyPolicy:
                   type: string
                   enum:
                     - Forbid
                     - Replace
-                  description: "If the previous backup is not finished: Forbid skips this one, Replace deletes the previous one."
+                  description: What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the previous one.
                   default: Forbid
                 startingDeadlineSeconds:
                   type: integer
                   format: int32
                   minimum: 10
                   maximum: 604800
-                  description: How late a backup may begin. After that it is skipped.
+                  description: How many seconds after its scheduled time a backup can still start. A later backup is skipped.
                   default: 1800
                 retention:
                   type: object
@@ -132,32 +132,32 @@ spec:
                       format: int32
                       minimum: 1
                       maximum: 1000
-                      description: The newest backups.
+                      description: Keeps this many of the newest backups.
                     hourly:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 1000
-                      description: The newest of each of the last hours that have one.
+                      description: Keeps the newest backup of each hour, for this many hours. Hours without a backup do not count.
                     daily:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 1000
-                      description: The newest of each of the last days that have one.
+                      description: Keeps the newest backup of each day, for this many days. Days without a backup do not count.
                     weekly:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 1000
-                      description: The newest of each of the last weeks that have one.
+                      description: Keeps the newest backup of each week, for this many weeks. Weeks without a backup do not count.
                     monthly:
                       type: integer
                       format: int32
                       minimum: 1
                       maximum: 1000
-                      description: The newest of each of the last months that have one.
-                  description: "Which backups of this schedule are kept: those that any of the fields keeps; absent: all. A backup is deleted only after a newer one was verified."
+                      description: Keeps the newest backup of each month, for this many months. Months without a backup do not count.
+                  description: Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all backups are kept. A backup is deleted only after a newer one has been verified.
                   x-kubernetes-validations:
                     - rule: has(self.keepLast) || has(self.hourly) || has(self.daily) || has(self.weekly) || has(self.monthly)
                       message: "retention must say what is kept: set keepLast, hourly, daily, weekly or monthly, or remove retention to keep all"
@@ -213,7 +213,7 @@ spec:
                             - PreferFollower
                             - Leader
                             - Any
-                          description: "Which member the snapshot is read from: PreferFollower spares the leader."
+                          description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
                           default: PreferFollower
                         destination:
                           type: object
@@ -232,12 +232,12 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A QuorateBackupStore.
+                              description: The QuorateBackupStore to write the snapshot to.
                             path:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: Prefix of the key in the store; the name of the backup follows. Only with storeRef.
+                              description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -260,13 +260,13 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 512
-                                  description: "Folder on the volume; absent: its root."
+                                  description: Directory on the volume. Defaults to the root of the volume.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                       message: must be a path without a leading slash, of letters, digits and !_.*()-
                                     - rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                                       message: 'must not have "." or ".." as a part: write the path out'
-                              description: A PersistentVolumeClaim of the same namespace.
+                              description: A PersistentVolumeClaim in the same namespace to write the snapshot to.
                             volumeSnapshot:
                               type: object
                               properties:
@@ -274,12 +274,12 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: "VolumeSnapshotClass; absent: the default one for the driver of the volume."
+                                  description: Name of the VolumeSnapshotClass. Defaults to the default class of the volume's driver.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A VolumeSnapshot of one member's volume, with the name of the backup. The storage takes it in seconds, and no file is written.
-                          description: "Where the snapshot goes: storeRef, pvc or volumeSnapshot."
+                              description: Takes a VolumeSnapshot of one member's volume instead of writing a file. The VolumeSnapshot has the name of the backup.
+                          description: Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot.
                           x-kubernetes-validations:
                             - rule: "[has(self.storeRef), has(self.pvc), has(self.volumeSnapshot)].filter(given, given).size() == 1"
                               message: "exactly one of destination.storeRef, destination.pvc and destination.volumeSnapshot must be set: keep one and remove the others"
@@ -295,7 +295,7 @@ spec:
                           default: Gzip
                         verify:
                           type: boolean
-                          description: Read the stored file back and check every byte before the backup is complete.
+                          description: Whether to read the stored file back and verify it before the backup is marked complete.
                           default: true
                         deletionPolicy:
                           type: string
@@ -309,9 +309,9 @@ spec:
                           format: int32
                           minimum: 30
                           maximum: 86400
-                          description: "How long the backup may take; absent: 900, and 100 more for each GB that its Job has to copy."
+                          description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
                       description: Spec of the backups.
-                  description: The backup that is created each time.
+                  description: Template for the QuorateBackups that this schedule creates.
               description: When to back up, and what to keep.
             status:
               type: object
@@ -332,7 +332,7 @@ spec:
                 lastSuccessTime:
                   type: string
                   format: date-time
-                  description: When a backup was last complete.
+                  description: When a backup last completed successfully.
                 lastBackup:
                   type: string
                   maxLength: 253
@@ -360,11 +360,11 @@ spec:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: Scheduled times without a backup since the last one.
+                  description: Number of scheduled times that have passed without a backup since the last one.
                 message:
                   type: string
                   maxLength: 32768
-                  description: What the schedule waits for, or why the last backup failed.
+                  description: What the schedule is waiting for, or why the last backup failed.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -405,13 +405,13 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: Ready, Reconciling, Stalled.
+                  description: "Conditions of the schedule: Ready, Reconciling, and Stalled."
               description: The state of the schedule.
               default:
                 observedGeneration: 0

@@ -28,7 +28,7 @@ spec:
         - name: Ready
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].status
-          description: Whether it can be used.
+          description: Whether the store can be used.
         - name: Bucket
           type: string
           jsonPath: .spec.s3.bucket
@@ -40,11 +40,11 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-          description: Time since its creation.
+          description: Time since the object was created.
         - name: Message
           type: string
           jsonPath: .status.message
-          description: What is missing.
+          description: Why the object is not ready.
           priority: 1
       schema:
         openAPIV3Schema:
@@ -79,7 +79,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 64
-                      description: Region; stores without regions ignore it.
+                      description: Region of the bucket. Stores that have no regions ignore this field.
                       default: us-east-1
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Za-z0-9-]+$')
@@ -87,20 +87,20 @@ spec:
                     endpoint:
                       type: string
                       maxLength: 512
-                      description: "URL of the store; absent: Amazon's for the region."
+                      description: URL of the store. Defaults to Amazon's endpoint for the region.
                       x-kubernetes-validations:
                         - rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                           message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
                     forcePathStyle:
                       type: boolean
-                      description: Put the bucket into the path instead of the host name. Most stores other than Amazon's need it.
+                      description: If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this.
                       default: false
                     checksums:
                       type: string
                       enum:
                         - WhenRequired
                         - WhenSupported
-                      description: "Kind of checksum: WhenRequired sends an MD5, which all stores know; WhenSupported a CRC32, as Amazon's own clients do."
+                      description: Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends CRC32, as Amazon's own clients do.
                       default: WhenRequired
                     caSecretRef:
                       type: object
@@ -116,7 +116,7 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: "A Secret whose key ca.crt holds the certificate authorities of the endpoint; absent: the public ones."
+                      description: A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate authorities.
                     credentialsSecretRef:
                       type: object
                       x-kubernetes-map-type: atomic
@@ -131,12 +131,12 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: "A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN; absent: the credentials of the Job's environment."
+                      description: A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, the Job uses the credentials from its environment.
                     serviceAccountName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: "ServiceAccount of the Jobs, if it carries the credentials; absent: one without rights."
+                      description: Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an account without permissions.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -144,7 +144,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 64
-                      description: "Storage class of the files; absent: the store's standard class."
+                      description: Storage class of the uploaded files. Defaults to the store's standard class.
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Z][A-Z0-9_-]*$')
                           message: must be a storage class, such as STANDARD_IA
@@ -159,14 +159,14 @@ spec:
                             - AES256
                             - aws:kms
                             - aws:kms:dsse
-                          description: "AES256: with keys of the store; aws:kms and aws:kms:dsse: with a key of the key management service."
+                          description: Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key management service.
                           default: aws:kms
                         kmsKeyID:
                           type: string
                           minLength: 1
                           maxLength: 2048
-                          description: "ARN or id of the key; absent: the bucket's, or Amazon's own."
-                      description: "How the store encrypts the files; absent: as the bucket says."
+                          description: ARN or ID of the KMS key. Defaults to the bucket's key, or else to the key that Amazon manages.
+                      description: Server-side encryption of the uploaded files. Defaults to the bucket's setting.
                       x-kubernetes-validations:
                         - rule: "!has(self.kmsKeyID) || self.algorithm != 'AES256'"
                           message: "encryption.kmsKeyID is for aws:kms: with AES256, remove it"
@@ -181,16 +181,16 @@ spec:
                           enum:
                             - Governance
                             - Compliance
-                          description: In mode Governance, users with a special permission can still delete them; in mode Compliance no user can.
+                          description: Retention mode. With Governance, users who have a special permission can still delete the files. With Compliance, nobody can.
                           default: Governance
                         days:
                           type: integer
                           format: int32
                           minimum: 1
                           maximum: 36500
-                          description: How long, from the upload on.
-                      description: "Protects the files from deletion. The bucket must have Object Lock. Absent: as the bucket says."
-                  description: A bucket of Amazon S3 or a compatible store.
+                          description: Number of days for which a file is locked after its upload.
+                      description: Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's setting.
+                  description: A bucket in Amazon S3 or an S3-compatible store.
                 gcs:
                   type: object
                   required:
@@ -207,7 +207,7 @@ spec:
                     endpoint:
                       type: string
                       maxLength: 512
-                      description: "URL of the service; absent: Google's public one."
+                      description: URL of the service. Defaults to Google's public endpoint.
                       x-kubernetes-validations:
                         - rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                           message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
@@ -225,23 +225,23 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: "A Secret whose key credentials.json holds the key of a Google service account; absent: the Jobs log in as their ServiceAccount."
+                      description: A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
                     serviceAccountName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: "ServiceAccount of the Jobs, if it may use the bucket; absent: one without rights."
+                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                     workloadIdentityProvider:
                       type: string
                       maxLength: 256
-                      description: "Outside of GKE: the provider of Workload Identity Federation that knows this Kubernetes."
+                      description: The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE.
                       x-kubernetes-validations:
                         - rule: self.matches('^projects/[0-9]+/locations/global/workloadIdentityPools/[a-z0-9-]+/providers/[a-z0-9-]+$')
                           message: "must be the full name of a provider: projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER, with the number of the project instead of its name"
-                  description: A bucket of Google Cloud Storage. It decides on storage class, encryption and retention.
+                  description: A bucket in Google Cloud Storage. The bucket's own settings determine the storage class, encryption, and retention.
                   x-kubernetes-validations:
                     - rule: "!has(self.workloadIdentityProvider) || (has(self.serviceAccountName) && !has(self.credentialsSecretRef))"
                       message: "gcs.workloadIdentityProvider is for Jobs that log in as their ServiceAccount: set serviceAccountName, and remove credentialsSecretRef"
@@ -271,7 +271,7 @@ spec:
                     endpoint:
                       type: string
                       maxLength: 512
-                      description: "URL of the account; absent: https://ACCOUNT.blob.core.windows.net."
+                      description: URL of the storage account. Defaults to https://ACCOUNT.blob.core.windows.net.
                       x-kubernetes-validations:
                         - rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                           message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
@@ -289,17 +289,17 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: "A Secret whose key AZURE_STORAGE_KEY holds an access key of the account; absent: the Jobs log in as their ServiceAccount."
+                      description: A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
                     serviceAccountName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: "ServiceAccount of the Jobs, if Microsoft Entra Workload ID lets it use the container; absent: one without rights."
+                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                  description: A container of Azure Blob Storage. It decides on access tier, encryption and immutability.
-              description: "Where snapshots are kept: s3, gcs or azure."
+                  description: A container in Azure Blob Storage. The container's own settings determine the access tier, encryption, and immutability.
+              description: Where snapshots are stored. Set exactly one of s3, gcs, and azure.
               x-kubernetes-validations:
                 - rule: "[has(self.s3), has(self.gcs), has(self.azure)].filter(given, given).size() == 1"
                   message: "exactly one of s3, gcs and azure must be set: name one store and remove the others"
@@ -314,7 +314,7 @@ spec:
                 message:
                   type: string
                   maxLength: 32768
-                  description: What is missing.
+                  description: Why the store cannot be used.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -355,13 +355,13 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: Ready, Stalled.
+                  description: "Conditions of the store: Ready and Stalled."
               description: Whether the store can be used.
               default:
                 observedGeneration: 0

@@ -36,7 +36,7 @@ spec:
         - name: Status
           type: string
           jsonPath: .status.conditions[?(@.type=="Ready")].reason
-          description: Why it is ready or not.
+          description: Reason of the Ready condition.
         - name: Replicas
           type: integer
           jsonPath: .spec.replicas
@@ -56,7 +56,7 @@ spec:
         - name: Age
           type: date
           jsonPath: .metadata.creationTimestamp
-          description: Time since its creation.
+          description: Time since the object was created.
         - name: DB Size
           type: string
           jsonPath: .status.dbSize
@@ -65,7 +65,7 @@ spec:
         - name: Quota
           type: string
           jsonPath: .status.dbQuota
-          description: Size above which writes are refused.
+          description: Database size above which writes are rejected.
           priority: 1
         - name: Last Backup
           type: date
@@ -106,12 +106,12 @@ spec:
                   format: int32
                   minimum: 0
                   maximum: 7
-                  description: "Number of members: odd, at most 7. 0 hibernates: pods stop, volumes stay, and a later number starts the cluster again."
+                  description: Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again.
                   default: 3
                 version:
                   type: string
                   maxLength: 64
-                  description: "Version of Quorate, or the image tag of one of its builds; absent: the operator's build when the cluster was created. It rises by one minor version at a time."
+                  description: Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the cluster was created. You can upgrade by one minor version at a time.
                   x-kubernetes-validations:
                     - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                       message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
@@ -122,14 +122,14 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 512
-                      description: "Repository without a tag; absent: that of the operator."
+                      description: Image repository, without a tag. Defaults to the operator's repository.
                       x-kubernetes-validations:
                         - rule: self.matches('^([a-z0-9.-]+(:[0-9]+)?/)?[a-z0-9._-]+(/[a-z0-9._-]+)*$')
                           message: 'must be a repository without a tag or digest, such as "registry.example/quorate": the tag is spec.version, and the digest is image.digest'
                     digest:
                       type: string
                       maxLength: 71
-                      description: Digest of the image, which the nodes pull instead of the tag. It needs spec.version, and both must change together.
+                      description: Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together.
                       x-kubernetes-validations:
                         - rule: self.matches('^sha256:[0-9a-f]{64}$')
                           message: "must be sha256: and 64 lowercase hexadecimal digits, as the registry shows it"
@@ -139,7 +139,7 @@ spec:
                         - IfNotPresent
                         - Always
                         - Never
-                      description: "When the kubelet pulls the image; absent: IfNotPresent, but Never for the default repository of the chart, which the project does not own."
+                      description: Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not own, it defaults to Never.
                     pullSecrets:
                       type: array
                       x-kubernetes-list-type: map
@@ -162,12 +162,12 @@ spec:
                                 message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                         description: A Secret of type kubernetes.io/dockerconfigjson.
                       description: Secrets for pulling the image.
-                  description: Where the image of the members comes from. Its tag is the version.
+                  description: The container image of the members. Its tag is spec.version.
                   default: {}
                 layoutRevision:
                   type: string
                   maxLength: 8
-                  description: "Layout of the pods; absent: the newest when the cluster was created. A newer operator restarts no pod until this is raised."
+                  description: Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer operator does not restart pods for its layout until you raise this value.
                   x-kubernetes-validations:
                     - rule: self.matches('^v[1-9][0-9]*$')
                       message: must be a layout that the operator knows, such as "v1"
@@ -182,7 +182,7 @@ spec:
                         - type: integer
                         - type: string
                       maxLength: 64
-                      description: Size of each volume, more than twice server.quotaBackend. Volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.
+                      description: Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self))
                           message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'
@@ -200,7 +200,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: "VolumeAttributesClass of the volumes, such as one with more IOPS. Changed in place; absent: the operator does not change it."
+                      description: VolumeAttributesClass of the volumes, for example one with more IOPS. A change is applied in place. If omitted, the operator leaves the class unchanged.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -209,7 +209,7 @@ spec:
                       enum:
                         - ReadWriteOncePod
                         - ReadWriteOnce
-                      description: "ReadWriteOncePod lets only one pod use the volume; absent: that mode for CSI volumes, and ReadWriteOnce for others. A cluster keeps the mode that it was created with, which is status.accessMode."
+                      description: Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A cluster keeps the mode that it was created with, which status.accessMode shows.
                     labels:
                       type: object
                       maxProperties: 32
@@ -220,7 +220,7 @@ spec:
                         x-kubernetes-validations:
                           - rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
                             message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
-                      description: Labels of the claims.
+                      description: Labels to add to the PersistentVolumeClaims.
                       x-kubernetes-validations:
                         - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                           message: "names of labels have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
@@ -233,7 +233,7 @@ spec:
                         type: string
                         maxLength: 4096
                         description: Value of the annotation.
-                      description: Annotations of the claims, for tools that grow or back up volumes.
+                      description: Annotations to add to the PersistentVolumeClaims, for example for tools that resize or back up volumes.
                       x-kubernetes-validations:
                         - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                           message: "names of annotations have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
@@ -247,20 +247,20 @@ spec:
                           enum:
                             - Delete
                             - Retain
-                          description: The volume of a removed member.
+                          description: What happens to the volume of a member that is removed when the cluster scales down.
                           default: Delete
                         onDelete:
                           type: string
                           enum:
                             - Retain
                             - Delete
-                          description: All volumes, when the cluster is deleted.
+                          description: What happens to the volumes when the cluster is deleted.
                           default: Retain
-                      description: What happens to volumes that no member needs any more.
+                      description: What happens to volumes that are no longer needed.
                       default:
                         onScaleIn: Delete
                         onDelete: Retain
-                  description: The volume of each member.
+                  description: The persistent volume of each member.
                   x-kubernetes-validations:
                     - rule: "!has(self.accessMode) || !has(oldSelf.accessMode) || self.accessMode == oldSelf.accessMode"
                       message: "storage.accessMode cannot be changed: volumes keep their mode; restore a backup into a new cluster"
@@ -274,7 +274,7 @@ spec:
                         - type: integer
                         - type: string
                       maxLength: 64
-                      description: "Size of the database at which writes are rejected (NOSPACE); absent: 40 % of storage.size."
+                      description: Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of storage.size.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self))
                           message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'
@@ -296,7 +296,7 @@ spec:
                             type: string
                             minLength: 1
                             maxLength: 512
-                            description: Beginning of the keys, such as "/registry/example.com/widgets/".
+                            description: The key prefix, such as "/registry/example.com/widgets/".
                             x-kubernetes-validations:
                               - rule: self.matches('^[!-#%-+.-~-]+$')
                                 message: must be printable ASCII without spaces, commas, or dollar signs
@@ -308,9 +308,9 @@ spec:
                             maxLength: 64
                             minimum: 1024
                             pattern: ^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$
-                            description: Size of the current keys and values, without their history, such as "512Mi". Must be at least 1Ki.
-                        description: Above its size, a prefix gets no new or clearly larger keys.
-                      description: Keeps a flood under one prefix from filling the quota. Needs version 0.2 or later. A change restarts the members, one at a time, so with update.windows it takes effect only in the next window.
+                            description: Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least 1Ki.
+                        description: A size limit for one prefix. Above the limit, the cluster rejects writes that add keys under the prefix or make them noticeably larger.
+                      description: Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.
                     autoCompaction:
                       type: object
                       properties:
@@ -325,9 +325,9 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 32
-                          description: With Periodic a duration such as "5m", with Revision a number such as "10000"; "0" keeps everything.
+                          description: How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number of revisions such as "10000". "0" keeps all history.
                           default: 5m
-                      description: How much history is kept.
+                      description: Automatic compaction, which limits how much history is kept.
                       default:
                         mode: Periodic
                         retention: 5m
@@ -341,7 +341,7 @@ spec:
                     heartbeatInterval:
                       type: string
                       maxLength: 32
-                      description: Time between a leader's heartbeats. It may skip one for a follower that has just answered.
+                      description: Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded.
                       default: 100ms
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -349,7 +349,7 @@ spec:
                     electionTimeout:
                       type: string
                       maxLength: 32
-                      description: "Time without a leader before an election: at least five heartbeats, at most 50s."
+                      description: How long a follower waits for the leader before it starts an election. Must be at least five times heartbeatInterval, and at most 50s.
                       default: 1s
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -361,13 +361,13 @@ spec:
                         type: string
                         maxLength: 1024
                         description: Value of the flag.
-                      description: Further flags of the members, without the leading hyphens. Flags that the operator sets itself are rejected.
+                      description: Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are not allowed.
                       x-kubernetes-validations:
                         - rule: self.all(flag, flag.matches('^[a-z][a-z0-9-]{0,63}$'))
                           message: names of flags are written without leading hyphens, such as "snapshot-count"
                         - rule: "!self.exists(flag, flag in ['name','data-dir','wal-dir','listen-client-urls','listen-peer-urls','listen-client-http-urls','listen-metrics-urls','heartbeat-interval','election-timeout','strict-reconfig-check','max-learners','unsafe-no-fsync','initial-advertise-peer-urls','initial-cluster','initial-cluster-state','initial-cluster-token','advertise-client-urls','boot-dir','force-new-cluster','discovery-srv','discovery-endpoints','discovery-token','discovery','cert-file','key-file','client-cert-file','client-key-file','trusted-ca-file','client-cert-auth','client-cert-allowed-hostname','auto-tls','client-allow-plaintext','peer-cert-file','peer-key-file','peer-client-cert-file','peer-client-key-file','peer-trusted-ca-file','peer-client-cert-auth','peer-cert-allowed-cn','peer-cert-allowed-hostname','peer-auto-tls','peer-allow-plaintext','client-cert-allowed-cn','peer-skip-client-san-verification','quota-backend-bytes','prefix-limits','auto-compaction-mode','auto-compaction-retention','follow-endpoints','follow-trusted-ca-file','follow-cert-file','follow-key-file','follow-server-name','follow-user','follow-password-file','follow-max-staleness','config-file','experimental-peer-skip-client-san-verification'])"
                           message: "the operator sets names, addresses, membership, TLS, quota, compaction, timing and data directories: remove these flags and use the fields of the spec"
-                  description: How the members run.
+                  description: Settings of the members.
                   default:
                     autoCompaction:
                       mode: Periodic
@@ -395,14 +395,14 @@ spec:
                           enum:
                             - Mutual
                             - Server
-                          description: "Mutual: clients must show a certificate. Server: only members do."
+                          description: Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one.
                           default: Mutual
                         issuer:
                           type: object
                           properties:
                             operatorCA:
                               type: object
-                              description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
                             certManager:
                               type: object
                               required:
@@ -438,12 +438,12 @@ spec:
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                                  description: The issuer.
+                                  description: The cert-manager issuer that signs the certificate.
                                 commonName:
                                   type: string
                                   minLength: 1
                                   maxLength: 64
-                                  description: "Common name, if the issuer wants one, as Vault does. It is also a user name: the certificate can log in as this user."
+                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
                                   x-kubernetes-validations:
                                     - rule: self != 'root'
                                       message: "must not be root: the certificate could log in as root. Use a host name"
@@ -460,7 +460,7 @@ spec:
                                 duration:
                                   type: string
                                   maxLength: 32
-                                  description: "How long a certificate is valid; absent: cert-manager's default, 90 days."
+                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -469,7 +469,7 @@ spec:
                                 renewBefore:
                                   type: string
                                   maxLength: 32
-                                  description: "How long before its end it is renewed; absent: after two thirds of its time."
+                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -483,15 +483,15 @@ spec:
                                       enum:
                                         - ECDSA
                                         - RSA
-                                      description: Algorithm of the key. A role of Vault expects RSA unless it says otherwise.
+                                      description: Algorithm of the key. Vault roles require RSA by default.
                                       default: ECDSA
                                     size:
                                       type: integer
                                       format: int32
                                       minimum: 256
                                       maximum: 8192
-                                      description: "Bits; absent: 256 for ECDSA, 2048 for RSA."
-                                  description: "The private key; absent: ECDSA with 256 bits."
+                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
+                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                       message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
@@ -509,8 +509,8 @@ spec:
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                                  description: A Secret whose ca.crt holds the issuer's CA, if the issuer does not return it. Needed for private CAs only.
-                              description: "cert-manager: the operator creates a Certificate."
+                                  description: A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does not return that certificate.
+                              description: Gets the certificate from cert-manager. The operator creates a Certificate resource.
                               x-kubernetes-validations:
                                 - rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                                   message: renewBefore must be shorter than duration, which is 2160h if absent
@@ -528,8 +528,8 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.
-                          description: "Issuer of the members' certificates, one of three; absent: operatorCA."
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
+                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           x-kubernetes-validations:
                             - rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
                               message: "exactly one of operatorCA, certManager and secretRef must be set: keep one issuer and remove the others"
@@ -539,7 +539,7 @@ spec:
                             - All
                             - Services
                             - ExtraNames
-                          description: "Names of the members' certificate. All: the Services', localhost, loopback addresses and added names. Services: the Services' full names and added names. ExtraNames: only the names that extraNames and listeners add, since public CAs (ACME) sign no others; clients must then connect by one of them."
+                          description: Which names the members' certificate contains. Every value includes the names from extraNames and listeners. All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must connect by one of your own names.
                           default: All
                         extraNames:
                           type: array
@@ -553,8 +553,8 @@ spec:
                             x-kubernetes-validations:
                               - rule: self.matches('^(\\*\\.)?[A-Za-z0-9:]([A-Za-z0-9:.-]*[A-Za-z0-9:])?$')
                                 message: must be a DNS name or an IP address, such as "kv.example.com", "*.kv.example.com" or "10.0.0.7"
-                          description: Further DNS names and IP addresses by which clients reach the members.
-                      description: Between clients and members.
+                          description: Additional DNS names and IP addresses by which clients reach the members.
+                      description: TLS between clients and members.
                       default:
                         mode: Mutual
                         names: All
@@ -569,7 +569,7 @@ spec:
                           properties:
                             operatorCA:
                               type: object
-                              description: The operator's certificate authority for this cluster, in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
                             certManager:
                               type: object
                               required:
@@ -605,12 +605,12 @@ spec:
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                                  description: The issuer.
+                                  description: The cert-manager issuer that signs the certificate.
                                 commonName:
                                   type: string
                                   minLength: 1
                                   maxLength: 64
-                                  description: "Common name, if the issuer wants one, as Vault does. It is also a user name: the certificate can log in as this user."
+                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
                                   x-kubernetes-validations:
                                     - rule: self != 'root'
                                       message: "must not be root: the certificate could log in as root. Use a host name"
@@ -627,7 +627,7 @@ spec:
                                 duration:
                                   type: string
                                   maxLength: 32
-                                  description: "How long a certificate is valid; absent: cert-manager's default, 90 days."
+                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -636,7 +636,7 @@ spec:
                                 renewBefore:
                                   type: string
                                   maxLength: 32
-                                  description: "How long before its end it is renewed; absent: after two thirds of its time."
+                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -650,15 +650,15 @@ spec:
                                       enum:
                                         - ECDSA
                                         - RSA
-                                      description: Algorithm of the key. A role of Vault expects RSA unless it says otherwise.
+                                      description: Algorithm of the key. Vault roles require RSA by default.
                                       default: ECDSA
                                     size:
                                       type: integer
                                       format: int32
                                       minimum: 256
                                       maximum: 8192
-                                      description: "Bits; absent: 256 for ECDSA, 2048 for RSA."
-                                  description: "The private key; absent: ECDSA with 256 bits."
+                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
+                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                       message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
@@ -676,8 +676,8 @@ spec:
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                                  description: A Secret whose ca.crt holds the issuer's CA, if the issuer does not return it. Needed for private CAs only.
-                              description: "cert-manager: the operator creates a Certificate."
+                                  description: A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does not return that certificate.
+                              description: Gets the certificate from cert-manager. The operator creates a Certificate resource.
                               x-kubernetes-validations:
                                 - rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                                   message: renewBefore must be shorter than duration, which is 2160h if absent
@@ -695,23 +695,23 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A Secret of yours with tls.crt, tls.key and ca.crt, read again when it changes. Its certificate must name *.<name>-peers.<namespace>.svc.<domain>, and for clients also <name>-client.<namespace>.svc.
-                          description: "Issuer of the members' certificates, one of three; absent: operatorCA."
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
+                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           x-kubernetes-validations:
                             - rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
                               message: "exactly one of operatorCA, certManager and secretRef must be set: keep one issuer and remove the others"
-                      description: "Between members: always mutual."
+                      description: TLS between members, which is always mutual.
                     authorityOverlap:
                       type: string
                       maxLength: 32
-                      description: "When the certificate authority is replaced: how long both are trusted before members use certificates of the new one, and again before the old one is no longer trusted. Clients that do not reload the Secret <name>-client-tls must restart once in each of the two periods. At most 720h."
+                      description: How long the old and the new certificate authority are both trusted when the authority is replaced. The operator waits this long before members switch to new certificates, and again before it removes the old authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must be at most 720h.
                       default: 24h
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                           message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
                         - rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self) <= duration('720h')"
                           message: must be at most 720h
-                  description: "TLS; absent: for clients and between members, with certificates of the operator. It can change while the cluster runs."
+                  description: TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You can change these settings while the cluster runs.
                 auth:
                   type: object
                   required:
@@ -731,8 +731,8 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A Secret whose key password holds the password of root. The operator sets it, and sets it again when the Secret changes.
-                  description: "Authentication; absent: the operator does not change it."
+                      description: A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.
+                  description: Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged.
                 scheduling:
                   type: object
                   properties:
@@ -742,7 +742,7 @@ spec:
                         - Required
                         - Preferred
                         - Ignored
-                      description: "Members run on different nodes. Required: a member without a node of its own does not start."
+                      description: Whether members run on different nodes. With Required, a member stays pending until it has a node of its own.
                       default: Preferred
                     zones:
                       type: string
@@ -750,7 +750,7 @@ spec:
                         - Required
                         - Preferred
                         - Ignored
-                      description: Members are spread evenly over zones.
+                      description: Whether members are spread evenly across zones.
                       default: Preferred
                   description: How members are spread over nodes and zones.
                   default:
@@ -788,8 +788,8 @@ spec:
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: "A partial PodSpec as Kubernetes defines it: resources, nodeSelector, tolerations, priorityClassName, sidecars and so on. The member's container is named quorate."
-                  description: Merged into the pods of the members. It cannot change the operator's names, ports, probes and volumes.
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The member's container is named quorate.
+                  description: Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the operator sets.
                 jobTemplate:
                   type: object
                   properties:
@@ -829,8 +829,8 @@ spec:
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: "A partial PodSpec as Kubernetes defines it: nodeSelector, tolerations, priorityClassName, resources, env and so on. The container is named transfer."
-                  description: Merged into the Jobs that back up, check and restore, and into the pod of the archive. Unless set here, they run on the same nodes as members.
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's container is named transfer.
+                  description: Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default, these pods have the same node constraints as the members.
                 inheritedMetadata:
                   type: object
                   properties:
@@ -863,7 +863,7 @@ spec:
                           message: "names of annotations have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
                         - rule: "!self.exists(key, key.startsWith('quorate.io/'))"
                           message: "these annotations belong to the operator: quorate.io/. Use others"
-                  description: Labels and annotations for every object that the operator makes for the cluster. A change restarts no member.
+                  description: Labels and annotations to add to every object that the operator creates for the cluster. Changing them does not restart members.
                 disruption:
                   type: object
                   properties:
@@ -872,9 +872,9 @@ spec:
                       enum:
                         - Auto
                         - Disabled
-                      description: "Auto: a PodDisruptionBudget keeps a quorum of the voters. A single member has one only while its claim is being deleted."
+                      description: With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has a budget only while its claim is being deleted.
                       default: Auto
-                  description: Protection while nodes are drained.
+                  description: Protects the cluster while nodes are drained.
                   default:
                     podDisruptionBudget: Auto
                 update:
@@ -885,7 +885,7 @@ spec:
                       enum:
                         - Automatic
                         - Manual
-                      description: "Manual: the operator restarts no pod for a change. A pod that you delete starts with the change."
+                      description: Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it.
                       default: Automatic
                     windows:
                       type: array
@@ -894,13 +894,13 @@ spec:
                       items:
                         type: string
                         maxLength: 32
-                        description: 'Days and a time of day: "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", "* 03:00-04:00". A window that ends before it begins ends on the next day.'
+                        description: Days and a time range, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", or "* 03:00-04:00". If the end is earlier than the start, the window ends on the next day.
                         x-kubernetes-validations:
                           - rule: self.matches('^(\\*|(Mon|Tue|Wed|Thu|Fri|Sat|Sun)(-(Mon|Tue|Wed|Thu|Fri|Sat|Sun))?) ([01][0-9]|2[0-3]):[0-5][0-9]-(([01][0-9]|2[0-3]):[0-5][0-9]|24:00)$')
                             message: must be days and a time of day, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00" or "* 03:00-04:00"
                           - rule: "!self.matches('(..:..)-(..:..)$') || self.substring(self.size() - 5) != self.substring(self.size() - 11, self.size() - 6)"
                             message: 'must not end when it begins: move the end, or leave windows away to mean "always"'
-                      description: "When pods may restart for a change; none: always."
+                      description: Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time.
                     timeZone:
                       type: string
                       maxLength: 64
@@ -909,7 +909,7 @@ spec:
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+){0,2}$')
                           message: must be the IANA name of a time zone, such as "Etc/UTC" or "Europe/Berlin"
-                  description: "When pods restart for a change: one at a time, the leader last."
+                  description: Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last.
                   default:
                     strategy: Automatic
                     timeZone: Etc/UTC
@@ -921,12 +921,12 @@ spec:
                       enum:
                         - Automatic
                         - Manual
-                      description: "Manual: the operator reports problems and repairs nothing."
+                      description: Whether the operator repairs members. With Manual, the operator only reports problems.
                       default: Automatic
                     notReadyAfter:
                       type: string
                       maxLength: 32
-                      description: "How long a member may be unready before its pod is recreated: from 30s to 24h."
+                      description: How long a member can be unready before its pod is recreated. Must be between 30s and 24h.
                       default: 5m
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -938,22 +938,22 @@ spec:
                       format: int32
                       minimum: 0
                       maximum: 10
-                      description: How often the pod of an unready member is recreated before the member is replaced.
+                      description: How many times the pod of an unready member is recreated before the member is replaced.
                       default: 3
                     onDataLoss:
                       type: string
                       enum:
                         - Replace
                         - Manual
-                      description: "For a member with a lost, empty or damaged disk, while the others are a quorum. Replace: an empty member joins in its place."
+                      description: What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member joins in its place.
                       default: Replace
                     onQuorumLoss:
                       type: string
                       enum:
                         - Manual
-                      description: If a majority is lost, the operator does nothing until you create a QuorateTask recoverQuorum.
+                      description: What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a recoverQuorum QuorateTask.
                       default: Manual
-                  description: What the operator repairs by itself.
+                  description: Controls which failures the operator repairs automatically.
                   default:
                     mode: Automatic
                     notReadyAfter: 5m
@@ -982,7 +982,7 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A complete QuorateBackup.
+                          description: A QuorateBackup that has completed.
                         store:
                           type: object
                           required:
@@ -1003,7 +1003,7 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: The QuorateBackupStore with the snapshot.
+                              description: The QuorateBackupStore that holds the snapshot.
                             key:
                               type: string
                               minLength: 1
@@ -1012,11 +1012,11 @@ spec:
                             sha256:
                               type: string
                               maxLength: 64
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: "A snapshot in a store: of a deleted QuorateBackup, or one that etcdctl saved."
+                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                         pvc:
                           type: object
                           required:
@@ -1044,11 +1044,11 @@ spec:
                             sha256:
                               type: string
                               maxLength: 64
-                              description: "SHA-256 of the stored file; absent: only the hash inside the snapshot is checked."
+                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: A snapshot on a volume.
+                          description: A snapshot file on a volume.
                         volumeSnapshot:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -1063,7 +1063,7 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A VolumeSnapshot of a member's volume. Only a new cluster can begin with it.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
                         archive:
                           type: object
                           properties:
@@ -1081,7 +1081,7 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A QuorateBackupStore.
+                              description: The QuorateBackupStore that holds the archive.
                             pvc:
                               type: object
                               required:
@@ -1095,12 +1095,12 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A PersistentVolumeClaim of the same namespace.
+                              description: A PersistentVolumeClaim in the same namespace that holds the archive.
                             path:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: "Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a folder in it."
+                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -1120,19 +1120,19 @@ spec:
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: "A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first one encrypts, all decrypt. Absent: the archive is not encrypted."
+                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                             cluster:
                               type: string
                               minLength: 1
                               maxLength: 63
-                              description: "Name of the archived cluster; absent: that of the restored one."
+                              description: Name of the archived cluster. Defaults to the name of the cluster that is being restored.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                                   message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                             clusterID:
                               type: string
                               maxLength: 16
-                              description: "Id of the archived cluster: only its data and those of the clusters that it has replaced are restored. Absent: status.clusterID if a cluster is restored from its own archive; otherwise any in the folder."
+                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]+$')
                                   message: must be a hexadecimal number, as in status.clusterID
@@ -1142,13 +1142,13 @@ spec:
                                 time:
                                   type: string
                                   format: date-time
-                                  description: A time, such as 2026-12-19T10:14:59Z. What was written later is left out.
+                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
                                 revision:
                                   type: integer
                                   format: int64
                                   minimum: 1
-                                  description: A revision. It is the last one that is restored.
-                              description: "The moment: time or revision; absent: the last one."
+                                  description: The last revision to restore.
+                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
                               x-kubernetes-validations:
                                 - rule: "[has(self.time), has(self.revision)].filter(given, given).size() == 1"
                                   message: "exactly one of archive.at.time and archive.at.revision must be set: keep one, or remove at for the last moment"
@@ -1156,11 +1156,11 @@ spec:
                           x-kubernetes-validations:
                             - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                               message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
-                      description: Start with this snapshot instead of an empty store.
+                      description: The snapshot to start the cluster from, instead of an empty store.
                       x-kubernetes-validations:
                         - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
                           message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
-                  description: First data of a new cluster. Read once, at its creation, and cannot be changed. To restore an existing cluster use a QuorateTask.
+                  description: Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.
                 archive:
                   type: object
                   properties:
@@ -1178,7 +1178,7 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A QuorateBackupStore.
+                      description: The QuorateBackupStore that holds the archive.
                     pvc:
                       type: object
                       required:
@@ -1192,12 +1192,12 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A PersistentVolumeClaim of the same namespace.
+                      description: A PersistentVolumeClaim in the same namespace that holds the archive.
                     path:
                       type: string
                       minLength: 1
                       maxLength: 512
-                      description: "Folder of the archive in the store or on the volume; absent: the name of the namespace. Each cluster has a folder in it."
+                      description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                           message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -1217,11 +1217,11 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: "A Secret whose key encryption-keys holds one key a line: 32 random bytes as base64 or hexadecimal. The first one encrypts, all decrypt. Absent: the archive is not encrypted."
+                      description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                     interval:
                       type: string
                       maxLength: 32
-                      description: How often changes are stored. What is younger is lost with the cluster.
+                      description: How often changes are written to the archive. If the cluster is lost, newer changes are lost too.
                       default: 5s
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -1231,7 +1231,7 @@ spec:
                     baseEvery:
                       type: string
                       maxLength: 32
-                      description: Time between two full snapshots. With fewer of them a restore takes longer.
+                      description: Time between two full snapshots. A longer time makes a restore slower.
                       default: 6h
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -1241,7 +1241,7 @@ spec:
                     window:
                       type: string
                       maxLength: 32
-                      description: How far back the cluster can go. Older files are deleted.
+                      description: How far back the cluster can be restored. Older files are deleted.
                       default: 168h
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -1254,9 +1254,9 @@ spec:
                         - Never
                         - Daily
                         - Weekly
-                      description: How often a Job restores the archive and compares the result with the cluster.
+                      description: How often a Job verifies the archive, by restoring it and comparing the result with the cluster.
                       default: Daily
-                  description: "Stores every change within seconds, so that the cluster can go back to any moment. Absent: there is no archive."
+                  description: Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster has no archive.
                   x-kubernetes-validations:
                     - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                       message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
@@ -1284,7 +1284,7 @@ spec:
                             x-kubernetes-validations:
                               - rule: self.matches('^https?://([A-Za-z0-9._-]+|\\[[0-9a-fA-F:]+\\]):[0-9]{1,5}$')
                                 message: must be a client URL with its port, such as "https://10.0.0.5:2379"
-                          description: Client URLs of its members.
+                          description: Client URLs of the source cluster's members.
                         tlsSecretRef:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -1299,12 +1299,12 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate must be that of a root user if the cluster has authentication and no userSecretRef is set.
+                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                         serverName:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: "Name in the certificates of that cluster; absent: the host of each URL."
+                          description: The name to expect in the source cluster's certificates. Defaults to the host of each URL.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -1322,8 +1322,8 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A Secret with username and password, of a user with the role root.
-                      description: An etcd, version 3.4 or later.
+                          description: A Secret with the keys username and password, for a user of the source cluster who has the root role.
+                      description: Follows an etcd cluster of version 3.4 or later.
                     cluster:
                       type: object
                       properties:
@@ -1341,7 +1341,7 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A QuorateCluster of the same namespace. Its addresses and certificates are known.
+                          description: A QuorateCluster in the same namespace. The operator finds its addresses and certificates.
                         endpoints:
                           type: array
                           x-kubernetes-list-type: atomic
@@ -1355,7 +1355,7 @@ spec:
                             x-kubernetes-validations:
                               - rule: self.matches('^https?://([A-Za-z0-9._-]+|\\[[0-9a-fA-F:]+\\]):[0-9]{1,5}$')
                                 message: must be a client URL with its port, such as "https://10.0.0.5:2379"
-                          description: Client URLs of its members.
+                          description: Client URLs of the source cluster's members.
                         tlsSecretRef:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -1370,12 +1370,12 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A Secret with ca.crt and, if that cluster asks clients for a certificate, tls.crt and tls.key. The certificate must be that of a root user if the cluster has authentication and no userSecretRef is set.
+                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                         serverName:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: "Name in the certificates of that cluster; absent: the host of each URL."
+                          description: The name to expect in the source cluster's certificates. Defaults to the host of each URL.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -1393,22 +1393,22 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A Secret with username and password, of a user with the role root.
+                          description: A Secret with the keys username and password, for a user of the source cluster who has the root role.
                         maxStaleness:
                           type: string
                           maxLength: 32
-                          description: "For read replicas: reads are refused when the data are older, which takes 2s at least. 0s: they are answered however old the data are."
+                          description: For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s, or 0s for no limit.
                           default: 0s
                           x-kubernetes-validations:
                             - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                               message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
-                      description: A Quorate cluster.
+                      description: Follows a Quorate cluster.
                       x-kubernetes-validations:
                         - rule: "[has(self.clusterRef), has(self.endpoints)].filter(given, given).size() == 1"
                           message: "exactly one of follow.cluster.clusterRef and follow.cluster.endpoints must be set: keep one and remove the other"
                         - rule: "!has(self.clusterRef) || !(has(self.tlsSecretRef) || has(self.serverName) || has(self.userSecretRef))"
                           message: "follow.cluster.clusterRef needs no certificate, name or user: remove tlsSecretRef, serverName and userSecretRef, or set endpoints instead"
-                  description: "Makes a new cluster a copy of another one that stays up to date, until it takes over. It then begins with the data of that one, and bootstrap has no effect. Absent: the cluster follows no other one."
+                  description: Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from the source. If this field is set, bootstrap has no effect.
                   x-kubernetes-validations:
                     - rule: "[has(self.etcd), has(self.cluster)].filter(given, given).size() == 1"
                       message: "exactly one of follow.etcd and follow.cluster must be set: keep one and remove the other"
@@ -1442,7 +1442,7 @@ spec:
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: "A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy, loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead."
+                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
                     annotations:
                       type: object
                       maxProperties: 32
@@ -1458,7 +1458,7 @@ spec:
                         - PreferSameZone
                         - PreferSameNode
                       description: Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.
-                  description: The Service <name>-client.
+                  description: Settings for the Service <name>-client, which clients connect to.
                   default:
                     type: ClusterIP
                 listeners:
@@ -1476,7 +1476,7 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 15
-                        description: Its Service is <cluster>-<name>.
+                        description: Name of the listener. Its Service is named <cluster>-<name>.
                         x-kubernetes-validations:
                           - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
@@ -1502,11 +1502,11 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^(\\*\\.)?[A-Za-z0-9:]([A-Za-z0-9:.-]*[A-Za-z0-9:])?$')
                               message: must be a DNS name or an IP address, such as "kv.example.com", "*.kv.example.com" or "10.0.0.7"
-                        description: Names by which clients reach it. The members' certificate gets them.
+                        description: Host names by which clients reach the listener. They are added to the members' certificate.
                       memberHostName:
                         type: string
                         maxLength: 200
-                        description: "For clients that must reach each member by itself: its name, with {ordinal} for the number of its pod. Each member then has a Service <cluster>-<name>-<ordinal>."
+                        description: Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
                         x-kubernetes-validations:
                           - rule: self.matches('^[a-z0-9.-]*\\{ordinal\\}[a-z0-9.-]*$')
                             message: must be a DNS name with {ordinal}, such as "kv-{ordinal}.example.com"
@@ -1517,8 +1517,8 @@ spec:
                         items:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
-                          description: A ParentReference, such as name, namespace and sectionName.
-                        description: "Gateways that pass TLS on to the members by these names: for each name there is a TLSRoute of the Gateway API."
+                          description: A Gateway API ParentReference, with fields such as name, namespace, and sectionName.
+                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name.
                       annotations:
                         type: object
                         maxProperties: 32
@@ -1526,7 +1526,7 @@ spec:
                           type: string
                           maxLength: 4096
                           description: Value of the annotation.
-                        description: Annotations of its Services. {ordinal} and {host} in a value stand for the member's number and name.
+                        description: Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and {host} with its host name.
                         x-kubernetes-validations:
                           - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                             message: "names of annotations have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
@@ -1551,13 +1551,13 @@ spec:
                       spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: "A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy, loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead."
-                    description: One Service, or with memberHostName also one for each member.
+                        description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+                    description: An additional Service. If memberHostName is set, each member also gets a Service of its own.
                     x-kubernetes-validations:
                       - rule: "!has(self.gateways) || self.gateways.size() == 0 || (has(self.hostNames) && self.hostNames.size() > 0)"
                         message: "gateways choose the members by name: set hostNames too"
                         fieldPath: .hostNames
-                  description: Further Services through which clients reach the members, such as from outside of Kubernetes.
+                  description: Additional Services through which clients reach the members, for example from outside Kubernetes.
                 allowedClients:
                   type: array
                   x-kubernetes-list-type: atomic
@@ -1565,8 +1565,8 @@ spec:
                   items:
                     type: object
                     x-kubernetes-preserve-unknown-fields: true
-                    description: "A NetworkPolicyPeer: podSelector, namespaceSelector or ipBlock."
-                  description: "Pods, namespaces and networks that may reach the client port; absent: all. Members, the operator and the Jobs of backups always may. Needs networkPolicy: Enabled."
+                    description: A NetworkPolicyPeer, with a podSelector, a namespaceSelector, or an ipBlock.
+                  description: Pods, namespaces, and networks that can reach the client port. If omitted, any client can. Members, the operator, and backup Jobs are always allowed. Requires networkPolicy to be Enabled.
                 peerService:
                   type: object
                   properties:
@@ -1589,7 +1589,7 @@ spec:
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: "A partial ServiceSpec as Kubernetes defines it: ipFamilyPolicy, externalTrafficPolicy, loadBalancerSourceRanges and so on. The operator keeps the selector, and where its own ports lead."
+                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
                     annotations:
                       type: object
                       maxProperties: 32
@@ -1603,7 +1603,7 @@ spec:
                           message: "names of annotations have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
                         - rule: "!self.exists(key, key.startsWith('quorate.io/'))"
                           message: "these annotations belong to the operator: quorate.io/. Use others"
-                  description: The headless Service <name>-peers, which gives each member its name.
+                  description: Settings for the headless Service <name>-peers, which gives each member its DNS name.
                 monitoring:
                   type: object
                   properties:
@@ -1612,14 +1612,14 @@ spec:
                       enum:
                         - IfAvailable
                         - Disabled
-                      description: A PodMonitor for the members.
+                      description: Whether to create a PodMonitor for the members.
                       default: IfAvailable
                     rules:
                       type: string
                       enum:
                         - IfAvailable
                         - Disabled
-                      description: A PrometheusRule with the alerts.
+                      description: Whether to create a PrometheusRule with the cluster's alerts.
                       default: IfAvailable
                     labels:
                       type: object
@@ -1628,8 +1628,8 @@ spec:
                         type: string
                         maxLength: 63
                         description: Value of the label.
-                      description: Labels by which your Prometheus selects both.
-                  description: Objects for the Prometheus operator, if it is installed.
+                      description: Labels to add to the PodMonitor and the PrometheusRule, so that your Prometheus selects them.
+                  description: Objects to create for the Prometheus Operator, if it is installed.
                   default:
                     podMonitor: IfAvailable
                     rules: IfAvailable
@@ -1638,33 +1638,33 @@ spec:
                   enum:
                     - Enabled
                     - Disabled
-                  description: "Enabled: a NetworkPolicy lets only members reach the peer port."
+                  description: Whether to create a NetworkPolicy that allows only members to reach the peer port.
                   default: Enabled
                 unsafe:
                   type: object
                   properties:
                     evenReplicas:
                       type: boolean
-                      description: Allows an even number of replicas, which survives no more failures than one member fewer.
+                      description: Allows an even number of replicas. Four members tolerate no more failures than three.
                       default: false
                     plaintext:
                       type: boolean
-                      description: "No TLS for clients or between members. It can change while the cluster runs: pods restart twice, one at a time."
+                      description: Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod restarts twice, one at a time.
                       default: false
                     acceptPlaintext:
                       type: boolean
-                      description: Clients without TLS are served too, and need no certificate. For the time in which clients move to TLS or away from it.
+                      description: Also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.
                       default: false
-                  description: Settings that are rejected unless you name them here.
+                  description: Allows settings that are unsafe in production.
                   default:
                     evenReplicas: false
                     plaintext: false
                     acceptPlaintext: false
                 paused:
                   type: boolean
-                  description: The operator changes nothing, and only updates the status.
+                  description: If true, the operator makes no changes to the cluster, and only updates its status.
                   default: false
-              description: The desired cluster.
+              description: The desired state of the cluster.
               x-kubernetes-validations:
                 - rule: self.replicas == 0 || self.replicas % 2 == 1 || self.unsafe.evenReplicas
                   message: "replicas must be odd (1, 3, 5 or 7), or 0 to hibernate: an even number survives no more failures than one member fewer. Use an odd number, or set unsafe.evenReplicas"
@@ -1699,12 +1699,12 @@ spec:
                 clusterID:
                   type: string
                   maxLength: 16
-                  description: "Id of the cluster, hexadecimal: 64 bits do not fit a JSON number."
+                  description: ID of the cluster, in hexadecimal.
                 incarnation:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: Counts the recoveries and restores of the cluster, from 1.
+                  description: A counter that starts at 1, and increases each time the cluster is recovered or restored.
                 replicas:
                   type: integer
                   format: int32
@@ -1718,7 +1718,7 @@ spec:
                 readyMembers:
                   type: string
                   maxLength: 253
-                  description: Ready pods and spec.replicas, such as "2/3", for kubectl get.
+                  description: The number of ready pods and the desired number, such as "2/3". Shown by kubectl get.
                 updatedReplicas:
                   type: integer
                   format: int32
@@ -1727,7 +1727,7 @@ spec:
                 selector:
                   type: string
                   maxLength: 512
-                  description: Labels of the pods, for /scale.
+                  description: Label selector of the pods, for the scale subresource.
                 version:
                   type: string
                   maxLength: 253
@@ -1735,11 +1735,11 @@ spec:
                 commit:
                   type: string
                   maxLength: 253
-                  description: Commit of the running members' build; absent while they differ.
+                  description: Git commit of the build that the members run. Not set while members run different builds.
                 storeFormat:
                   type: integer
                   format: int32
-                  description: Highest store format of the members; absent unless all report theirs.
+                  description: Highest store format among the members. Set only if every member reports its format.
                 targetVersion:
                   type: string
                   maxLength: 253
@@ -1759,7 +1759,7 @@ spec:
                 endpoint:
                   type: string
                   maxLength: 512
-                  description: URL for clients. While the cluster moves to TLS or away from it, the condition TLSReady says what clients have to do.
+                  description: URL that clients connect to. During a migration to or from TLS, the TLSReady condition says what clients must do.
                 endpoints:
                   type: array
                   x-kubernetes-list-type: set
@@ -1775,21 +1775,21 @@ spec:
                     - type: integer
                     - type: string
                   maxLength: 64
-                  description: Size of the largest database among the members, rounded up to two digits.
+                  description: Size of the largest database among the members, rounded up to two significant digits.
                 dbQuota:
                   x-kubernetes-int-or-string: true
                   anyOf:
                     - type: integer
                     - type: string
                   maxLength: 64
-                  description: Size of a database above which the cluster refuses writes.
+                  description: Database size above which the cluster rejects writes.
                 volumeSize:
                   x-kubernetes-int-or-string: true
                   anyOf:
                     - type: integer
                     - type: string
                   maxLength: 64
-                  description: Size that the volume of every member has. While it is less than storage.size, storage.size may go back to it.
+                  description: Size of the smallest volume among the members. If volumes have failed to grow, you can set storage.size back to this value.
                 outdatedVolumes:
                   type: array
                   x-kubernetes-list-type: set
@@ -1798,7 +1798,7 @@ spec:
                     type: string
                     maxLength: 253
                     description: Name of a member.
-                  description: Members whose volumes have another class than spec.storage asks for, or are larger. A moveVolumes QuorateTask replaces them.
+                  description: Members whose volumes have a different StorageClass or a larger size than spec.storage specifies, or are too small and cannot grow. A moveVolumes QuorateTask replaces these volumes.
                 accessMode:
                   type: string
                   enum:
@@ -1812,8 +1812,8 @@ spec:
                   items:
                     type: string
                     maxLength: 253
-                    description: NOSPACE or CORRUPT, and the member.
-                  description: Raised alarms.
+                    description: The type of the alarm, NOSPACE or CORRUPT, and the member that raised it.
+                  description: The alarms that are active.
                 operation:
                   type: object
                   required:
@@ -1826,11 +1826,11 @@ spec:
                     id:
                       type: string
                       maxLength: 253
-                      description: Generation of the spec and a counter.
+                      description: ID of the operation, which consists of the generation of the spec and a counter.
                     type:
                       type: string
                       maxLength: 253
-                      description: Type of the operation, such as AddMember, Roll or Restore.
+                      description: Type of the operation, such as AddMember, Roll, or Restore.
                     member:
                       type: string
                       maxLength: 253
@@ -1842,21 +1842,21 @@ spec:
                     message:
                       type: string
                       maxLength: 32768
-                      description: What it waits for.
+                      description: What the operation is waiting for.
                     attempts:
                       type: integer
                       format: int32
                       minimum: 0
-                      description: How often the step was tried.
+                      description: How many times the current step has been tried.
                     startedAt:
                       type: string
                       format: date-time
-                      description: When the operation began.
+                      description: When the operation started.
                     deadline:
                       type: string
                       format: date-time
-                      description: When the condition Stalled becomes True if the step is not done.
-                  description: The current operation.
+                      description: If the current step has not finished by this time, the Stalled condition becomes True.
+                  description: The operation that is in progress.
                 members:
                   type: array
                   x-kubernetes-list-type: map
@@ -1880,14 +1880,14 @@ spec:
                       id:
                         type: string
                         maxLength: 16
-                        description: Id of the member, hexadecimal; absent before it has one.
+                        description: ID of the member, in hexadecimal. Not set until the member has joined.
                       role:
                         type: string
                         enum:
                           - Voter
                           - Learner
                           - None
-                        description: Voter or Learner; None if the member list does not contain it.
+                        description: Role of the member. None means that the pod is not in the cluster's member list.
                       phase:
                         type: string
                         enum:
@@ -1898,61 +1898,61 @@ spec:
                           - Running
                           - Unreachable
                           - Terminating
-                        description: Pending has not started. AwaitingTicket has an empty disk and waits for permission to join. Starting loads its data. Running is part of the cluster. Fenced has data that no longer belong to the cluster. Unreachable does not answer. Terminating is being deleted.
+                        description: Phase of the member. A Pending member has not started. An AwaitingTicket member has an empty volume, and is waiting for permission to join. A Starting member is loading its data. A Running member is part of the cluster. A Fenced member has data that no longer belongs to the cluster. An Unreachable member does not respond. A Terminating member is being deleted.
                       ready:
                         type: boolean
-                        description: Whether its pod is ready.
+                        description: Whether the member's pod is ready.
                       reason:
                         type: string
                         maxLength: 32768
                         description: Why the pod is not ready.
                       leader:
                         type: boolean
-                        description: Whether it is the leader.
+                        description: Whether the member is the leader.
                       version:
                         type: string
                         maxLength: 253
-                        description: Version of its build.
+                        description: Version that the member runs.
                       commit:
                         type: string
                         maxLength: 253
-                        description: Commit of its build. Members of 0.1.0 do not report one.
+                        description: Git commit of the member's build. Members of version 0.1.0 do not report a commit.
                       node:
                         type: string
                         maxLength: 253
-                        description: Node that its pod runs on.
+                        description: The node that the member runs on.
                       zone:
                         type: string
                         maxLength: 253
-                        description: Zone of that node.
+                        description: The zone of the member's node.
                       pvcUID:
                         type: string
                         maxLength: 253
-                        description: UID of its PersistentVolumeClaim.
+                        description: UID of the member's PersistentVolumeClaim.
                       dbSize:
                         x-kubernetes-int-or-string: true
                         anyOf:
                           - type: integer
                           - type: string
                         maxLength: 64
-                        description: Size of its database.
+                        description: Size of the member's database.
                       raftIndex:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Index of the last log entry, shown while no quorum answers. The member with the highest raftTerm, and then the highest raftIndex, has lost least.
+                        description: Index of the member's last log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
                       raftTerm:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Term of that entry.
+                        description: Term of the member's last log entry.
                       recreates:
                         type: integer
                         format: int32
                         minimum: 0
-                        description: How often its pod was recreated since it was last ready.
+                        description: How many times the member's pod has been recreated since it was last ready.
                     description: A pod and its member.
-                  description: The members, by ordinal.
+                  description: The members, in the order of their pods' numbers.
                 backup:
                   type: object
                   properties:
@@ -1963,12 +1963,12 @@ spec:
                     lastSuccess:
                       type: string
                       format: date-time
-                      description: When it was complete.
+                      description: When the backup completed.
                     revision:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: Revision that it holds.
+                      description: Revision of the backup.
                   description: The newest complete backup of this cluster.
                 orphanedUsers:
                   type: array
@@ -1978,7 +1978,7 @@ spec:
                     type: string
                     maxLength: 253
                     description: Name of a user.
-                  description: Users that the operator made and that have no QuorateUser, such as retained users. They can still log in.
+                  description: Users that the operator created and that no longer have a QuorateUser, such as retained users. These users can still log in.
                 archive:
                   type: object
                   properties:
@@ -1989,17 +1989,17 @@ spec:
                     restorableTo:
                       type: string
                       format: date-time
-                      description: The latest one.
+                      description: The latest moment that can be restored.
                     revision:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The revision at that moment.
+                      description: The revision at restorableTo.
                     lagSeconds:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: How long ago that was.
+                      description: The number of seconds from restorableTo to the last update of this status.
                     gaps:
                       type: array
                       x-kubernetes-list-type: atomic
@@ -2013,22 +2013,22 @@ spec:
                           from:
                             type: string
                             format: date-time
-                            description: When it begins.
+                            description: The start of the period.
                           to:
                             type: string
                             format: date-time
-                            description: When it ends.
-                        description: A time that cannot be restored.
-                      description: Times in between that cannot be restored.
+                            description: The end of the period.
+                        description: A period that cannot be restored.
+                      description: Periods between restorableFrom and restorableTo that cannot be restored.
                     provedAt:
                       type: string
                       format: date-time
-                      description: When the archive was last restored and found equal to the cluster.
+                      description: When the archive was last verified against the cluster.
                     message:
                       type: string
                       maxLength: 32768
-                      description: What is wrong.
-                  description: The moments that can be restored. Written at most once a minute; kubectl quorate archive shows the present.
+                      description: A description of the archive's current problem, if it has one.
+                  description: The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive for current values.
                 follow:
                   type: object
                   required:
@@ -2043,21 +2043,21 @@ spec:
                         - Diverged
                         - Switching
                         - Done
-                      description: "Seeding: the first member gets a snapshot. Following: changes arrive. TooFarBehind: the other cluster no longer has what is needed next, so there will be a new snapshot. Diverged: the data differ. Switching: writes are about to move here. Done: this cluster takes writes."
+                      description: Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed. Diverged means that the two clusters have different data. While Switching, writes are about to move to this cluster. Done means that this cluster accepts writes.
                     revision:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The last revision that this cluster has.
+                      description: The latest revision that this cluster has received.
                     asOf:
                       type: string
                       format: date-time
-                      description: The cluster has everything that was written to the other one until then.
+                      description: This cluster has everything that was written to the source up to this time.
                     lagSeconds:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: How long ago that was.
+                      description: The number of seconds from asOf to the last update of this status.
                     hashEqualAt:
                       type: string
                       format: date-time
@@ -2065,8 +2065,8 @@ spec:
                     message:
                       type: string
                       maxLength: 32768
-                      description: What is wrong.
-                  description: How far the cluster has followed the other one. Written at most once a minute; kubectl quorate follow shows the present.
+                      description: A description of the current problem, if there is one.
+                  description: How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for current values.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -2107,11 +2107,11 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: Reason in one word, for programs.
+                        description: A CamelCase identifier for the cause of the condition, for programs to read.
                       message:
                         type: string
                         maxLength: 32768
-                        description: Reason in a sentence, with what to do.
+                        description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
                   description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
               description: The observed state of the cluster.
