@@ -1,4 +1,4 @@
-/** Clock and timers of the operator, an interface so that tests control them. */
+/** Provides the clock and timers behind an interface, so that tests can control them. */
 import type { Clock } from "../base/ports.ts";
 import { Timer } from "../base/timer.ts";
 
