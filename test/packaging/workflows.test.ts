@@ -22,9 +22,10 @@ const commandsOf = (name) =>
   parse(WORKFLOWS.find(({ path }) => path.endsWith(`/${name}.yaml`)).text).jobs.test.strategy.matrix
     .arguments;
 
-it("a release waits for `all`, every part of `release`, and a search", () => {
+it("a release waits for `all`, every part of `release`, and a search, and each week runs those parts too", () => {
   const parts = Object.keys(RELEASE_PARTS).map((part) => `release ${part}`);
   assert.deepEqual(commandsOf("release"), ["all", ...parts, "search --minutes 120"]);
+  assert.deepEqual(commandsOf("weekly"), parts);
 });
 
 it("the runner accepts the arguments of every workflow", () => {

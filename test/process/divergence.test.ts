@@ -109,7 +109,7 @@ describe("a member with divergent data", () => {
     });
   });
 
-  variation("is found by the hashes after a compaction", async () => {
+  it("is found by the hashes after a compaction", async () => {
     const flags = ["--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=1s", REPAIR];
     await withDivergent({ members: 3, flags }, async (cluster, divergent) => {
       await divergent.awaitHealthy();

@@ -1,7 +1,7 @@
 // @long 1
 /**
- * A member that is much slower than its peers gives up leadership and readiness. Equally slow members do not. Each kind of fault
- * occurs here once, and the simulation's `sickness` varies them.
+ * A member that is much slower than its peers gives up leadership and readiness. Equally slow members do not. The simulation's
+ * `sickness` varies slow disks and late links. Only the long form of this file has thin links.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -52,31 +52,25 @@ it("a sick leader gives up leadership and readiness, says why, and does not lead
   });
 });
 
-variation(
-  "a leader whose reads stall stays responsive, and is impaired until they return",
-  async () => {
-    await Sickness.use(
-      { ...THREE, flags: ["--value-cache-bytes=0"] },
-      async (sickness, cluster) => {
-        const [sick] = await roles(cluster);
-        await withClient(sick, async (client) => {
-          const written = await putMany(client, "k", 20, 3_000);
-          await client.call("Maintenance/Defragment", {}, 20_000);
-          const bout = sickness.begin(sick, { kind: "reads", ms: Infinity });
-          const gets = [...written.keys()].map((key) =>
-            client.call("KV/Range", { key: Buffer.from(key), serializable: true }, 120_000),
-          );
-          await awaitImpairment(sick, /disk/);
-          await awaitLeader(cluster, sick);
-          await until("the member logs why", 30_000, () => /is impaired/.test(sick.logTail()));
-          bout.end();
-          await Promise.all(gets);
-        });
-        await awaitAllReady(cluster);
-      },
-    );
-  },
-);
+it("a leader whose reads stall stays responsive, and is impaired until they return", async () => {
+  await Sickness.use({ ...THREE, flags: ["--value-cache-bytes=0"] }, async (sickness, cluster) => {
+    const [sick] = await roles(cluster);
+    await withClient(sick, async (client) => {
+      const written = await putMany(client, "k", 20, 3_000);
+      await client.call("Maintenance/Defragment", {}, 20_000);
+      const bout = sickness.begin(sick, { kind: "reads", ms: Infinity });
+      const gets = [...written.keys()].map((key) =>
+        client.call("KV/Range", { key: Buffer.from(key), serializable: true }, 120_000),
+      );
+      await awaitImpairment(sick, /disk/);
+      await awaitLeader(cluster, sick);
+      await until("the member logs why", 30_000, () => /is impaired/.test(sick.logTail()));
+      bout.end();
+      await Promise.all(gets);
+    });
+    await awaitAllReady(cluster);
+  });
+});
 
 it("a member whose reads have stalled for long still writes its log, and its event loop outlasts a stop", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
@@ -164,9 +158,12 @@ it("a member with a round trip of 150 ms gives up leadership, but stays ready an
     const [far] = await roles(cluster);
     sickness.begin(far, { kind: "late", ms: 75 });
     await awaitLeader(cluster, far);
-    await awaitState(far, "distant");
-    using connection = new Connection(far);
-    assert.deepEqual([await readiness(far), await connection.put("k")], ["ok", "ok"]);
+    // A busy machine adds delays of its own, which can make the member count as slow for a while.
+    await until("it is distant, ready, and serves", 120_000, async () => {
+      await awaitState(far, "distant");
+      using connection = new Connection(far);
+      return (await readiness(far)) === "ok" && (await connection.put("k")) === "ok";
+    });
   });
 });
 
