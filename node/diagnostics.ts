@@ -1,4 +1,7 @@
-/** Traces and profiles. Their modules are loaded only if a flag asks for them, and a member serves even if that fails. */
+/**
+ * Starts tracing and profiling. Their modules are loaded only if a flag asks for them, and the member serves even if loading
+ * fails.
+ */
 import type { Profiles } from "./http/profiles.ts";
 import type { Member } from "./member/member.ts";
 import type { CallSpans } from "./stats/call-spans.ts";

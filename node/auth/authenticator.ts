@@ -1,4 +1,4 @@
-/** Identifies users by password or token, and knows the streams that depend on their permissions. */
+/** Identifies users by password or token, and tracks the open streams that depend on a user's permissions. */
 import type { Auth } from "../../src/auth/auth.ts";
 import { openTokens, type AuthConfig, type TokenScheme } from "../config/auth-token.ts";
 import { Passwords } from "./passwords.ts";

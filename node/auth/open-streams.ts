@@ -1,4 +1,4 @@
-/** Streams that check the permissions of their user again when users, roles or permissions change. */
+/** Tracks the open streams that must check their user's permissions again when users, roles, or permissions change. */
 
 export interface RecheckedStream {
   /** Ends what the user is no longer allowed to read. */

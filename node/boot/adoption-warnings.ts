@@ -1,4 +1,4 @@
-/** Finds what release 0.2.0 has taken over wrongly from an older etcd, and says how to correct it. */
+/** Finds the mistakes that release 0.2.0 made when it adopted the data of an older etcd, and says how to correct them. */
 import { ROOT } from "../../src/auth/names.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 

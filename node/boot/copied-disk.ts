@@ -1,6 +1,7 @@
 /**
- * Notices a pod or a volume that was copied from another namespace of Kubernetes. The copy has the original's ids, certificates
- * and peer URLs, and often starts before the operator knows of it. It could take the place of a member that restarts there. Pure.
+ * Detects a pod or a volume that was copied from another Kubernetes namespace. The copy has the IDs, certificates, and peer URLs
+ * of the original, so it could take the place of an original member that is restarting. The copy often starts before the operator
+ * can stop it. Pure.
  */
 import { parsePodUrl } from "../../src/api/boot.ts";
 

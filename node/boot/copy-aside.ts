@@ -1,4 +1,4 @@
-/** Copies the data of a member that does not run. */
+/** Copies the data directory of a stopped member. */
 import { constants, existsSync } from "node:fs";
 import { copyFile, link, mkdir, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";

@@ -1,4 +1,4 @@
-/** The first start of a member without an operator: if it fails, it leaves nothing behind. */
+/** Checks the first start of a member that has no operator, and removes the files that this start has created if it fails. */
 import { existsSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { HostUrl } from "../../src/base/urls.ts";

@@ -1,6 +1,6 @@
 /**
- * The file `FORCE`: the identity of a forced cluster, written before anything changes. While it exists, each start
- * completes the change, even if neither ticket nor flag asks for it any more.
+ * Reads and writes the file `FORCE`, which has the identity of a forced cluster. The file is written before anything changes.
+ * While the file exists, each start completes the change, even if the ticket or flag that asked for it is gone.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Index, MemberId, Term } from "../../src/raft/types.ts";

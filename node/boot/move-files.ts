@@ -1,4 +1,4 @@
-/** Moves files within a file system, so that a crash leaves each of them in one of the two places. */
+/** Moves files within a file system. After a crash, each file is either in its old place or in its new one. */
 import { existsSync, readdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { makeDirectoryNow, syncDirectoryNow } from "../../src/process/sync-directory.ts";

@@ -1,4 +1,6 @@
-/** `quorate completion`: prints the script for a shell, and answers its questions. */
+/**
+ * Implements `quorate completion`, which prints the completion script for a shell, and computes the suggestions for that script.
+ */
 import {
   type Candidate,
   type CommandWords,

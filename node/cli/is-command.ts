@@ -1,4 +1,7 @@
-/** In a file of its own, because a member reads the arguments twice while it starts, and needs no command. */
+/**
+ * Decides whether the arguments start a member or a command. This is a separate file, so that a member can decide without loading
+ * the commands.
+ */
 
 /** Whether the arguments begin with a command, known or not. */
 export function isCommand(args: readonly string[]): boolean {

@@ -1,4 +1,4 @@
-/** `--auth-token`: which tokens users get after they have given their password. */
+/** Reads `--auth-token`, which sets the kind of token that a user gets after logging in with a password. */
 import { JWT_METHODS, JwtTokens } from "../../src/auth/jwt.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { readUserBytes, readUserPem } from "../../src/base/user-file.ts";

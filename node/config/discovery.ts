@@ -1,4 +1,4 @@
-/** `--discovery…`: how a new member finds the others if no flag names them. */
+/** Reads the `--discovery…` flags, with which a new member finds its peers if `--initial-cluster` does not name them. */
 import type { ClientOptions } from "../../src/client/client.ts";
 import { splitList } from "../../src/process/flag.ts";
 import { throwConfigError } from "./flag.ts";

@@ -1,4 +1,4 @@
-/** What a flag of a member declares beyond its value. The flags are in `flags.ts`. */
+/** Declares the properties that a member's flag has beside its value. The flags themselves are in `flags.ts`. */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Flag } from "../../src/process/flag.ts";
 

@@ -1,4 +1,4 @@
-/** `--follow-…`: how the leader reaches the cluster that this one follows. */
+/** Reads the `--follow-…` flags, which tell the leader how to reach the cluster that it follows. */
 import type { TlsOptions } from "../../src/client/client.ts";
 import { throwConfigError } from "./flag.ts";
 import type { MemberFlags } from "./flags.ts";

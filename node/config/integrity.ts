@@ -1,4 +1,4 @@
-/** Which checks look for damaged data, and how often. */
+/** Reads the flags that turn on the checks for damaged data, and set how often they run. */
 import type { FeatureGates } from "./feature-gates.ts";
 import type { MemberFlags } from "./flags.ts";
 

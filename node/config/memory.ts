@@ -1,4 +1,4 @@
-/** How a member divides its memory limit among the process, its caches and budgets, and its keys. */
+/** Divides a member's memory limit among the process, its caches and budgets, and its keys. */
 import type { MemoryReport } from "../../src/api/boot.ts";
 import { CACHE_BYTES } from "../../src/backend/level.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";

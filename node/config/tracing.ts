@@ -1,4 +1,7 @@
-/** Where a member sends its spans. Earlier releases ignored these flags, so a value that cannot be used is only a warning. */
+/**
+ * Reads the flags that say where a member sends its spans. Earlier releases ignored these flags, so an invalid value is only a
+ * warning.
+ */
 import type { MemberFlags } from "./flags.ts";
 
 export interface TracingConfig {

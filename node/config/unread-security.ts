@@ -1,6 +1,6 @@
 /**
- * Finds settings that ask for protection which the member will not have, because it does not read them. Bitnami's image has
- * scripts that read several such variables, so they are left over where that image is replaced.
+ * Finds security settings that the member does not read, so that a user does not rely on protection that is missing. For example,
+ * the scripts in Bitnami's image read several such variables, which remain in a deployment after its image was replaced.
  */
 import { editDistance } from "../../src/base/nearest.ts";
 import { currentName } from "../../src/process/flag-parser.ts";

@@ -1,4 +1,7 @@
-/** Tells whether the cluster's own load explains why the links of this member are slow. The load would follow its clients. */
+/**
+ * Decides whether the cluster's own load explains why this member's links are slow. If so, sending the clients elsewhere would
+ * not help, because the load would move with them.
+ */
 import type { MemberId } from "../../src/raft/types.ts";
 
 /** Messages wait behind each other on a link that carries more. */

@@ -1,7 +1,7 @@
 /**
- * Readers of the log: archives, standby clusters and read replicas. The log keeps what a named one has not acknowledged, for some
- * time after its last word, so that a reader that is gone for good does not fill the disk. node/member/log-retention.ts has the
- * other bounds.
+ * Tracks how far archives, standby clusters, and read replicas have read the log. The log keeps the entries that a named reader
+ * has not acknowledged. It does so only for a limited time after the reader's last message, so that a reader that is gone for
+ * good does not fill the disk. node/member/log-retention.ts has the other limits.
  */
 
 /** A reader without a word for this long is forgotten. */

@@ -1,4 +1,4 @@
-/** What the Raft loop needs from the rest of the member. */
+/** Declares what the Raft loop needs from the rest of the member. */
 import type { Clock, Logger } from "../../src/base/ports.ts";
 import type { Contradiction } from "../../src/raft/contradiction.ts";
 import type { Message } from "../../src/raft/message.ts";

@@ -1,4 +1,4 @@
-/** What Raft reads: entries from the WAL, membership and snapshots from the state machine. */
+/** Gives Raft access to the entries in the WAL, and to the membership and snapshots of the state machine. */
 import type { RaftStorage } from "../../src/raft/storage.ts";
 import type {
   Entry,

@@ -1,4 +1,4 @@
-/** The report behind each route of `api.ts`. */
+/** Computes the report for each route in `api.ts`. */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Client, TlsOptions } from "../../src/client/client.ts";
 import { diagnose } from "../../src/reports/doctor.ts";

@@ -1,4 +1,7 @@
-/** The live changes of a prefix, for a page. A busy prefix or a slow page loses changes, and costs no memory. */
+/**
+ * Streams the live changes of a prefix to the console's page. If the prefix is busy or the page is slow, changes are dropped
+ * instead of queued in memory.
+ */
 import { once } from "node:events";
 import type { ServerResponse } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,4 +1,4 @@
-/** What the build of the package and that of the standalone program have in common. */
+/** Settings that the build of the package and the build of the standalone program share. */
 import { readFileSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import type { BuildOptions, Metafile } from "esbuild";

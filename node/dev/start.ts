@@ -1,4 +1,4 @@
-/** `npm start` runs a cluster on this machine for trying things out. Its data stay between starts. */
+/** Implements `npm start`, which runs a local cluster for trying things out. The cluster keeps its data between starts. */
 import { spawn, type ChildProcess } from "node:child_process";
 import { mkdirSync, openSync, readFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,7 @@
-/** Reads and writes, by field number, the few protobuf messages that only etcd's files contain: all numbers and bytes. */
+/**
+ * Reads and writes the few protobuf messages that only etcd's files contain. Their fields are all numbers or bytes, and are
+ * accessed by number.
+ */
 import { Reader } from "../../src/api/reader.ts";
 import { openWriter } from "../../src/api/writer.ts";
 import { EMPTY } from "../../src/base/bytes.ts";

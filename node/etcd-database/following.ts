@@ -1,4 +1,4 @@
-/** Prepares a snapshot for a cluster that follows the one that it comes from. */
+/** Prepares a snapshot for a new cluster that will follow the cluster from which the snapshot was taken. */
 import {
   encodeStoredFollow,
   FollowSource,

@@ -1,4 +1,4 @@
-/** Finds out from etcd's files who its members are. */
+/** Reads the members of an etcd cluster from etcd's files. */
 import { MembershipChangeKind, storedMember } from "../../src/api/gen/command.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { BoltRow } from "../../src/bbolt/reader.ts";

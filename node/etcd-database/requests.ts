@@ -1,4 +1,7 @@
-/** Translates the requests in etcd's log into commands that have the same effect here, whether they succeeded there or not. */
+/**
+ * Translates the requests in etcd's log into Quorate's commands. A command has the same effect as its request, also if the
+ * request failed in etcd.
+ */
 import {
   type Command,
   type CommandKind,

@@ -1,4 +1,6 @@
-/** The file beside etcd's database that describes its last snapshot. Up to 3.5, etcd reads its members from the v2 tree in it. */
+/**
+ * Reads the `.snap` file that describes etcd's last snapshot. Up to 3.5, etcd takes its members from the v2 tree in that file.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { crc32c } from "../../src/base/checksum.ts";

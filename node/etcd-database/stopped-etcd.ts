@@ -1,4 +1,4 @@
-/** The files of an etcd that does not run. Nothing in them is changed. */
+/** Reads the files of a stopped etcd without changing them. */
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";

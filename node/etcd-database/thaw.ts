@@ -1,4 +1,7 @@
-/** Leaves out the freeze of a switch. A restored cluster is a new one, from which no other one has taken over. */
+/**
+ * Removes the freeze alarm from restored data. A switch freezes a cluster when another cluster takes over, but a restored cluster
+ * is a new one.
+ */
 import { decodeAlarmMember } from "../../src/api/gen/maintenance.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
 import { isFreeze } from "../../src/state-machine/alarms.ts";

@@ -1,6 +1,6 @@
 /**
- * Makes this cluster follow the one that has taken over from it, without a copy of the data: both have the same data up to the
- * switch, which froze this one. So every other history is refused.
+ * Makes this cluster follow the cluster that has taken over from it. No data is copied, because the switch froze this cluster
+ * while both had the same data. A cluster with any other history is rejected.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";

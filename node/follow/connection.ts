@@ -1,4 +1,7 @@
-/** One connection to the source: reads it, measures how far this cluster is behind, and compares the data. */
+/**
+ * Runs one connection to the followed cluster. It reads the changes, measures how far this cluster is behind, and compares the
+ * data of both.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { FollowAction, storedFollow } from "../../src/api/gen/command.ts";
 import { QuorateError } from "../../src/base/errors.ts";

@@ -1,4 +1,7 @@
-/** What a member needs to follow another cluster, to take over from it, and to notice a successor. */
+/**
+ * Declares what a member needs to follow another cluster, to take over from that cluster, and to detect that another cluster has
+ * taken over.
+ */
 import type { LeaseManager } from "../consensus/lease-manager.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { Links } from "../peer/links.ts";

@@ -1,6 +1,6 @@
 /**
- * The leases of a followed etcd. No stream reports them. Events name the leases that their keys are attached to, and a list that
- * is read regularly has the others.
+ * Copies the leases of a followed etcd, which has no stream that reports them. Each event names the lease of its key, and a
+ * regular listing finds the leases without keys.
  */
 import type { StoredLease } from "../../src/api/gen/command.ts";
 import { Lease } from "../../src/api/gen/methods.ts";

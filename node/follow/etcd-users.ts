@@ -1,6 +1,6 @@
 /**
- * The users and roles of a followed etcd. Only a snapshot has the hashes of passwords, so one is read whenever the etcd says that
- * they have changed. That needs etcd 3.5; of an older one, this cluster keeps the users of the snapshot that it began with.
+ * Copies the users and roles of a followed etcd. Only a snapshot has the password hashes, so a snapshot is read whenever etcd
+ * reports a change. That needs etcd 3.5. With an older etcd, this cluster keeps the users from its initial snapshot.
  */
 import { open } from "node:fs/promises";
 import { rmSync } from "node:fs";

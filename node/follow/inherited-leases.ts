@@ -1,7 +1,7 @@
 /**
- * A frozen etcd still renews leases, so a client that has not moved yet believes that it holds its locks. This cluster has taken
- * over the same leases, and would give the locks to others once they expire here. So its leader renews each of them that is about
- * to expire here and lasts longer there, for as long as the etcd answers.
+ * Keeps inherited leases alive after a switch from etcd. A frozen etcd still renews leases, so a client that has not moved yet
+ * believes that it holds its locks. If the same lease expired here, another client could get the lock. So for as long as etcd
+ * answers, the leader renews each lease that is about to expire here and has more time left in etcd.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../src/api/gen/methods.ts";

@@ -1,4 +1,4 @@
-/** Proposes what the source has done, in order, without waiting for each command. */
+/** Proposes the changes of the followed cluster in order, without waiting for each command to be applied. */
 import { toError } from "../../src/api/api-errors.ts";
 import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";

@@ -1,6 +1,7 @@
 /**
- * Makes this cluster take writes without a switch. The source may have used further revisions, which its clients remember in
- * watches and comparisons. So this cluster goes on far above them, and compacts everything before.
+ * Makes this cluster accept writes without a switch, for example after the followed cluster was lost. That cluster may have used
+ * later revisions, which its clients remember in watches and comparisons. So this cluster continues at a much higher revision,
+ * and compacts everything before it.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";

@@ -1,4 +1,6 @@
-/** What two clusters with a common history tell each other about their roles, and what follows from it. */
+/**
+ * Declares the role that a cluster reports to another cluster with the same history, and decides what follows from the two roles.
+ */
 import { FollowState, type StoredFollow } from "../../src/api/gen/command.ts";
 import { followRoleResponse, type FollowRoleResponse } from "../../src/api/gen/follow.ts";
 

@@ -1,4 +1,4 @@
-/** Tasks that run until one of them fails. */
+/** Runs several tasks until one of them fails. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** Resolves once the signal is aborted. Rejects as soon as a task does. The others have ended by then. */

@@ -1,4 +1,4 @@
-/** Lets callers share the answers to a question. Each gets one that was asked for after its call. */
+/** Lets concurrent callers share one request. A caller gets only the answer to a request that was sent after its call. */
 import { setImmediate as turn } from "node:timers/promises";
 import { deferred, type Deferred } from "../../src/base/deferred.ts";
 

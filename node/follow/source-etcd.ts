@@ -1,6 +1,6 @@
 /**
- * Follows an etcd by a watch of all keys. Its events have the revision, the creation and the version of each key, so this cluster
- * comes to the same history. See src/state-machine/followed-revision.ts.
+ * Follows an etcd by watching all its keys. Each event has the revision, the create revision, and the version of its key, so this
+ * cluster builds the same history. See src/state-machine/followed-revision.ts.
  */
 import {
   encodeFollowChange,

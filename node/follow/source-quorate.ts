@@ -1,6 +1,6 @@
 /**
- * Follows a Quorate by its log. All entries are applied here as they were there, so this cluster has the same keys, history,
- * leases and users. StateMachine leaves out what belongs to the other cluster alone.
+ * Follows a Quorate cluster by reading its log. Each entry is applied here as it was there, so this cluster has the same keys,
+ * history, leases, and users. StateMachine skips the entries that concern only the followed cluster.
  */
 import { type Command, decodeCommand, encodeFollowedEntry } from "../../src/api/gen/command.ts";
 import type { LogRecord } from "../../src/api/gen/log.ts";

@@ -1,6 +1,6 @@
 /**
- * Follows another cluster while this member leads one that does. All members apply what the source has done, together with its
- * position, so another leader goes on from there.
+ * Reads the followed cluster while this member is the leader. Every member applies the changes together with their position in
+ * the source, so the next leader can continue from that position.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -1,6 +1,6 @@
 /**
- * The cluster that this one follows, as this cluster's leader sees it. There are two kinds. The position in an etcd is the
- * revision of its store; that in a Quorate is an index of its log.
+ * The interface through which the leader reads the followed cluster, which is an etcd or a Quorate cluster. A position in an etcd
+ * is a revision, and a position in a Quorate cluster is a log index.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { CommandField } from "../../src/state-machine/command.ts";

@@ -1,6 +1,6 @@
 /**
- * How old the data are. The source is asked for its position regularly. Once that position is applied here, the data are as new
- * as the question. This needs no clock but the member's own.
+ * Measures how old this cluster's data is, by regularly asking the followed cluster for its position. Once that position is
+ * applied here, the data is at least as new as the request. So only the member's own clock is needed.
  */
 interface Question {
   readonly position: number;

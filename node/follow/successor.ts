@@ -1,4 +1,4 @@
-/** Asks the cluster at --follow-endpoints about its role. */
+/** Asks the cluster at --follow-endpoints whether it follows this cluster, or has taken over. */
 import { storedFollow } from "../../src/api/gen/command.ts";
 import type { FollowRoleResponse, FollowStatusResponse } from "../../src/api/gen/follow.ts";
 import { alarmRequest } from "../../src/api/gen/maintenance.ts";

@@ -1,4 +1,4 @@
-/** The health checks: /health, /livez and /readyz of etcd, and /ready. */
+/** Implements the health checks: etcd's /health, /livez, and /readyz, and Quorate's /ready. */
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { MEMBER_STATES } from "../../src/api/member-states.ts";
 import { QuorateError } from "../../src/base/errors.ts";

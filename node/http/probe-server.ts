@@ -1,6 +1,6 @@
 /**
- * The listeners of --listen-metrics-urls. They are open as long as the process runs: before and after the member they answer with
- * the boot status, in between with the routes of the member.
+ * Serves --listen-metrics-urls for as long as the process runs. While the member runs, these listeners serve its routes. Before
+ * and afterward, they answer with the boot status.
  */
 import type { HttpHandler, HttpRequest, HttpResponse, Limits } from "../../src/grpc/service.ts";
 import { GrpcServer } from "../../src/grpc/server.ts";

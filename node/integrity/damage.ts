@@ -1,4 +1,4 @@
-/** What a process does when its own data is damaged: it stops serving at once, and restarts to be rebuilt. */
+/** Handles damage to a member's own data. The process stops serving at once, and restarts so that the member can be rebuilt. */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Config } from "../config/config.ts";
 import { DataDir } from "../storage/data-dir.ts";

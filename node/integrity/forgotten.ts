@@ -1,4 +1,7 @@
-/** What follows from the standings of two members, and what each has seen of the other. Both reach the same verdict. Pure. */
+/**
+ * Decides whether one of two members has forgotten data, from what each reports about itself and remembers of the other. Both
+ * members reach the same verdict. Pure.
+ */
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { compareHistories, type Kinship } from "./history.ts";

@@ -1,6 +1,7 @@
 /**
- * A term and an index identify an entry only while no majority has forgotten: members on older disks use the same terms again.
- * So each leadership has a random ID, and a member's history lists the leaderships that wrote its log. Pure.
+ * Compares the histories of two members' logs. A term and an index identify an entry only as long as no majority has lost data,
+ * because members on older disks use the same terms again. So each leadership gets a random ID, and a member's history lists the
+ * leaderships that wrote its log. Pure.
  */
 import type { Leadership, Sighting, Standing } from "../../src/api/gen/peer.ts";
 

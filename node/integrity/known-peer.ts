@@ -1,4 +1,4 @@
-/** What the admission of this process knows about one peer. */
+/** The state that admission keeps about one peer. */
 import type { Handshake, Standing } from "../../src/api/gen/peer.ts";
 import { runIdOf } from "./forgotten.ts";
 

@@ -1,4 +1,7 @@
-/** What this member tells its peers about itself: its runs, the history of its log, and whether its vote is suspended. */
+/**
+ * Builds what this member reports to its peers about itself: its past runs, the history of its log, and whether its vote is
+ * suspended.
+ */
 import { isDeepStrictEqual } from "node:util";
 import { SUSPENDED } from "../../src/api/boot.ts";
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";

@@ -1,4 +1,4 @@
-/** What a member remembers about itself and its peers, and keeps in the files `RUNS` and `SEEN`. */
+/** Keeps what a member remembers about its own runs and those of its peers, in the files `RUNS` and `SEEN`. */
 import { isDeepStrictEqual } from "node:util";
 import type { Sighting } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";

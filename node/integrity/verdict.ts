@@ -1,4 +1,4 @@
-/** Finds the members that have a wrong history: that of the majority is right. */
+/** Finds the members whose history is wrong, by comparing their hashes. The history that a majority has counts as correct. */
 import type { MemberId } from "../../src/raft/types.ts";
 
 /** The hash of one member, for the same revision and compact revision on all members. */

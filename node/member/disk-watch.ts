@@ -1,4 +1,4 @@
-/** Watches the free space of the disk. A leader that cannot write any more lets another member lead. */
+/** Watches the free space on the disk. A leader that can no longer write transfers its leadership to another member. */
 import type { Wal } from "../../src/wal/wal.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { Replica } from "../consensus/replica.ts";

@@ -1,6 +1,6 @@
 /**
- * Releases old parts of the log once they are no longer needed: not by a restart, since the store is flushed and its index has
- * a checkpoint, and not by followers and named readers.
+ * Releases old parts of the log when nothing needs them. A restart does not need them once the store is flushed and its index has
+ * a checkpoint. Followers and named readers may need them for longer.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";

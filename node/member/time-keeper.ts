@@ -1,6 +1,6 @@
 /**
- * Notes when the cluster had which entries of the log. What this member has applied is no evidence for that, since it may be far
- * behind without knowing it. So it asks for a read index each second, also while nothing seems to be written.
+ * Records at which time the cluster had committed each log index. The member asks for a read index every second, even if nothing
+ * seems to be written. Its own applied index is no evidence, because the member can be far behind without knowing it.
  */
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";

@@ -1,6 +1,6 @@
 /**
- * Metrics of parts of etcd that Quorate does not have. Their value is always 0. Dashboards and alerts use them, and would show
- * empty panels or report a missing metric without them.
+ * Exports metrics for the parts of etcd that Quorate does not have. Their value is always 0. Without them, dashboards would show
+ * empty panels, and alerts would report a missing metric.
  */
 import type { Registry } from "prom-client";
 import { expose, exposeHistogram } from "../../src/process/metrics.ts";

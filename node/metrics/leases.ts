@@ -1,4 +1,4 @@
-/** Why leases end. */
+/** Metrics that count why leases end. */
 import type { Registry } from "prom-client";
 import { END_REASONS } from "../../src/api/lease-ends.ts";
 import { exposeLabeled, type Sample } from "../../src/process/metrics.ts";

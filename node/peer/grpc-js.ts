@@ -1,4 +1,4 @@
-/** Loads @grpc/grpc-js, which only calls to other members need. A cluster of one member saves its six megabytes. */
+/** Loads @grpc/grpc-js on demand, because only calls to other members need it. A cluster of one member saves six megabytes. */
 import { createRequire } from "node:module";
 import type * as GrpcJs from "@grpc/grpc-js";
 

@@ -1,6 +1,7 @@
 /**
- * Decides which stream may send a snapshot to this member. It receives one at a time, and always that of the newest leader: an
- * earlier one may hang or be cut off, with its stream open. A transfer whose stream breaks waits for its sender to resume it.
+ * Decides which stream may send a snapshot to this member. The member receives one snapshot at a time, and prefers the newest
+ * leader, because an earlier leader may hang with its stream open. If a stream breaks, the transfer waits for its sender to
+ * resume it.
  */
 import { decodeSnapshotChunk, encodeSnapshotReply, snapshotReply } from "../../src/api/gen/peer.ts";
 import type { SnapshotHeader } from "../../src/api/gen/peer.ts";

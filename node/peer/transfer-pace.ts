@@ -1,4 +1,4 @@
-/** Shares a member's main thread, and its machine's processors, between a snapshot that it sends and its clients. */
+/** Limits the speed of an outgoing snapshot, so that clients still get their share of the main thread and of the processors. */
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
 /** The rows that take about a millisecond to read and send. A write needs several turns, and may wait for a read in each. */

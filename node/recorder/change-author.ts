@@ -1,4 +1,4 @@
-/** The user and the cause behind a change of a key, from the command that has made it. */
+/** Determines the user and the cause of a change to a key, from the command that made the change. */
 import type { Command } from "../../src/api/gen/command.ts";
 import { type ChangeAuthor, ChangeCause } from "../../src/api/gen/history.ts";
 import type { DeleteRangeRequest, RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";

@@ -1,4 +1,4 @@
-/** Finds the client that holds most of a member's connections or watchers. A member with few of them does not look. */
+/** Finds the client that holds most of a member's connections or watchers. The search is skipped if the member has only a few. */
 import type { ClientShare } from "../../src/api/gen/events.ts";
 import { withoutPort } from "../../src/base/urls.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";

@@ -1,6 +1,6 @@
 /**
- * The leases that have ended recently. The member that has explained an end counts it, logs it, and adds it to its events, which
- * survive a restart. Its peers keep a copy in memory, in case that member is gone when the question comes.
+ * Keeps the leases that have ended recently. The member that explains an end counts it, logs it, and records an event, which
+ * survives a restart. Its peers keep a copy in memory, in case that member is down when someone asks.
  */
 import { hash } from "node:crypto";
 import {

@@ -1,6 +1,7 @@
 /**
- * Keeps the heaviest of any number of names in bounded memory: the Space-Saving summary, which here drops in batches. A new name
- * starts at the rank of the heaviest dropped one, so a name with more than 1/`kept` of all weight is never dropped for good.
+ * Finds the heaviest of any number of names in bounded memory, with the Space-Saving algorithm. This version drops names in
+ * batches. A new name starts with the weight of the heaviest dropped name, so a name with more than 1/`kept` of all weight is
+ * never lost for good.
  */
 export class Heaviest<Value> {
   readonly #kept: number;

@@ -1,4 +1,7 @@
-/** Where a key is written. This runs for each write, so it parses and allocates only for a folder that it has not seen lately. */
+/**
+ * Finds the folder in which a key is written. This runs for each write, so it parses and allocates only if it has not seen the
+ * folder recently.
+ */
 import { keyIn } from "../../src/base/bytes.ts";
 import { rowPrefix } from "../../src/reports/usage-tally.ts";
 import { BY_RESOURCE } from "./usage.ts";

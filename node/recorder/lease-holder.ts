@@ -1,4 +1,7 @@
-/** What a member knows about the client of a lease. It is not replicated. Times are this member's `performance.now()`. */
+/**
+ * The record that a member keeps about the client of a lease. The record is not replicated, and its times are from this member's
+ * `performance.now()`.
+ */
 import type { LeaseView } from "../../src/lease/lessor.ts";
 
 /** Clients count a lease's time from the moment they sent a renewal, so they give up a little before the whole TTL has passed. */

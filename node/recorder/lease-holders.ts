@@ -1,6 +1,6 @@
 /**
- * Notes which client uses which lease, and explains each end. Of all members that apply a revocation, only the one that has
- * proposed it does that: it knows the client that asked, or it is the leader, and a replayed entry is not explained again.
+ * Tracks which client uses each lease, and explains why a lease has ended. Only the member that proposed the revocation explains
+ * it, because that member is the leader or knows the client that asked. A replayed entry is not explained again.
  */
 import type { ClientInfo, LeaseInfo, LeaseNews } from "../../src/api/gen/holders.ts";
 import { lockNameOf } from "../../src/api/lease-ends.ts";

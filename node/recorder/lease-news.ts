@@ -1,7 +1,7 @@
 /**
- * Tells the peers who uses which lease, and hears the same from them. So the leader can explain an expiry although the client has
- * used another member, which may be gone by then. News travels with the Raft messages, and older members ignore it. What is
- * lost is not repeated: the next renewal tells it again.
+ * Exchanges with the peers which client uses each lease. So the leader can explain an expiry even if the client used another
+ * member, which may be down by then. The news travels with the Raft messages, and older members ignore it. Lost news is not sent
+ * again, because the next renewal repeats it.
  */
 import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
 import { encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";

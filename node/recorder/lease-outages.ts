@@ -1,4 +1,7 @@
-/** When this member and its peers could not renew leases. Times are this member's `performance.now()`. */
+/**
+ * Records the periods in which this member and its peers could not renew leases. Times are from this member's
+ * `performance.now()`.
+ */
 import type { ClusterFault } from "../../src/api/lease-ends.ts";
 import type { Span } from "./lease-holder.ts";
 

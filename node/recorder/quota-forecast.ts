@@ -1,6 +1,6 @@
 /**
- * When the quota is reached at the latest growth. Only growth that has lasted and still goes on counts. A busy store also grows
- * between any two compactions, so history counts only if the next compaction would come too late.
+ * Forecasts when the store will reach its quota. Only growth that has lasted for a while and still continues counts. A busy store
+ * always grows between two compactions, so its history counts only if the next compaction would come too late.
  */
 import type { Config } from "../config/config.ts";
 

@@ -1,4 +1,4 @@
-/** Vitals describe this many seconds. */
+/** The length of the recent period that a member's vitals describe. */
 const RECENT_SECONDS = 10;
 
 /** One figure for each of the last seconds. */

@@ -1,4 +1,7 @@
-/** Watches a running member: fills its record of events, and tells its vitals. It reads counters that exist for other reasons. */
+/**
+ * Observes a running member, records its events, and reports its vitals. The recorder only reads counters that the member keeps
+ * anyway.
+ */
 import type { MemberVitals } from "../../src/api/gen/events.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { SoftState } from "../../src/raft/ready.ts";

@@ -1,6 +1,6 @@
 /**
- * Counts what fills the store. A request gets a count of its own, from the sizes in the index. The member also counts all keys
- * from time to time: for the metrics, for the growth, and for requests whose own count would take long.
+ * Counts what fills the store, from the sizes in the index. Each request gets its own count. The member also counts all keys from
+ * time to time. That count serves the metrics, the measurement of growth, and the requests whose own count would take too long.
  */
 import {
   type UsageCount,

@@ -1,6 +1,6 @@
 /**
- * Counts what this member's clients write, by client and prefix. A client is a user's program at a host, so more connections do
- * not split it. Whatever is dropped from a summary goes to its rest: a client's total survives any number of prefixes.
+ * Counts the writes of this member's clients, by client and prefix. A client is one user's program on one host, however many
+ * connections it has. When a prefix is dropped from a summary, its count moves to a remainder, so a client's total stays correct.
  */
 import type { RequestOp } from "../../src/api/gen/kv.ts";
 import type { WriterCount } from "../../src/api/gen/usage.ts";

@@ -1,4 +1,4 @@
-/** Tells from the headers of a call how its client library reacts when a member turns the call away. */
+/** Recognizes a client's library from the headers of a call, to know how the client reacts if the member rejects the call. */
 import { REDIRECT_HEADER, type RedirectConsent } from "../../src/api/impairments.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 

@@ -1,4 +1,4 @@
-/** What each group of RPCs needs of the member that serves it. */
+/** Declares what each group of RPCs needs from the member. */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { HeaderFields } from "../../src/api/fast-encoders.ts";
 import type { WatchStore } from "../../src/mvcc/watch/watch-store.ts";

@@ -1,6 +1,6 @@
 /**
- * Applies the member's state to the calls and streams that any member could answer: holds, forwards, steers, or rejects them, as
- * `src/api/member-states.ts` says. A member that serves passes them on at once.
+ * Holds, forwards, redirects, or rejects the calls and streams that any member could answer. The member's state decides, as
+ * declared in `src/api/member-states.ts`. A healthy member handles each call at once.
  */
 import { KV } from "../../src/api/gen/methods.ts";
 import { API_ERRORS } from "../../src/api/api-errors.ts";

@@ -1,4 +1,7 @@
-/** Keeps calls and streams waiting in front of their method, and replays what their clients have sent once they may pass. */
+/**
+ * Holds calls and streams before they reach their handler. When they are released, the messages that their clients have sent are
+ * replayed.
+ */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { Method, ServerCall, StreamCall, StreamReceiver } from "../../src/grpc/service.ts";

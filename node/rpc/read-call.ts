@@ -1,4 +1,4 @@
-/** What a range and a transaction that only reads have in common while they wait for their read index. */
+/** The base of ranges and read-only transactions, which both wait for a read index. */
 import type { UnaryCall } from "../../src/grpc/service.ts";
 import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
 import { fail, READ_ERRORS } from "../consensus/propose.ts";

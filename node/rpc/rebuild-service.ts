@@ -1,4 +1,7 @@
-/** Sends a snapshot of this member to a peer that rebuilds itself. That peer opened the stream, and is not active in Raft. */
+/**
+ * Sends a snapshot to a peer that is rebuilding itself. The peer opens the stream, because it does not take part in Raft
+ * meanwhile.
+ */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decodeRebuildRequest, snapshotHeader } from "../../src/api/gen/peer.ts";

@@ -1,4 +1,4 @@
-/** What a row of `rpcs.ts` can say about its RPC. The types follow from the schema. */
+/** Declares the fields of a row in `rpcs.ts`. The types of the fields follow from the schema. */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { StreamPosition } from "../../src/api/gen/peer.ts";
 import type { MethodSpec } from "../../src/api/method.ts";

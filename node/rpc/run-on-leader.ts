@@ -1,4 +1,4 @@
-/** Runs on the leader what only the leader can do, from any member. Retries through elections, until the request timeout. */
+/** Lets any member run a request that only the leader can handle. The request is retried across elections until it times out. */
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";

@@ -1,4 +1,4 @@
-/** Messages of a stream that wait until this member has caught up with the cluster. */
+/** Queues the messages of a stream until this member has caught up with the cluster. */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";

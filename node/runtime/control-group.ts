@@ -1,4 +1,4 @@
-/** What Linux tells of the time that it has withheld from this process. Other systems tell nothing. */
+/** Reads how much CPU time Linux has withheld from this process. Other systems do not report that. */
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 

@@ -1,4 +1,4 @@
-/** The signals that ask a member or a command to end, and those that do not. */
+/** Handles the signals that ask a member or a command to end, and ignores the signals that should not end it. */
 import { constants } from "node:os";
 import { isatty } from "node:tty";
 

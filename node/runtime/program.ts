@@ -1,4 +1,4 @@
-/** The name under which this process was started. Installers and scripts for etcd call its three programs by name. */
+/** Finds the name under which this process was started, because installers and scripts call etcd's three programs by name. */
 import { basename } from "node:path";
 
 export const ETCD_PROGRAMS = ["etcd", "etcdctl", "etcdutl"] as const;

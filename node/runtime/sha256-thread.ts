@@ -1,4 +1,7 @@
-/** The thread of `ThreadSha256`. Answers each message: a range of the shared memory with null, and null with the digest. */
+/**
+ * The thread of `ThreadSha256`. For a range of the shared memory, it hashes the bytes and answers null. For null, it answers with
+ * the digest.
+ */
 import { createHash } from "node:crypto";
 import { parentPort, workerData } from "node:worker_threads";
 

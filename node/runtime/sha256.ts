@@ -1,6 +1,6 @@
 /**
- * The SHA-256 of a stream. Without instructions for it, a processor needs longer to hash a snapshot than to read and send it,
- * so a long stream is hashed by a thread of its own.
+ * Computes the SHA-256 of a stream, on a separate thread if the stream is long. A processor without SHA instructions takes longer
+ * to hash a snapshot than to read and send it.
  */
 import { createHash } from "node:crypto";
 import { Worker } from "node:worker_threads";

@@ -1,4 +1,4 @@
-/** What the build of the standalone program and its loader agree on. DESIGN.md describes the design. */
+/** Names that the build of the standalone program and its loader share. */
 
 /** The native addons. Each is an asset, and has a file in memory of that name. Node would seek a name with .node on the disk. */
 export const ADDONS = ["classic-level.addon", "koffi.addon"] as const;

@@ -1,4 +1,4 @@
-/** Takes the place of src/base/thread-script.ts in the standalone program, where a thread first needs the loader. */
+/** Replaces src/base/thread-script.ts in the standalone program, where each thread must run the loader first. */
 import { LOADER } from "./names.ts";
 
 export function threadScript(moduleUrl: string, name: string): URL {

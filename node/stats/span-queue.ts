@@ -1,4 +1,7 @@
-/** Sends spans to a collector, by OTLP over gRPC. What a collector does not take in time is dropped, and logged. */
+/**
+ * Sends spans to a collector, with OTLP over gRPC. Spans that the collector does not accept in time are dropped, and the loss is
+ * logged.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { credentials } from "@grpc/grpc-js";
 import type { Tracer } from "@opentelemetry/api";

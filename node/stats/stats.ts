@@ -1,4 +1,4 @@
-/** What a member counts and measures while it works. The metrics are built from it at each scrape. */
+/** Holds the counters and histograms that a member updates while it works. Each scrape builds the metrics from them. */
 import type { MemberId } from "../../src/raft/types.ts";
 import { exponentialBounds, Histogram } from "./histogram.ts";
 import { ApplyStats } from "./apply-stats.ts";

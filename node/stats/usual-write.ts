@@ -1,4 +1,4 @@
-/** Tells how long a durable write usually takes. Unlike a mean, the median is not raised by a few waits for the CPU. */
+/** Tracks the median duration of a durable write. Unlike the mean, the median does not rise if a few writes wait for the CPU. */
 
 const SAMPLES = 32;
 /** Larger writes take long on a good disk too. */

@@ -1,4 +1,7 @@
-/** The operator builds restored data beside a stopped member's. If the member runs again, nothing will use them. */
+/**
+ * Deletes the data that a canceled restore has left. The operator builds restored data beside the data of a stopped member, and
+ * nothing uses it once that member runs again.
+ */
 import { QuorateError } from "../../src/base/errors.ts";
 import { deleteWorkDirs } from "../../src/process/restore-dir.ts";
 import type { MemberLogger } from "../runtime/logger.ts";

@@ -1,4 +1,4 @@
-/** How much this process can still write to a file system, including the blocks that ext4 reserves for it. */
+/** Measures how much this process can still write to a file system, including the blocks that ext4 reserves for it. */
 import {
   closeSync,
   constants,

@@ -1,6 +1,6 @@
 /**
- * Decides what a member keeps of its notes about revisions: their times and their users. A note covers a stretch of revisions,
- * and is needed as long as the store has a version from that stretch, which may be far older than the last compaction.
+ * Decides which notes about the times and users of revisions a member keeps. Each note covers a range of revisions. It is needed
+ * as long as the store has a version from that range, and such a version can be far older than the last compaction.
  */
 import type { Store } from "../../src/mvcc/store.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Measures how long a read from the disk takes. The reads of clients cannot tell that: members get different ones,
- * most are cached, and LevelDB's are page faults.
+ * Measures how long a read from the disk takes. The reads of clients cannot show that, because each member gets different reads,
+ * most reads are cached, and LevelDB reads through page faults.
  */
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";

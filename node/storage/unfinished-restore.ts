@@ -1,6 +1,6 @@
 /**
- * The mark of a data directory that `quorate snapshot restore` is still writing. If that process is killed, the directory looks
- * like that of a member that never started: a member would start there without the data.
+ * Marks a data directory while `quorate snapshot restore` is writing it. If the restore were killed without this mark, the
+ * directory would look like that of a new member, and a member would start there without the data.
  */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";

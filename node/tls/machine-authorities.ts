@@ -1,4 +1,4 @@
-/** The CAs against which a server is verified if no flag names any. */
+/** Provides the certificate authorities that verify a server if no flag names any. */
 import { getCACertificates } from "node:tls";
 import type { ClientOptions } from "../../src/client/client.ts";
 

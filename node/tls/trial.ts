@@ -1,4 +1,7 @@
-/** Finds what other members and clients will have against a member's certificates, by a handshake with itself in memory. */
+/**
+ * Finds the reasons why peers and clients would reject a member's certificates, by running a handshake with the member itself in
+ * memory.
+ */
 import type { X509Certificate } from "node:crypto";
 import { duplexPair } from "node:stream";
 import {

@@ -1,4 +1,4 @@
-/** Events have the reasons of conditions, which are in `reasons.ts`, and these. */
+/** Declares the reasons that only events have. Events also use the reasons of conditions, which are in `reasons.ts`. */
 import { info } from "./reasons.ts";
 
 export const EVENT_REASONS = {

@@ -1,4 +1,4 @@
-/** The condition ArchiveReady, and the archive in the status of its cluster. Pure. */
+/** Computes the condition ArchiveReady, and the status of a cluster's archive. Pure. */
 import { timeText } from "../../src/base/time-text.ts";
 import { durationMs } from "../../src/process/duration.ts";
 import type { ArchiveStatus, DefaultedArchiveSpec } from "../api/gen/types.ts";

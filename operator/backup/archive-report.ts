@@ -1,4 +1,4 @@
-/** What the pod of an archive tells about it at `/status`, as `quorate archive status` prints it. */
+/** The report that the archiver's pod serves at `/status`, and that `quorate archive status` prints. */
 import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 
 export type ArchiveReport = Omit<ArchiveStatus, "index">;

@@ -1,6 +1,7 @@
 /**
- * A ReadWriteOnce volume is attached to one node at a time. The scheduler ignores that, so a pod on another node never starts.
- * The operator's own pods avoid it with an affinity, but any other pod may use a claim with backups too.
+ * Finds the node to which a claim with backups is attached. A ReadWriteOnce volume can be attached to only one node, but the
+ * scheduler ignores that, so a pod on another node would never start. An affinity keeps the operator's own pods together, but any
+ * other pod may use the claim too.
  */
 import type { RunningJob } from "../cluster/model/backup-port.ts";
 import { type Pod, isTerminating } from "../cluster/model/kube-types.ts";

@@ -1,4 +1,4 @@
-/** What the controllers of backups share. */
+/** Declares the dependencies that the controllers of backups, schedules, stores, and archives have in common. */
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
 import { QUORATE_BACKUP } from "../kube/resources.ts";
 import type { KubeApi, KubeObject, ObjectRef } from "../kube/api.ts";

@@ -1,4 +1,4 @@
-/** How long a backup may take. */
+/** Computes how long a backup may take. */
 import { copySeconds } from "../cluster/model/copy-time.ts";
 
 const BASE_SECONDS = 900;

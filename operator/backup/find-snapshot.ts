@@ -1,4 +1,6 @@
-/** Finds what a restore source names: the file of a QuorateBackup or another one, a VolumeSnapshot, or a moment in an archive. */
+/**
+ * Resolves the source of a restore, which is a QuorateBackup, another snapshot file, a VolumeSnapshot, or a moment in an archive.
+ */
 import { withBackupDefaults } from "../api/apply-defaults.ts";
 import {
   PERSISTENT_VOLUME_CLAIM,

@@ -1,4 +1,4 @@
-/** Reads the state of a cluster's archive: its objects, what its pod tells, and the last proof. */
+/** Reads the state of a cluster's archive: its objects, the report of its pod, and the result of the last verification. */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedArchiveSpec, QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";
 import { fetchText } from "../base/fetch-text.ts";

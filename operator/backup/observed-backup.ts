@@ -1,4 +1,4 @@
-/** What a reconcile of a QuorateBackup observes and decides, and the status that follows. Pure. */
+/** Declares what a reconcile of a QuorateBackup observes and decides, and computes the status from that. Pure. */
 import { timeText } from "../../src/base/time-text.ts";
 import { withStoreDefaults } from "../api/apply-defaults.ts";
 import {

@@ -1,4 +1,4 @@
-/** One request to a store with the credentials of its Secret, which shows whether it can be read. */
+/** Checks whether a store can be read, by sending one request with the credentials from its Secret. */
 import { decodeLoosely } from "../../src/base/text.ts";
 import { SECRET } from "../kube/resources.ts";
 import type {

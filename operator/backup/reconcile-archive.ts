@@ -1,4 +1,4 @@
-/** Keeps the objects of a cluster's archive as its spec asks for, and proves the archive regularly. */
+/** Keeps the objects of a cluster's archive in line with its spec, and verifies the archive regularly. */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { digestOf } from "../base/digest.ts";

@@ -1,4 +1,4 @@
-/** Writes the record of a QuorateBackup, and ends a copy without a snapshot. */
+/** Writes the record annotation of a QuorateBackup. If the backup is a copy of another one, it ends without taking a snapshot. */
 import { timeText } from "../../src/base/time-text.ts";
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
 import { canonicalJson } from "../base/json.ts";

@@ -1,6 +1,6 @@
 /**
- * A copy of a backup stands for the same data. Velero creates it with another UID and without a status, so both are recorded in
- * an annotation. A manifest that is applied again has no such annotation, and is a new backup.
+ * Records a backup's UID and status in an annotation, so that a copy of the backup refers to the same data. Velero creates such a
+ * copy with another UID and without a status. A manifest that is applied again has no such annotation, so it is a new backup.
  */
 import { withBackupDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";

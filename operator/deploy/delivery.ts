@@ -1,4 +1,4 @@
-/** How the image reaches the nodes: through a registry, or with the program that runs a local Kubernetes. */
+/** Delivers the image to the nodes, either through a registry, or with the tool that runs a local Kubernetes cluster. */
 import { join } from "node:path";
 import { type Builder, pushImage, repositoryIn, saveImage } from "./image.ts";
 import type { Kubectl } from "./kubectl.ts";

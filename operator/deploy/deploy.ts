@@ -1,4 +1,7 @@
-/** `npm run deploy`: from a checkout to a cluster that has answered a put. It changes only what an earlier run has created. */
+/**
+ * Implements `npm run deploy`, which goes from a checkout to a cluster that has answered a put. The command changes only the
+ * objects that an earlier run has created.
+ */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { KubeObject } from "../kube/api.ts";
 import { chooseDelivery } from "./delivery.ts";

@@ -1,4 +1,4 @@
-/** What `npm run deploy` and `undeploy` must know about the default storage of minikube. */
+/** Handles the peculiarities of minikube's default storage for `npm run deploy` and `undeploy`. */
 import type { KubeObject } from "../kube/api.ts";
 import type { Command } from "./programs.ts";
 

@@ -1,4 +1,4 @@
-/** What `npm run deploy` finds out about a Kubernetes before it builds or changes anything. */
+/** Checks a Kubernetes cluster before `npm run deploy` builds or changes anything. */
 import type { KubeObject } from "../kube/api.ts";
 import type { Kubectl } from "./kubectl.ts";
 import { MINIKUBE_PROVISIONER } from "./minikube.ts";

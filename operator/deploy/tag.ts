@@ -1,4 +1,4 @@
-/** The image's tag. Different builds must not share one, since a node does not pull a tag that it already has. */
+/** Computes the image's tag. Each build needs its own tag, because a node does not pull a tag that it already has. */
 import { createHash } from "node:crypto";
 import { globSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";

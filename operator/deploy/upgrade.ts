@@ -1,4 +1,7 @@
-/** The commands that upgrade what `npm run deploy` does not change: members, and operators that were installed in another way. */
+/**
+ * Prints the commands that upgrade what `npm run deploy` leaves alone: the members, and an operator that was installed in another
+ * way.
+ */
 import { join } from "node:path";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { majorMinorOf, skipsMinor } from "../cluster/plan/version-skew.ts";

@@ -1,4 +1,4 @@
-/** The operator's finalizers on custom resources, and the end of the namespace that they are in. */
+/** Adds and removes the operator's finalizers on custom resources, and detects that their namespace is being deleted. */
 import { type KubeApi, KubeError, type KubeObject, type Resource } from "./api.ts";
 import { NAMESPACE } from "./resources.ts";
 

@@ -1,4 +1,4 @@
-/** Reads what a leader says about the cluster that this one follows. */
+/** Reads the leader's report about the cluster that this cluster follows. */
 import { FollowState, type StoredFollow, storedFollow } from "../../src/api/gen/command.ts";
 import type { FollowStatusResponse } from "../../src/api/gen/follow.ts";
 import type { FollowReport } from "./port.ts";

@@ -1,4 +1,7 @@
-/** Remembers what fills a store. Counting may take seconds, so it happens beside the reconciles, which use the last answer. */
+/**
+ * Caches which prefix fills a store. Counting can take seconds, so it runs in the background, and a reconcile uses the latest
+ * result.
+ */
 import { UsageKind, type UsageResponse } from "../../src/api/gen/usage.ts";
 import { printable } from "../../src/reports/report.ts";
 import type { LargestPrefix } from "./port.ts";

@@ -1,4 +1,7 @@
-/** `archive`: shows to which moments a cluster can go back. The archive tells it, since the status may be a minute old. */
+/**
+ * Implements `archive`, which shows the moments to which a cluster can be restored. The command asks the archiver, because the
+ * status can be a minute old.
+ */
 import { Timer } from "../../src/base/timer.ts";
 import type { ArchiveStatus, MomentSpec, QuorateCluster, RestoreSource } from "../api/gen/types.ts";
 import { statusOf } from "../backup/archive-health.ts";

@@ -1,4 +1,6 @@
-/** Commands that the operator carries out: the plugin creates a QuorateTask or a QuorateBackup, or sets `spec.paused`. */
+/**
+ * Implements the commands that the operator carries out. Each creates a QuorateTask or a QuorateBackup, or sets `spec.paused`.
+ */
 import * as flag from "../../src/process/flag.ts";
 import type {
   MemberStatus,

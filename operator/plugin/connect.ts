@@ -1,4 +1,4 @@
-/** The API server that the flags and the kubeconfig name. */
+/** Connects to the API server that the flags and the kubeconfig name. */
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import type { FlagValues } from "../../src/process/flag.ts";
 import { systemTime } from "../../src/process/time.ts";

@@ -1,4 +1,7 @@
-/** `demote`: names the cluster that has taken over from a frozen one in its spec. The operator then lets it follow that one. */
+/**
+ * Implements `demote`, which makes a frozen cluster follow the cluster that has taken over from it. The command only edits the
+ * spec, and the operator does the rest.
+ */
 import { QuorateError } from "../../src/base/errors.ts";
 import { findCondition } from "../api/conditions.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";

@@ -1,4 +1,4 @@
-/** Gives a command on this machine what a Job gets to read a cluster's archive: flags, and Secrets as files and variables. */
+/** Lets a command on this machine read a cluster's archive, by giving it the same flags, files, and variables that a Job gets. */
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";

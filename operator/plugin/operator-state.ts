@@ -1,4 +1,7 @@
-/** Whether an operator keeps a cluster's status up to date. Its age does not tell: it is written only when it changes. */
+/**
+ * Checks whether an operator is keeping a cluster's status up to date. The age of the status does not show that, because the
+ * status is written only when it changes.
+ */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { KubeError } from "../kube/api.ts";
 import type { Lease } from "../kube/election.ts";

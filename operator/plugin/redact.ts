@@ -1,6 +1,6 @@
 /**
- * Removes confidential data from a report. Secrets are never read. This is for passwords and keys in other places, and for the
- * values of environment variables.
+ * Removes confidential data from a report. A report never contains Secrets, so this file handles passwords and keys in other
+ * places, and the values of environment variables.
  */
 
 const REMOVED = "[removed]";

@@ -1,4 +1,7 @@
-/** `follow`, `switch` and `promote`: what `quorate ctl follow` does, on a cluster with `spec.follow`. */
+/**
+ * Implements `follow`, `switch`, and `promote`, which run the matching `quorate ctl follow` command on a cluster with
+ * `spec.follow`.
+ */
 import * as flag from "../../src/process/flag.ts";
 import { command, DATA_LOSS_FLAG } from "./command.ts";
 import { runCtl } from "./ctl.ts";

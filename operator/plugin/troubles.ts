@@ -1,4 +1,4 @@
-/** Which conditions of a cluster need attention. */
+/** Selects the conditions of a cluster that need attention. */
 import type { ClusterConditionType, ConditionStatus, Reason } from "../api/conditions.ts";
 import type { Condition } from "../api/gen/types.ts";
 

@@ -1,4 +1,4 @@
-/** A reconcile that keeps failing writes no status of its own. This puts its error there, since the last one would mislead. */
+/** Reports a persistent reconcile error in the object's status. Otherwise, the status would still show the last success. */
 import { timeText } from "../../src/base/time-text.ts";
 import { RECONCILE_FAILED, setConditions } from "../api/conditions.ts";
 import type { Condition } from "../api/gen/types.ts";

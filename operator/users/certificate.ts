@@ -1,4 +1,4 @@
-/** The certificate with which an application shows the members which user it is. */
+/** Issues the client certificate with which an application logs in as its user. */
 import type { X509Certificate } from "node:crypto";
 import { CertificateAuthority } from "../../src/x509/authority.ts";
 import {

@@ -1,4 +1,4 @@
-/** Writes the record of deleted users, by which the cluster's controller removes them again after a restore. */
+/** Records that a user was deleted, so that the cluster's controller can remove the user again after a restore. */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { DELETED_USERS_KEY, deletedUsersIn, isRecordOf } from "../cluster/model/deleted-users.ts";
 import type { ConfigMap } from "../cluster/model/kube-types.ts";

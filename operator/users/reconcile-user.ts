@@ -1,6 +1,6 @@
 /**
- * Reconciles one QuorateUser: a user with its role in the cluster, and a Secret from which an application logs in. The Secret
- * comes first, so that a password is never lost that the members already require.
+ * Reconciles one QuorateUser, which has a user and a role in the cluster, and a Secret for applications. The Secret is written
+ * first, so that the members never require a password that has been lost.
  */
 import { QUORATE_CLUSTER, QUORATE_USER, SECRET } from "../kube/resources.ts";
 import { withUserDefaults } from "../api/apply-defaults.ts";

@@ -1,4 +1,4 @@
-/** The Secret from which an application logs in. */
+/** Builds the Secret that an application uses to log in. */
 import { randomBytes, randomUUID } from "node:crypto";
 import { assertDefined } from "../../src/base/assert.ts";
 import { FIELD_MANAGER, SECRET, apiVersion } from "../kube/resources.ts";

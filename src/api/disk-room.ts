@@ -1,4 +1,7 @@
-/** How much of its disk a member keeps free. The member rejects writes by these numbers, and the operator warns by them. */
+/**
+ * Declares how much of its disk a member keeps free. The member uses these limits to reject writes, and the operator uses them to
+ * warn.
+ */
 
 const MIB = 1024 * 1024;
 /** Two write buffers of LevelDB, as logs and as tables. */

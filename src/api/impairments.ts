@@ -1,4 +1,7 @@
-/** Why a member can be clearly slower than its peers. The names appear in metrics and vitals, and the texts in messages. */
+/**
+ * Lists the reasons why a member can be much slower than its peers. The names appear in metrics and vitals, and the texts in
+ * messages.
+ */
 export const IMPAIRMENTS = {
   process: "its process is paused or lacks CPU time",
   disk: "its disk is much slower than those of its peers",

@@ -1,4 +1,7 @@
-/** Why a lease has ended. These names are values of a metric's label and are stored in members' events, so they never change. */
+/**
+ * Lists the reasons why a lease can end. The names are values of a metric's label, and are stored in events, so they must never
+ * change.
+ */
 import type { Key } from "../base/bytes.ts";
 
 /** The cluster did not let the client renew the lease. */

@@ -1,6 +1,6 @@
 /**
- * The entries of a segment, encoded as they come, in memory that the next segment uses again. An archiver has thousands a second:
- * with objects and buffers for each segment, collecting garbage took most of its time.
+ * Encodes the entries of a segment as they arrive, into memory that the next segment reuses. An archiver handles thousands of
+ * entries a second, and would otherwise spend most of its time on garbage collection.
  */
 import type { LogMark, LogRecord } from "../api/gen/log.ts";
 

@@ -1,4 +1,7 @@
-/** Decides whether a restore reaches its target, and with which entry it ends, while the log after a snapshot is read. */
+/**
+ * Decides whether a restore can reach its target, and at which entry it ends. The decision is made while the log after a snapshot
+ * is read.
+ */
 import { MARK_DELAY_MS_MAX } from "../api/log-marks.ts";
 import { timeText } from "../base/time-text.ts";
 import type { Continuation } from "./chain.ts";

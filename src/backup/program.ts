@@ -1,4 +1,4 @@
-/** What `archive` and `transfer` have in common: how a command is declared, found, explained and given its flags. */
+/** Declares, finds, and explains the commands of `archive` and `transfer`, and reads their flags. */
 import type { Writable } from "node:stream";
 import { columnsOf, fitText } from "../base/terminal-text.ts";
 import { timeoutSignal } from "../base/timer.ts";

@@ -1,4 +1,4 @@
-/** Finds what can follow on a command line, for the completion of shells. */
+/** Computes the words that can come next on a command line, for shell completion. */
 
 export interface FlagWords {
   readonly name: string;

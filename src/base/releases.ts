@@ -1,4 +1,7 @@
-/** What each release reads and writes. Formats change only with the minor version: see test/released/formats.test.ts. */
+/**
+ * Declares which formats each release reads and writes. Formats change only with the minor version, which
+ * test/released/formats.test.ts checks.
+ */
 
 /** A release can run on a member's data if it has at least these. */
 export interface Formats {

@@ -1,4 +1,6 @@
-/** Fits help texts and tables to the width of a terminal. `columns` is null for a pipe or a file, which gets them unchanged. */
+/**
+ * Wraps help texts and tables to the width of a terminal. For a pipe or a file, `columns` is null, and the text stays unchanged.
+ */
 
 /** For a terminal that does not tell its size. */
 const COLUMNS_DEFAULT = 80;

@@ -1,6 +1,6 @@
 /**
- * The script of a thread, which lies beside the module that starts it. Sources and builds differ only in the ending.
- * `moduleUrl` is that module's `import.meta.url`.
+ * Finds the script of a worker thread, which is beside the module that starts the thread. The script's extension differs between
+ * the sources and a build. `moduleUrl` is the `import.meta.url` of that module.
  */
 export function threadScript(moduleUrl: string, name: string): URL {
   return new URL(`./${name}${moduleUrl.slice(moduleUrl.lastIndexOf("."))}`, moduleUrl);

@@ -1,4 +1,4 @@
-/** Points in time and durations as people write them. */
+/** Formats and reads times and durations as people write them. */
 import { QuorateError } from "./errors.ts";
 
 /** Seconds may be left out, and the offset may lack its colon, as `date +%z` prints it. */

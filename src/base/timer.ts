@@ -1,4 +1,4 @@
-/** Timers for durations that users set. Node's own fire after a millisecond if the delay is above 24.8 days. */
+/** Provides timers for durations that users set. Node's own timers fire after one millisecond if the delay exceeds 24.8 days. */
 
 /** The longest delay of Node's timers, and so of those in libraries. */
 export const DELAY_MS_MAX: number = 2 ** 31 - 1;

@@ -1,4 +1,7 @@
-/** Waits for another thread. It also polls, so that a lost notification delays the threads instead of stopping them for good. */
+/**
+ * Waits until another thread changes a shared value. The function also polls, so that a lost notification only delays the
+ * threads.
+ */
 const LOOK_EVERY_MS = 250;
 
 interface Wait {

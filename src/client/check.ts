@@ -1,6 +1,7 @@
 /**
- * Checks of arguments. JavaScript has no compiler that rejects a wrong type, and the encoders would turn it into an empty value
- * or a zero. Some rules accept more than the declared type: values with only one meaning, on which programs rely.
+ * Checks the arguments of the client's methods. JavaScript callers have no compiler to reject a wrong type, and the encoders
+ * would silently turn it into an empty value or a zero. Some checks also accept undeclared values that have only one possible
+ * meaning, because programs rely on those.
  */
 import { ClientError, type ErrorCode } from "./error.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The endpoints of a client. Calls go to the connected ones in turn, and to those that failed recently only if there is no
- * other.
+ * Chooses the endpoint for each call. Calls go to the connected endpoints in turn. An endpoint that failed recently is used only
+ * if there is no other.
  */
 import { Endpoint, type EndpointSettings } from "./endpoint.ts";
 import { ClientError } from "./error.ts";

@@ -1,4 +1,4 @@
-/** Tells a reader of the log that the cluster was emptied or restored under the same ID. */
+/** Detects for a reader of the log that the cluster was emptied or restored under the same ID. */
 import { ClientError } from "./error.ts";
 
 /** By these words a member says that its log does not continue what the reader has. */

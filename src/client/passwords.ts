@@ -1,4 +1,4 @@
-/** Logs in where it is not certain which of several passwords a user has. */
+/** Logs in as a user who may have any one of several passwords. */
 import { decodePassword, possiblePasswords } from "../base/text.ts";
 import { rereadUserBytes } from "../base/user-file.ts";
 import type { Client } from "./client.ts";

@@ -1,6 +1,6 @@
 /**
- * Targets for grpc-js with a resolver of our own. That of grpc-js starts a lookup for each channel, so that one name that hangs
- * can hold up all others. It also asks for TXT records, which etcd's client does not, and rejects the zone of an IPv6 address.
+ * Gives grpc-js a name resolver of our own. The resolver of grpc-js starts a lookup for each channel, so one name that hangs can
+ * hold up all others. It also asks for TXT records, which etcd's client does not, and rejects the zone of an IPv6 address.
  */
 import type * as GrpcJs from "@grpc/grpc-js";
 import { GRPC_STATUS } from "../api/api-errors.ts";

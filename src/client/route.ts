@@ -1,4 +1,4 @@
-/** How grpc-js reaches an endpoint: its address, the proxy, and the options without which it would not behave as Go does. */
+/** Tells grpc-js how to reach an endpoint: the address, the proxy, and the options that make grpc-js behave like Go's client. */
 import { type ChannelOptions, experimental } from "@grpc/grpc-js";
 import { dialHost, parseHostUrl } from "../base/urls.ts";
 import { ClientError } from "./error.ts";

@@ -1,4 +1,7 @@
-/** Monotonic time, read at most once an event-loop turn: reading it costs as much as decoding a request's headers. */
+/**
+ * Provides a monotonic clock that is read at most once in each turn of the event loop, because reading it costs as much as
+ * decoding a request's headers.
+ */
 export class TurnClock {
   #now = 0;
   #stale = true;

@@ -1,4 +1,4 @@
-/** Near the limit of connections, those that are not in use make room for new clients and probes. */
+/** Closes idle connections when the server is near its connection limit, to make room for new clients and probes. */
 import type { Duplex } from "node:stream";
 
 /** The share of the limit from which a server is crowded. */

@@ -1,4 +1,7 @@
-/** What node:http does not do for a connection: limit the memory of all connections together, and close it after its replies. */
+/**
+ * Adds what node:http lacks for a connection: a memory limit for all connections together, and a close that waits for pending
+ * replies.
+ */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Crowding } from "./crowding.ts";
 import type { ServerSocket } from "./peer.ts";

@@ -1,4 +1,7 @@
-/** A socket without TLS that is written past Node's streams, which take about as long for a small write as the kernel. */
+/**
+ * Writes to a socket without TLS directly, bypassing Node's streams. For a small write, the streams take about as long as the
+ * kernel.
+ */
 import { writeSync, writevSync } from "node:fs";
 import { Socket, type SocketConstructorOpts } from "node:net";
 

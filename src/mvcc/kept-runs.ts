@@ -1,6 +1,7 @@
 /**
- * What a compaction has kept, as runs of neighboring records with their share of the hash. The next compaction reads only the
- * runs from which it removes something, so its cost follows the writes instead of the size of the store.
+ * Remembers the records that a compaction has kept, as runs of neighboring records, each with its share of the hash. The next
+ * compaction reads only the runs from which it removes a record, so its cost depends on the number of writes instead of the size
+ * of the store.
  */
 import { joinCrc32c } from "../base/checksum.ts";
 import type { HashPart } from "./hash.ts";

@@ -1,6 +1,7 @@
 /**
- * Finds the separators of an inner node with few cache misses. They are strings all over the heap, so this compares numbers
- * first: the four bytes of each that follow what all of them have in common. Strings are compared only if these bytes are equal.
+ * Searches the separator keys of an inner node with few cache misses. The separators are strings that are scattered over the
+ * heap. So the search first compares numbers, which are the four bytes after the prefix that all separators share. It compares
+ * strings only if those bytes are equal.
  */
 import type { Key } from "../base/bytes.ts";
 

@@ -1,6 +1,6 @@
 /**
- * The size of the current versions under a prefix, kept exact without counting again. One walk adds up the keys in order. A write
- * changes the sum if the walk has passed its key, and is otherwise left for the walk to find.
+ * Keeps the exact size of the current versions under a prefix, without counting them again. One walk adds up the keys in order. A
+ * write adjusts the sum if the walk has already passed its key. Otherwise, the walk will find the key later.
  */
 import { type Key, prefixEnd } from "../base/bytes.ts";
 import type { Core } from "./core.ts";

@@ -1,4 +1,4 @@
-/** Which revisions a compaction keeps. One walk through the index finds them much faster than a search for each record's key. */
+/** Finds the revisions that a compaction keeps. One walk through the index is much faster than a search for each record's key. */
 import { retainedAt } from "./key-index.ts";
 import { keyOf } from "./record.ts";
 import type { FullRevision } from "./revision.ts";

@@ -1,4 +1,4 @@
-/** What the declarations of all commands have in common, and the help and completion that follow from it. */
+/** Declares the fields that all commands have, and derives help texts and completion from them. */
 import type { CommandWords } from "../base/command-completion.ts";
 import { helpLine } from "../base/terminal-text.ts";
 import * as flag from "./flag.ts";

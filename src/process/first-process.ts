@@ -1,4 +1,4 @@
-/** The first process of a container. Linux discards every signal for which that process has no handler. */
+/** Handles signals for the first process of a container. Linux discards each signal for which that process has no handler. */
 import { constants } from "node:os";
 
 /** A shell reports a process that a signal ended by this number plus the signal's. */

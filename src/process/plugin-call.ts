@@ -1,5 +1,5 @@
 /**
- * Set by the kubectl plugin for the `quorate ctl` that it runs, whose connection lasts only as long as that command.
- * A JSON array with the words that run another command of ctl on the same cluster.
+ * Declares the variable that the kubectl plugin sets when it runs `quorate ctl`. The plugin's connection lasts only as long as
+ * that command, so the variable has the words that run another ctl command on the same cluster, as a JSON array.
  */
 export const PLUGIN_CALL_VARIABLE = "KUBECTL_QUORATE_CTL";

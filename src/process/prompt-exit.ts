@@ -1,4 +1,7 @@
-/** `process.exit` and an uncaught error wait for the threads of V8 and libuv. Either wait can last forever. */
+/**
+ * Makes sure that the process ends promptly. `process.exit` and an uncaught error both wait for the threads of V8 and libuv, and
+ * that wait can last forever.
+ */
 import { existsSync } from "node:fs";
 import { isSea } from "node:sea";
 import { inspect } from "node:util";

@@ -1,4 +1,4 @@
-/** What the caller of the core must do. `Raft.ready()` hands out each item once. */
+/** Declares the work that Raft hands to its caller. `Raft.ready()` returns each item once. */
 import type { Message } from "./message.ts";
 import type { Entry, HardState, Index, MemberId, SnapshotMark, Term } from "./types.ts";
 

@@ -1,6 +1,7 @@
 /**
- * A member that has forgotten votes or entries is suspended: it counts only where every voter agrees. This holds for elections,
- * commits and reads alike. node/integrity/DESIGN.md explains why that is safe.
+ * Counts quorums if some members are suspended, which means that they have forgotten votes or entries. A suspended member counts
+ * only if every voter agrees. That applies to elections, commits, and reads alike. node/integrity/DESIGN.md explains why this is
+ * safe.
  */
 import type { Core, LeaderRole } from "./core.ts";
 import { isVoter } from "./membership.ts";

@@ -1,4 +1,6 @@
-/** Adds what an archive knows to the changes from the store: older ones, and times and users that the member has forgotten. */
+/**
+ * Adds data from an archive to the changes that the store has: older changes, and times and users that the member has forgotten.
+ */
 import type { RestoreTarget } from "../archive/restore-point.ts";
 import { equalBytes } from "../base/bytes.ts";
 import { timeText } from "../base/time-text.ts";

@@ -1,4 +1,4 @@
-/** What is wrong with a cluster, and what has happened to it. `gather` collects the evidence, and `judge` weighs it. */
+/** Diagnoses what is wrong with a cluster, and what has happened to it. `gather` collects the evidence, and `judge` weighs it. */
 import type { Client } from "../client/client.ts";
 import type { Diagnosis } from "./doctor-report.ts";
 import type { Evidence } from "./doctor/evidence.ts";

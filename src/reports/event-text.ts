@@ -1,4 +1,4 @@
-/** How one event reads: its sentence and its severity. Kinds and causes of a newer release are shown by their names. */
+/** Gives each event its sentence and its severity. Kinds and causes from a newer release are shown by their names. */
 import { API_ERRORS } from "../api/api-errors.ts";
 import type { EventCauses, EventKind } from "../api/event-kinds.ts";
 import { isClusterFault } from "../api/lease-ends.ts";

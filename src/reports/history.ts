@@ -1,4 +1,4 @@
-/** Who changed a key when and how, through its deletions and earlier lives. */
+/** Reports who changed a key, when, and how, including the times before the key was deleted and created again. */
 import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
 import type { Client } from "../client/client.ts";
 import { isForeign, type KeyArchive, withArchived } from "./archived-changes.ts";

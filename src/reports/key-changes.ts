@@ -1,4 +1,7 @@
-/** The changes of a key that the store still has: by the service History, or else by what Range and Watch tell. */
+/**
+ * Reads the changes of a key that the store still has. It uses the History service, or Range and Watch if a server lacks that
+ * service.
+ */
 import type { ResponseHeader } from "../api/gen/header.ts";
 import type { KeyChange } from "../api/gen/history.ts";
 import { rangeRequest } from "../api/gen/kv.ts";

@@ -1,4 +1,7 @@
-/** The keys as a tree of names that end with a slash. A level costs a few reads per entry, however many keys lie below it. */
+/**
+ * Shows the keys as a tree of names that end with a slash. Listing one level takes a few reads for each entry, however many keys
+ * are below it.
+ */
 import { hash } from "node:crypto";
 import { PermissionType } from "../api/gen/auth.ts";
 import { fromKey, type Key, prefixEnd, successor, toKey } from "../base/bytes.ts";

@@ -1,4 +1,4 @@
-/** Asks every member for itself. This needs no quorum, and a member that is down only leaves a gap. */
+/** Asks each member for its own status. That needs no quorum, and a member that is down only leaves a gap in the report. */
 import { isSidelined } from "../api/boot.ts";
 import type { MethodSpec } from "../api/method.ts";
 import type { Client, Member, StatusResponse } from "../client/client.ts";

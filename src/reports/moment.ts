@@ -1,4 +1,4 @@
-/** The times that people give to look back: `--since=90m`, `--at=10:14:58`. */
+/** Reads the times with which people look back, such as `--since=90m` or `--at=10:14:58`. */
 import { QuorateError } from "../base/errors.ts";
 import { parseTime } from "../base/time-text.ts";
 import { parseDuration } from "../process/duration.ts";

@@ -1,4 +1,7 @@
-/** The members as they are now. Polled, it gives the rates of writes and the growth of the store. */
+/**
+ * Reports the present state of the members. A caller that polls the report can compute the write rate and the growth of the
+ * store.
+ */
 import type { Client } from "../client/client.ts";
 import { byName, type ListedMember, type ReachedMember, surveyMembers } from "./members.ts";
 import { idText, printable, type Report } from "./report.ts";

@@ -1,4 +1,7 @@
-/** Text, JSON and other bytes as lines that cannot control a terminal. Each function stops soon after `sizeMax` characters. */
+/**
+ * Formats text, JSON, and other bytes as lines that cannot control a terminal. Each function stops soon after `sizeMax`
+ * characters.
+ */
 import { printable } from "./report.ts";
 
 const DUMP_BYTES = 16;

@@ -1,6 +1,6 @@
 /**
- * Adds up the sizes of keys by prefix, resource or namespace, for a member, a snapshot file, and a scan of etcd alike. Keys come
- * in order, so a group is complete when the next one begins: the largest are exact, and the others take no memory.
+ * Adds up the sizes of keys by prefix, resource, or namespace, for a member, a snapshot file, or a scan of etcd. Keys arrive in
+ * order, so a group is complete when the next group begins. So the largest groups are exact, and the other groups need no memory.
  */
 import {
   type UsageCount,

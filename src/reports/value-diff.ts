@@ -1,4 +1,7 @@
-/** The differences between two values, in bounded time and size. Texts that differ always give lines that show a difference. */
+/**
+ * Computes the differences between two values, in bounded time and size. If two texts differ, the result always shows a
+ * difference.
+ */
 import { diffArrays } from "diff";
 import type { ValueDiff } from "./history-report.ts";
 import type { ShownValue } from "./shown-value.ts";

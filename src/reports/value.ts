@@ -1,4 +1,7 @@
-/** Any stored value as text for people, and a Kubernetes object as a manifest. Neither function rejects, whatever the bytes. */
+/**
+ * Formats any stored value as text for people, and a Kubernetes object as a manifest. Neither function rejects, whatever the
+ * bytes are.
+ */
 import { isUtf8 } from "node:buffer";
 import { uncompressed } from "./kubernetes/compression.ts";
 import { makeApplicable } from "./kubernetes/manifest.ts";

@@ -1,4 +1,4 @@
-/** What clients watch, and how far they lag. */
+/** Reports which keys clients watch, and how far behind their watchers are. */
 import { clientInfo, type WatcherInfo } from "../api/gen/holders.ts";
 import { Holders } from "../api/gen/methods.ts";
 import { prefixEnd, toKey } from "../base/bytes.ts";

@@ -1,4 +1,4 @@
-/** Which clients write most, and where: adds up what each member has counted of its own clients. */
+/** Reports which clients write the most, and where, by adding up each member's counts of its own clients. */
 import { Usage } from "../api/gen/methods.ts";
 import type { PrefixLimitState, WriterCount } from "../api/gen/usage.ts";
 import { fromKey, type Key, toKey } from "../base/bytes.ts";

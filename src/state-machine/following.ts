@@ -1,6 +1,6 @@
 /**
- * How far this cluster has followed another one, its source. The record is written together with the effects of the entry that it
- * counts, so that a restart neither repeats an entry of the source nor skips one.
+ * Stores how far this cluster has followed its source cluster. The position is written together with the effects of each entry,
+ * so that a restart neither repeats nor skips an entry of the source.
  */
 import {
   decodeStoredFollow,

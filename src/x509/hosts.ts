@@ -1,4 +1,4 @@
-/** Whether a certificate is for a host, by Go's rules. */
+/** Checks whether a certificate is valid for a host, by Go's rules. */
 import type { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import { dialHost, withoutLastDot, withoutZone } from "../base/urls.ts";

@@ -1,4 +1,4 @@
-/** Printed on the terminal where members were started: how to connect to them, and how to stop them. */
+/** Formats the text that a terminal shows after members have started: how to connect to them, and how to stop them. */
 import { withoutScheme } from "../../../src/base/urls.ts";
 import { asCalled } from "../../runtime/program.ts";
 

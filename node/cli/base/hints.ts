@@ -1,4 +1,4 @@
-/** What to try instead of an unknown command. */
+/** Suggests what to try instead of an unknown command. */
 import { misspelled } from "../../../src/base/nearest.ts";
 import { asCalled } from "../../runtime/program.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Keys with their values as lines of JSON: `{"key":"/a","value":"x"}`. What is not UTF-8 is in base64, under the names
- * `keyBase64` and `valueBase64`.
+ * Reads and writes keys with their values as lines of JSON, such as `{"key":"/a","value":"x"}`. A key or value that is not UTF-8
+ * is encoded in base64, in the field `keyBase64` or `valueBase64`.
  */
 import { QuorateError } from "../../../src/base/errors.ts";
 

@@ -1,4 +1,4 @@
-/** The download of `quorate snapshot save` and `quorate ctl snapshot save`. */
+/** Downloads a snapshot to a file, for `quorate snapshot save` and `quorate ctl snapshot save`. */
 import { randomBytes } from "node:crypto";
 import { type FileHandle, lstat, readdir, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";

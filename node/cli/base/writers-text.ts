@@ -1,4 +1,4 @@
-/** The table of the clients that write most. */
+/** Formats the table of the clients that write the most. */
 import { age, columns, size } from "../../../src/base/columns.ts";
 import {
   busiestWriters,

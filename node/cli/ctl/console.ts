@@ -1,4 +1,4 @@
-/** The command console. */
+/** Implements `quorate ctl console`, which serves the web console. */
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { resolve } from "node:path";

@@ -1,4 +1,4 @@
-/** The command doctor. */
+/** Implements `quorate ctl doctor`, which diagnoses a cluster and prints the findings. */
 import { writeFile } from "node:fs/promises";
 import { fitText } from "../../../src/base/terminal-text.ts";
 import { localTimeText } from "../../../src/base/time-text.ts";

@@ -1,4 +1,4 @@
-/** The program under the name etcdutl. */
+/** Runs the commands of etcdutl, when the program is started under that name. */
 import * as flag from "../../../src/process/flag.ts";
 import type { RunCommand } from "../base/command-io.ts";
 import { command } from "./context.ts";

@@ -1,4 +1,4 @@
-/** `events`: what the members have recorded, merged by time. */
+/** Implements `quorate ctl events`, which prints the events that the members have recorded, in the order of time. */
 import { columns } from "../../../src/base/columns.ts";
 import { localTimeText } from "../../../src/base/time-text.ts";
 import type { EventsReport } from "../../../src/reports/events-report.ts";

@@ -1,4 +1,7 @@
-/** The commands of etcdutl that work on files. Up to etcd 3.5, etcdctl had some of them too, and scripts still call it so. */
+/**
+ * Implements the commands of etcdutl that work on files. Up to etcd 3.5, etcdctl had some of these commands too, and scripts
+ * still call them through etcdctl.
+ */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import * as flag from "../../../src/process/flag.ts";

@@ -1,4 +1,4 @@
-/** For `follow check`: whether members can go on with the certificates of the cluster at --endpoints. */
+/** Checks for `follow check` whether Quorate members can reuse the certificates of the cluster at --endpoints. */
 import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { connect } from "node:net";

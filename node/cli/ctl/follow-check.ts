@@ -1,4 +1,4 @@
-/** `follow check`: whether the cluster at --endpoints can be followed. It changes nothing there. */
+/** Implements `follow check`, which tests whether the cluster at --endpoints can be followed. The check changes nothing there. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { durationText } from "../../../src/base/time-text.ts";
 import { AlarmType, type Client, ClientError, CompactedError } from "../../../src/client/client.ts";

@@ -1,4 +1,4 @@
-/** The command history: who changed a key when and how, or one of its versions. */
+/** Implements `quorate ctl history`, which shows who changed a key, when, and how. It can also print one version of the key. */
 import { CLUSTER_ID, PLACE, STORE } from "../../../src/backup/flags.ts";
 import { size } from "../../../src/base/columns.ts";
 import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";

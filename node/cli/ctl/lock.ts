@@ -1,4 +1,6 @@
-/** The commands lock and elect. Both hold until a signal arrives, or while a program runs. */
+/**
+ * Implements `lock` and `elect`. Each command holds its lock until a signal arrives, or until the program that it runs has ended.
+ */
 import { spawn, type StdioOptions } from "node:child_process";
 import type { Writable } from "node:stream";
 import { KV } from "../../../src/api/gen/methods.ts";

@@ -1,6 +1,6 @@
 /**
- * A line that is typed on a terminal in raw mode, with the usual editing keys. Turning only the echo off would need the program
- * `stty`, which small images do not have.
+ * Reads a password from a terminal in raw mode, and handles the usual editing keys. Turning off only the echo would need the
+ * program `stty`, which small images do not have.
  */
 
 export type EntryState = "open" | "done" | "interrupted";

@@ -1,4 +1,4 @@
-/** How `history` and `undo` name a key and a point in its past. */
+/** Reads the arguments with which `history` and `undo` name a key and a point in its past. */
 import * as flag from "../../../src/process/flag.ts";
 import type { HistoryPoint } from "../../../src/reports/archived-changes.ts";
 import { fromPrintable, printable } from "../../../src/reports/report.ts";

@@ -1,4 +1,4 @@
-/** Requests that exceed a member's --max-request-bytes, which a client cannot ask for. */
+/** Detects requests that exceed a member's --max-request-bytes. A client has no way to ask for that limit. */
 import { type Client, ClientError, compare } from "../../../src/client/client.ts";
 import { CtlError, Exit } from "./exit.ts";
 

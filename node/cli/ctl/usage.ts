@@ -1,4 +1,4 @@
-/** The command usage. */
+/** Implements `quorate ctl usage`, which shows what fills the store. */
 import { whyUntold } from "../../../src/reports/members.ts";
 import { readUsage } from "../../../src/reports/usage.ts";
 import type { WritersReport } from "../../../src/reports/writers-report.ts";

@@ -1,4 +1,6 @@
-/** The log after a snapshot, from a folder with archived parts. It is checked as far as it is needed before it is used. */
+/**
+ * Reads the log that follows a snapshot from a folder of archived parts. The needed parts are verified before any entry is used.
+ */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { readFile } from "node:fs/promises";

@@ -1,7 +1,7 @@
 /**
- * The data directory of a stopped member as the data of a new cluster's first member. The directory may also be a copy that
- * was taken while the member ran, if it shows one moment, as a snapshot of a volume does: that is what a power cut leaves.
- * Nothing in it is changed. On one file system the large files are linked, not copied.
+ * Uses the data directory of a stopped member as the data of a new cluster's first member. The directory can also be a copy from
+ * a running member, if the copy is from a single moment, as a volume snapshot is. Such a copy is the same as what a power cut
+ * leaves. The source is never changed. Within one file system, large files are linked instead of copied.
  */
 import { createHash } from "node:crypto";
 import { mkdir } from "node:fs/promises";

@@ -1,4 +1,4 @@
-/** A snapshot file as the data of a new member. */
+/** Uses a snapshot file as the data of a new member. */
 import { encodeStoredMember } from "../../../src/api/gen/command.ts";
 import { Bucket } from "../../../src/backend/buckets.ts";
 import { openStore } from "../../../src/backend/open-store.ts";

@@ -1,4 +1,4 @@
-/** An archive as a source of the history of a key. Each stretch that is read is restored in the folder for temporary files. */
+/** Reads the history of a key from an archive. Each period that is read is first restored into a temporary folder. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

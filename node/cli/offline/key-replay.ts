@@ -1,4 +1,7 @@
-/** Notes the changes of one key while a snapshot and the log after it are restored. Only that tells which entries took effect. */
+/**
+ * Records the changes of one key while a snapshot and the log after it are restored. Only a replay shows which entries took
+ * effect.
+ */
 import { decodeCommand } from "../../../src/api/gen/command.ts";
 import { decodeKeyValue, type KeyValue, keyValue } from "../../../src/api/gen/mvcc.ts";
 import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";

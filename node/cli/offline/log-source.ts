@@ -1,4 +1,4 @@
-/** A snapshot file and the archived log after it as the data of a new member. */
+/** Uses a snapshot file and the archived log after it as the data of a new member. */
 import { createHash } from "node:crypto";
 import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
 import type { ArchivedEntry, Continuation } from "../../../src/archive/chain.ts";

@@ -1,4 +1,7 @@
-/** The flags of a restore. They are apart from its code, which etcdctl's other commands would have to load with them. */
+/**
+ * Declares the flags of a restore. They are in a separate file, so that etcdctl's other commands need not load the restore's
+ * code.
+ */
 import * as flag from "../../../src/process/flag.ts";
 
 /** These flags mean the same as for a member, and are parsed by the same code. */

@@ -1,4 +1,4 @@
-/** What a restore begins with, from the arguments of a command. */
+/** Opens the source of a restore that the command's arguments name. */
 import { statSync } from "node:fs";
 import { FollowSource } from "../../../src/api/gen/command.ts";
 import type { RestoreTarget } from "../../../src/archive/restore-point.ts";

@@ -1,4 +1,4 @@
-/** `quorate revert --data-dir DIR`: makes the data directory of a stopped member etcd's. */
+/** Implements `quorate revert --data-dir DIR`, which converts the data directory of a stopped member for etcd. */
 import { join } from "node:path";
 import * as flag from "../../../src/process/flag.ts";
 import { revert } from "../../boot/revert.ts";

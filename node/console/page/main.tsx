@@ -1,4 +1,7 @@
-/** The console's page. Keys and values are only ever children of elements, which Preact turns into text nodes. */
+/**
+ * Starts the console's page. Keys and values are always passed as children of elements, which Preact renders as text and never as
+ * HTML.
+ */
 import { render } from "preact";
 import "./style.css";
 import { App } from "./app.tsx";

@@ -1,4 +1,4 @@
-/** The Markdown that the reference pages are made of. */
+/** Helpers that write the Markdown of the reference pages. */
 
 /** Explains the origin of a page to readers of its source. Browsers do not show it. */
 export const GENERATED =

@@ -1,6 +1,6 @@
 /**
- * Turns Node's executable into a single executable application. Node's own way needs that very version to run on this machine,
- * and the tool postject, which cannot add an entry point.
+ * Turns Node's executable into a single executable application. Node's own procedure is not used, because it must run the target
+ * version of Node on this machine, and its tool postject cannot add an entry point.
  */
 import { type Processor, buildPrologue } from "./prologue.ts";
 

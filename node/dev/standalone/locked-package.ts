@@ -1,4 +1,4 @@
-/** Files of packages that npm installs only on their own processor. */
+/** Downloads the files of packages that npm would install only on another processor architecture. */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

@@ -1,6 +1,6 @@
 /**
- * A watch or a stream of renewals that this member serves while it can, and that a peer serves otherwise. The client keeps its
- * stream, and gets each response once and in order.
+ * Moves a watch or a stream of lease renewals to a peer while this member cannot serve it, and back afterward. The client keeps
+ * its stream, and gets each response once and in order.
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import type { StreamPosition } from "../../../src/api/gen/peer.ts";

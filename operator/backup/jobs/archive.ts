@@ -1,4 +1,7 @@
-/** The objects of a cluster's archive: the Deployment whose pod stores every change, and the Job that restores it as a proof. */
+/**
+ * Builds the objects of a cluster's archive: the Deployment that stores every change, and the Job that verifies the archive by
+ * restoring it.
+ */
 import type { DefaultedArchiveSpec, JobTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import { quantityOf } from "../../api/quantity.ts";

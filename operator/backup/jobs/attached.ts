@@ -1,4 +1,4 @@
-/** What Jobs mount and pass on, in pieces that are put together. Pure. */
+/** Declares the volumes, variables, and flags that a Job needs for one purpose, and combines several such sets. Pure. */
 import type { Mount, Volume } from "../objects.ts";
 
 interface Variable {

@@ -1,4 +1,4 @@
-/** How a Job reaches the cluster that another one is about to follow. */
+/** Gives a Job the endpoints and credentials of the cluster that a new cluster is about to follow. */
 import type { RunningSource } from "../../cluster/model/backup-port.ts";
 import { type Attached, NOTHING, attachSecret } from "./attached.ts";
 

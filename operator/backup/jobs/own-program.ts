@@ -1,6 +1,6 @@
 /**
- * Runs the operator's program in the image of the members. Only their `quorate` writes data that they can certainly read, but an
- * older `quorate-operator` would ignore or reject what this operator asks of it. Pure.
+ * Runs the operator's current program inside the members' image. A restore must use the members' own `quorate`, so that the
+ * members can read its output. But the older `quorate-operator` in that image would ignore or reject this operator's flags. Pure.
  */
 import { EXIT_PERMANENT, encodeResult } from "../../../src/backup/transfer/result.ts";
 import type { RestoreRequest } from "../../cluster/model/backup-port.ts";

@@ -1,4 +1,7 @@
-/** The Job that serves a claim with backups to the other Jobs of a restore, which run where they cannot mount it. Pure. */
+/**
+ * Builds the Job that serves the files of a backup claim to the other Jobs of a restore, for Jobs that run on nodes which cannot
+ * mount the claim. Pure.
+ */
 import type { AppliedObject } from "../../cluster/model/action.ts";
 import type { BackupStorage, JobBase } from "../../cluster/model/backup-port.ts";
 import { CLUSTER_LABEL } from "../../cluster/model/names.ts";

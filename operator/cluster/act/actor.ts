@@ -1,4 +1,4 @@
-/** What the handler of an action works with. */
+/** Declares the dependencies of the functions that carry out actions. */
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
 import type { Admin } from "../../members/port.ts";
 import type { Actions } from "../model/action.ts";

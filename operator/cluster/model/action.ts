@@ -1,4 +1,7 @@
-/** The actions of a reconcile. It carries out one of them and ends; the next one reads everything again. */
+/**
+ * Declares the actions of a reconcile. A reconcile carries out one action and ends, and the next reconcile reads everything
+ * again.
+ */
 import type { RaisedAlarm } from "../../members/port.ts";
 import type { KubeObject, ObjectMeta, Resource } from "../../kube/api.ts";
 import type { WaitReason } from "../../api/conditions.ts";

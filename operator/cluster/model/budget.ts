@@ -1,6 +1,6 @@
 /**
- * operator-14: how many ready pods the disruption budget must keep. Kubernetes counts every ready pod, so each one that the
- * quorum cannot rely on raises the number by one.
+ * Computes how many ready pods the disruption budget must keep (operator-14). Kubernetes counts every ready pod, so each pod that
+ * the quorum cannot rely on raises the number by one.
  */
 import { POD_DISRUPTION_BUDGET } from "../../kube/resources.ts";
 import { type ClusterView, type MemberSlot, isFencedByUser, quorumOf } from "./cluster-view.ts";

@@ -1,6 +1,5 @@
 /**
- * The certificates of a cluster: their names, their trust bundles, and when each is renewed. Pure; `act/issue-certificates.ts`
- * signs them.
+ * Decides the names, trust bundles, and renewal times of a cluster's certificates. Pure; `act/issue-certificates.ts` signs them.
  */
 import { X509Certificate } from "node:crypto";
 import { decodeLoosely } from "../../../src/base/text.ts";

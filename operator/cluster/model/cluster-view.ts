@@ -1,4 +1,4 @@
-/** The observed state by member: its pod, claim and entry in the member list, whether it is healthy, and which one leads. */
+/** Arranges the observed state by member: its pod, its claim, its entry in the member list, its health, and whether it leads. */
 import { type BootFile, type BootReport, isSidelined } from "../../../src/api/boot.ts";
 import { MEMBER_STATES, type StateTraits, toMemberState } from "../../../src/api/member-states.ts";
 import { assertDefined } from "../../../src/base/assert.ts";

@@ -1,6 +1,6 @@
 /**
- * Time for work that reads or writes the whole database. Members and transfers end a copy that makes no progress themselves, so
- * the operator only needs a bound for those that begin again and again.
+ * Computes the time that the operator allows for work that reads or writes the whole database. Members and transfer Jobs end a
+ * stalled copy themselves, so this limit only has to catch copies that keep starting over.
  */
 
 /** A tenth of what a small cloud disk delivers: a copy shares the disk with clients, and a backup reads the data three times. */

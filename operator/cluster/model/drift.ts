@@ -1,4 +1,4 @@
-/** Whether an owned object still matches what was applied. */
+/** Checks whether an object that the operator owns still matches what the operator applied. */
 import type { KubeObject } from "../../kube/api.ts";
 import { FIELD_MANAGER, SERVICE } from "../../kube/resources.ts";
 import { APPLIED_ANNOTATION, CLUSTER_LABEL } from "./names.ts";

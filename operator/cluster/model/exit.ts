@@ -1,4 +1,6 @@
-/** How an operation that cannot go on can be interrupted. `plan/operations.ts` has the answer of each operation. */
+/**
+ * Declares the ways in which an operation can be interrupted. `plan/operations.ts` says which of them applies to each operation.
+ */
 import type { Action } from "./action.ts";
 import type { Journal } from "./journal.ts";
 

@@ -1,4 +1,4 @@
-/** What is wrong with a certificate that a user or cert-manager supplies. */
+/** Finds the problems of a certificate that a user or cert-manager supplies. */
 import { type X509Certificate, createPrivateKey } from "node:crypto";
 import { CERTIFICATE } from "../../kube/resources.ts";
 import {

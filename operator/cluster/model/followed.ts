@@ -1,4 +1,4 @@
-/** The cluster that this one follows: how members, and the Job that copies its data, reach it. */
+/** Describes how the members, and the Job that copies the initial data, reach the cluster that this one follows. */
 
 /** Recorded in the journal, since the members' template has these as flags. */
 export interface FollowedCluster {

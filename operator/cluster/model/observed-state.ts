@@ -1,4 +1,4 @@
-/** Everything that a reconcile has read. What could not be read is told apart from what is empty. */
+/** Declares everything that a reconcile has read. A value that could not be read is kept distinct from an empty one. */
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import type {

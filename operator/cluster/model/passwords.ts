@@ -1,4 +1,7 @@
-/** Passwords in Secrets. A user's Secret is often made from a file, and then has what an editor or `echo` added. */
+/**
+ * Reads passwords from Secrets. Users often create a Secret from a file, so the password may include bytes that an editor or
+ * `echo` added.
+ */
 import { QuorateError } from "../../../src/base/errors.ts";
 import { decodePassword, possiblePasswords, parsePasswords } from "../../../src/base/text.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";

@@ -1,4 +1,4 @@
-/** CPU and memory of running pods: whether they can change without a restart, and what a pod gets. */
+/** Decides whether the CPU and memory of a running pod can change without a restart, and computes the pod's new values. */
 import { milliQuantityOf, quantityOf } from "../../api/quantity.ts";
 import { digestOf } from "../../base/digest.ts";
 import type { Condition, Container, Pod, Quantities } from "./kube-types.ts";

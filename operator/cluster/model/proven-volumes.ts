@@ -1,6 +1,6 @@
 /**
- * Another StorageClass or a smaller size is accepted only when it is proven, which means that a member has such a volume. Until
- * then, the accepted spec keeps the earlier settings, so a mistake in them reaches neither a repair nor the quota.
+ * Holds back another StorageClass or a smaller size until it is proven, which means that a member has such a volume. Until then,
+ * the accepted spec keeps the earlier settings, so a mistake in the new ones affects neither repairs nor the quota.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";

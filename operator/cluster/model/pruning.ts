@@ -1,4 +1,4 @@
-/** Keeps tools that deploy from git or from a chart from deleting what cannot be created again. */
+/** Marks the objects that cannot be created again, so that GitOps tools and Helm do not delete them. */
 
 /** Argo CD may take an object with the label `app.kubernetes.io/instance` and without an owner for a leftover of its own. */
 export const NOT_PRUNED: Readonly<Record<string, string>> = {

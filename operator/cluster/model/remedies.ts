@@ -1,5 +1,5 @@
 /**
- * Everything that the status and the events of a cluster advise a person to do. Messages take their advice from here, and
+ * Lists all advice that a cluster's status and events give to users. Messages take their advice from here, and
  * test/model/operator/remedies.test.ts follows each entry from its problem to a healthy cluster.
  */
 import { CONTAINER } from "./names.ts";

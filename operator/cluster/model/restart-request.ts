@@ -1,6 +1,6 @@
 /**
- * `kubectl rollout restart` of the StatefulSet writes the time into its pod template. That makes a new revision, which is rolled
- * out like any other.
+ * Handles `kubectl rollout restart` of the StatefulSet. That command writes the time into the pod template, which creates a new
+ * revision. The operator rolls that revision out like any other.
  */
 import type { ObjectMeta } from "../../kube/api.ts";
 import type { Pod } from "./kube-types.ts";

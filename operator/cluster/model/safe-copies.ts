@@ -1,6 +1,6 @@
 /**
- * operator-13: the operator never reduces the copies of the data that are safe. A claim that is being deleted is not safe:
- * Kubernetes keeps it only until its pod stops, and its deletion cannot be canceled.
+ * Keeps the operator from reducing the number of safe copies of the data (operator-13). A claim that is being deleted is not
+ * safe, because Kubernetes keeps it only until its pod stops, and the deletion cannot be canceled.
  */
 import { type Wait, wait } from "./action.ts";
 import { type ClusterView, type MemberSlot, mayServe } from "./cluster-view.ts";

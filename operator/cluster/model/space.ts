@@ -1,4 +1,4 @@
-/** How full the members' databases and disks are. */
+/** Computes how full the members' databases and disks are. */
 import { FULL_BELOW, workBytes } from "../../../src/api/disk-room.ts";
 import type { MemberState } from "../../members/port.ts";
 

@@ -1,4 +1,7 @@
-/** The journal as its ConfigMap has it. Only this file knows the names under which renamed properties are stored. */
+/**
+ * Converts the journal to and from the form in its ConfigMap. Only this file knows the old names under which renamed properties
+ * are stored.
+ */
 import { withDefaults } from "../../api/apply-defaults.ts";
 import type { Journal, LastGoodTemplate, Operation } from "./journal.ts";
 import { REMEDIES } from "./remedies.ts";

@@ -1,6 +1,7 @@
 /**
- * The surge member: one more than the spec asks for, which joins before a healthy member is replaced and leaves afterwards. Only
- * a move to other volumes depends on it. A repair does not, since there may be no room for another pod.
+ * Manages the surge member, which is one member more than the spec asks for. It joins before a healthy member is replaced, and
+ * leaves afterward. A move to other volumes requires a surge member. A repair does not, because there may be no room for another
+ * pod.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import type { Action } from "./action.ts";

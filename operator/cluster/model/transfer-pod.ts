@@ -1,7 +1,7 @@
 /**
- * Pods of the Jobs that transfer snapshots. A Job ends when all containers of its pod have ended, and an injected one, such as
- * the proxy of a service mesh, may run for ever. So the container that transfers tells the outcome, and the operator ends the
- * rest.
+ * Reads the outcome of a Job that transfers a snapshot. A Job ends only when all its containers have ended, but an injected
+ * container, such as the proxy of a service mesh, may run forever. So the outcome comes from the transfer container, and the
+ * operator ends the rest.
  */
 import { type Claim, type Pod, hasStopped } from "./kube-types.ts";
 import { isTerminating } from "./kube-types.ts";

@@ -1,6 +1,6 @@
 /**
- * TLS, plaintext, or both: what a member accepts and dials, and the steps by which a running cluster changes from one to the
- * other. How a running member serves is read from its pod's command line.
+ * Describes whether a member uses TLS, plaintext, or both, and the steps by which a running cluster changes between them. The
+ * transport of a running member is read from its pod's command line.
  */
 import { findContainer } from "./containers.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";

@@ -1,4 +1,4 @@
-/** What the spec asks of the volumes, what they have, and the quota of the databases that follows from it. */
+/** Compares the members' volumes with the spec, and computes the database quota that fits those volumes. */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";

@@ -1,4 +1,4 @@
-/** What the template of members has in a cluster that follows another one. */
+/** Builds the parts of the pod template that a cluster needs to follow another cluster. */
 import type { FollowedCluster } from "../model/followed.ts";
 
 const TLS_DIR = "/etc/quorate/follow/tls";

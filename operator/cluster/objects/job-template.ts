@@ -1,4 +1,4 @@
-/** How the Jobs of a cluster are shaped: like its members where they run, and by `spec.jobTemplate`. Pure. */
+/** Builds the pod settings of a cluster's Jobs, from the members' node constraints and from `spec.jobTemplate`. Pure. */
 import type { JobTemplateSpec, PodTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { JsonObject } from "../../api/schema/node.ts";
 import type { NodeSelector, NodeTerm } from "../model/kube-types.ts";

@@ -1,6 +1,6 @@
 /**
- * User and group ids of members and Jobs. OpenShift assigns them from a range of the namespace, and rejects pods with others.
- * Elsewhere they are those of the image, so that Kubernetes can give a volume to the group.
+ * Chooses the user and group IDs of members and Jobs. OpenShift assigns the IDs from a range of the namespace, and rejects pods
+ * with other IDs. Elsewhere, the pods use the IDs of the image, so that Kubernetes can give a volume to the group.
  */
 import type { KubeApi } from "../../kube/api.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";

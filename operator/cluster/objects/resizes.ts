@@ -1,4 +1,4 @@
-/** Which pods can get the CPU and memory of the newest template without a restart, and with which change. */
+/** Finds the pods that can get the CPU and memory of the newest template without a restart, and builds the change for each. */
 import type { Actions } from "../model/action.ts";
 import {
   type ClusterView,

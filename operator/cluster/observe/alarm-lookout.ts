@@ -1,6 +1,6 @@
 /**
- * Kubernetes sends no event for an alarm, a full disk, or a prefix at its limit, and none for almost a minute after a machine has
- * failed. So the members are asked in turn, one every two seconds between reconciles. That costs the API server nothing.
+ * Polls the members between reconciles, one member every two seconds. Kubernetes sends no event for an alarm, a full disk, or a
+ * prefix at its limit, and it notices a failed machine only after almost a minute. The polling puts no load on the API server.
  */
 import type { Admin } from "../../members/port.ts";
 import type { Reconcile } from "../../kube/runner.ts";

@@ -1,4 +1,7 @@
-/** Finds the backups that have begun, but whose pods do not run. Such a backup reads from no member, so it holds up nothing. */
+/**
+ * Finds the backups that have started, but whose pods are not running. Such a backup does not read from a member, so no operation
+ * has to wait for it.
+ */
 import type { QuorateBackup } from "../../api/gen/types.ts";
 import type { KubeApi } from "../../kube/api.ts";
 import { POD } from "../../kube/resources.ts";

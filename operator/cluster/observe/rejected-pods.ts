@@ -1,4 +1,4 @@
-/** Why Kubernetes does not create a member's pod. A StatefulSet reports this only in its events. */
+/** Finds out why Kubernetes does not create a member's pod. A StatefulSet reports the reason only in its events. */
 import { type KubeApi, KubeError, type KubeObject } from "../../kube/api.ts";
 import { EVENT } from "../../kube/resources.ts";
 import type { Pod, StatefulSet } from "../model/kube-types.ts";

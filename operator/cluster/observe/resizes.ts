@@ -1,4 +1,4 @@
-/** Finds out by dry runs which pods cannot get other CPU and memory without a restart. */
+/** Uses dry runs to find the pods whose CPU and memory cannot change without a restart. */
 import { POD } from "../../kube/resources.ts";
 import { type KubeApi, KubeError, type KubeErrorCode } from "../../kube/api.ts";
 import { buildView } from "../model/cluster-view.ts";

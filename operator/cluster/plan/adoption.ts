@@ -1,6 +1,7 @@
 /**
- * Takes over what an earlier QuorateCluster of this name has left without an owner. A restore of the namespace creates objects
- * like that, and so does a deletion with `--cascade=orphan`. Objects that the operator applies get their owner back with that.
+ * Adopts the objects that an earlier QuorateCluster with this name has left without an owner. Such objects come from a restore of
+ * the namespace, or from a deletion with `--cascade=orphan`. Objects that the operator applies need no adoption, because applying
+ * them sets their owner.
  */
 import { isSameJson } from "../../base/json.ts";
 import type { KubeObject, Resource } from "../../kube/api.ts";

@@ -1,6 +1,6 @@
 /**
- * Replaces the CA in three operations: trust both, sign with the new one, trust only the new one. Each ends when all listeners
- * report it. Between them clients have time to follow, and the cluster works as usual.
+ * Replaces the CA in three operations: trust both CAs, sign with the new one, and trust only the new one. Each operation ends
+ * when all listeners report the change. Between the operations, clients have time to follow, and the cluster works as usual.
  */
 import type { BootReport } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";

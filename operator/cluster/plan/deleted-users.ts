@@ -1,4 +1,7 @@
-/** Removes the deleted users that older data has brought back. This precedes the steps of a restore, and so its end. */
+/**
+ * Removes deleted users that a restore of older data has brought back. This decision precedes the steps of a restore, so the
+ * users are gone when the restore ends.
+ */
 import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 

@@ -1,6 +1,6 @@
 /**
- * Enforces operator-14 on every action of the plan. The operator and a drain must not both use the one failure that a cluster
- * tolerates, so the operator takes it out of the disruption budget before it stops a voter, and gives it back afterwards.
+ * Keeps the operator and a drain from both using the one failure that a cluster tolerates (operator-14). Before any action stops
+ * a voter, the operator takes that failure out of the disruption budget. Afterward, the operator gives it back.
  */
 import { type Action, wait } from "../model/action.ts";
 import { isCounted, liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";

@@ -1,6 +1,6 @@
 /**
- * Fences members for a user: the server stops, while the pod, the volume and the files stay to be looked at. This is a field of
- * the boot file, so a new disk for the member is not fenced by it.
+ * Fences a member at a user's request. The server stops, while the pod, the volume, and the files stay for inspection. The fence
+ * is a field of the boot file, and does not apply to a new disk for the member.
  */
 import type { Action } from "../model/action.ts";
 import { withBootFile } from "../model/journal.ts";

@@ -1,6 +1,6 @@
 /**
- * A cluster that follows another one begins with a snapshot of it, and again if it falls too far behind. What members need to
- * reach the other one is pinned, so that they restart only when that changes.
+ * Seeds a following cluster with a snapshot of its source, at first and whenever it falls too far behind. The settings with which
+ * members reach the source are pinned, so the members restart only if those settings change.
  */
 import { type Backoff, backoffMs } from "../../../src/base/backoff.ts";
 import { isSameJson } from "../../base/json.ts";

@@ -1,4 +1,7 @@
-/** Whether a release can read the members' data, by the formats that it knows and those that the members report. */
+/**
+ * Decides whether a release can read the members' data, by comparing the formats that the release knows with those that the
+ * members report.
+ */
 import {
   type Formats,
   KNOWN_RELEASES,

@@ -1,7 +1,7 @@
 /**
- * A frozen cluster takes no writes, because another one has taken over or is about to. The operator never thaws it: then both
- * would take writes. What the administrator asks for goes on: to stop the cluster, to start it, to replace its data, and to make
- * it follow the other one.
+ * Plans for a frozen cluster, which accepts no writes because another cluster has taken over or is about to. The operator never
+ * thaws it, because both clusters would then accept writes. An administrator can still stop the cluster, start it, replace its
+ * data, or make it follow the other cluster.
  */
 import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";

@@ -1,4 +1,4 @@
-/** Which build `spec.version` stands for. */
+/** Finds the image tag that `spec.version` stands for. */
 import { versionInTag } from "../../../src/base/version.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import type { Journal, TemplateSource } from "../model/journal.ts";

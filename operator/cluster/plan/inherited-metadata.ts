@@ -1,6 +1,6 @@
 /**
- * Labels and annotations of the spec on objects that the operator does not apply again: ConfigMaps, Secrets, volume claims and
- * pods. Pods get them in place, since a changed template would restart the members.
+ * Updates the spec's labels and annotations on the objects that the operator does not apply again: ConfigMaps, Secrets, volume
+ * claims, and pods. Pods are updated in place, because a changed template would restart the members.
  */
 import { CONFIG_MAP, PERSISTENT_VOLUME_CLAIM, POD, SECRET } from "../../kube/resources.ts";
 import type { KubeObject, Resource } from "../../kube/api.ts";

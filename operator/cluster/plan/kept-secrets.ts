@@ -1,6 +1,6 @@
 /**
- * The CA and root's passwords live as long as the data. The volume claims own their Secrets together with the cluster, and
- * Kubernetes deletes an object after its last owner. That also works while no operator runs.
+ * Keeps the CA and the passwords of root for as long as the data exists. The volume claims own those Secrets together with the
+ * cluster, and Kubernetes deletes an object only after its last owner. That also works while no operator runs.
  */
 import { isSameJson } from "../../base/json.ts";
 import type { KubeObject, OwnerReference } from "../../kube/api.ts";

@@ -1,6 +1,7 @@
 /**
- * A cluster that was copied from another namespace has the original's id and peer URLs on its disks. Its members are fenced, and
- * the one with the newest log continues as a new cluster. Its new id keeps it out of the original and its archive.
+ * Turns a cluster that was copied from another namespace into a new cluster. The copied disks have the original's ID and peer
+ * URLs. So all members are fenced, and the member with the newest log continues under a new cluster ID. That ID keeps the copy
+ * away from the original and its archive.
  */
 import { parsePodUrl } from "../../../src/api/boot.ts";
 import { type Action, stalled } from "../model/action.ts";

@@ -1,6 +1,6 @@
 /**
- * Deleted pods that do not go, mostly because their machine is off: Kubernetes keeps such a pod until its node confirms that it
- * has stopped, and a StatefulSet creates no other pod of that name before.
+ * Handles deleted pods that do not go away, usually because their machine is off. Kubernetes keeps such a pod until its node
+ * confirms that the pod has stopped. Until then, the StatefulSet creates no other pod with that name.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import { hasTrait } from "../../api/operations.ts";

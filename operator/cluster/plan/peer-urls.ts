@@ -1,6 +1,6 @@
 /**
- * Changes the peer URLs of all members to the other scheme, one at a time. The next one follows when all members were seen
- * healthy twice. Meanwhile all of them accept and dial both schemes, so none restarts.
+ * Changes the members' peer URLs between http and https, one member at a time. The next member follows when all members have been
+ * seen healthy twice. Meanwhile, all members accept and dial both schemes, so none has to restart.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import { type Action, wait } from "../model/action.ts";

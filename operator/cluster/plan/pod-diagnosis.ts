@@ -1,4 +1,4 @@
-/** Why a pod does not run or its member is not healthy, as the second half of a sentence. */
+/** Explains why a pod is not running or its member is unhealthy. The text is the second half of a sentence. */
 import type { Action } from "../model/action.ts";
 import type { Condition, ContainerState, Pod } from "../model/kube-types.ts";
 import { isBeingRestored, isOverdue, isTerminating, unreadySince } from "../model/kube-types.ts";

@@ -1,6 +1,6 @@
 /**
- * The reasons to interrupt an operation that waits: a newer spec, a recovery, an urgent repair, and other work after its
- * deadline. Each function finds out whether its reason exists. The operation itself says whether it yields.
+ * Finds the reasons to interrupt a waiting operation: a newer spec, a recovery, an urgent repair, or other work after the
+ * operation's deadline. Each function checks for one reason. The operation itself decides whether it yields.
  */
 import { type WaitReason, findCondition } from "../../api/conditions.ts";
 import { hasTrait } from "../../api/operations.ts";

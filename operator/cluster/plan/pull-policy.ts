@@ -1,4 +1,7 @@
-/** The members' pull policy if the spec has none. The accepted spec has the result, so a newer operator restarts no member. */
+/**
+ * Chooses the members' pull policy if the spec has none. The choice is saved in the accepted spec, so a newer operator restarts
+ * no member.
+ */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { defaultPullPolicy, repositoryOf } from "../../runtime/config.ts";
 import type { ClusterView } from "../model/cluster-view.ts";

@@ -1,4 +1,4 @@
-/** Changes CPU and memory of running pods during a rollout, one at a time, where no process has to start again for them. */
+/** Changes the CPU and memory of running pods during a rollout, one pod at a time, if the change needs no restart. */
 import { type Action, wait } from "../model/action.ts";
 import { type ClusterView, updateRevision } from "../model/cluster-view.ts";
 import { pendingResize } from "../model/pod-resources.ts";

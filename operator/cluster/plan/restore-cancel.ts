@@ -1,4 +1,4 @@
-/** When a restore may stop the members, and when it starts them again with their old data. */
+/** Decides when a restore may stop the members, and when a canceled restore starts them again with their old data. */
 import { findCondition } from "../../api/conditions.ts";
 import type { Action, Wait } from "../model/action.ts";
 import { type ClusterView, healthyVoters, quorumOf, slotOf } from "../model/cluster-view.ts";

@@ -1,6 +1,6 @@
 /**
- * A namespace may have no pull secret for the operator's image, or a policy against its registry. The restore then continues with
- * the program in the members' image.
+ * Continues a restore with the program in the members' image, if its Jobs cannot get the operator's image. The namespace may have
+ * no pull secret for that image, or a policy against its registry.
  */
 import type { Action, Wait } from "../model/action.ts";
 import type { CheckProgress, RelayProgress, RestoreProgress } from "../model/backup-port.ts";

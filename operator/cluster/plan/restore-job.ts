@@ -1,4 +1,7 @@
-/** The part of a restore in which no member runs: a Job fills the first member's volume from a file, a copy or a cluster. */
+/**
+ * Plans the part of a restore in which no member runs. A Job fills the first member's volume from a file, a copied volume, or a
+ * cluster.
+ */
 import type { BootFile } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";
 import { isSameJson } from "../../base/json.ts";

@@ -1,7 +1,7 @@
 /**
- * Goes back after a failed rollout. While the spec asks for the template that failed, new pods get the last good one, in which
- * the majority runs: those that restart for another reason, and the pod that failed. A pod stays as it is if the older
- * version may not read its disk.
+ * Rolls back a failed rollout. While the spec still asks for the failed template, each new pod gets the last good template, which
+ * the majority still runs. That applies to the pod that failed, and to pods that restart for another reason. A pod keeps the new
+ * version if the older version might be unable to read its disk.
  */
 import type { Action } from "../model/action.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";

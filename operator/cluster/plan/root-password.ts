@@ -1,7 +1,7 @@
 /**
- * Sets root's password from the Secret that the spec names, and again when it changes. An operator without a certificate of root
- * needs the old password to set the new one. So a Secret of its own holds every password that root may have now: a new one is
- * saved there before it is set, and the old ones are removed afterwards.
+ * Sets the password of root from the Secret that the spec names, and again whenever that Secret changes. An operator without a
+ * root certificate needs the old password to set the new one. So the operator keeps every password that root may currently have
+ * in a Secret of its own. A new password is saved there before it is set, and the old ones are removed afterward.
  */
 import { hasTrait } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";

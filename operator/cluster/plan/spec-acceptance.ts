@@ -1,4 +1,4 @@
-/** Whether a changed spec is accepted now, and which part of it is refused. */
+/** Decides whether the operator accepts a changed spec now, and which part of it the operator rejects. */
 import { versionInTag } from "../../../src/base/version.ts";
 import { withAccessMode } from "../model/access-mode.ts";
 import type { Action } from "../model/action.ts";

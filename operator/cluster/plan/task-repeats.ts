@@ -1,4 +1,7 @@
-/** Tells a person or a script that asks for a task again from a tool that replays its manifest. When in doubt, it is a replay. */
+/**
+ * Decides whether a task with a known name is a new request from a person or a script, or a tool that replays its manifest. When
+ * in doubt, the task counts as a replay.
+ */
 import { withTaskDefaults } from "../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import type { ClusterView } from "../model/cluster-view.ts";

@@ -1,4 +1,4 @@
-/** QuorateTasks: one at a time, the oldest first. */
+/** Runs QuorateTasks one at a time, the oldest first. */
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { withTaskDefaults } from "../../api/apply-defaults.ts";

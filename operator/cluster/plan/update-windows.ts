@@ -1,4 +1,4 @@
-/** Update windows, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00" or "* 03:00-04:00". */
+/** Reads update windows, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", or "* 03:00-04:00". */
 import { isTimeZone } from "../../api/time-zone.ts";
 
 const DAYS: readonly string[] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];

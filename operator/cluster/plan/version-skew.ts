@@ -1,4 +1,4 @@
-/** Members, and the data on their disks, may differ by one minor version at most. */
+/** Keeps the members, and the data on their disks, at most one minor version apart. */
 import type { Action } from "../model/action.ts";
 import type { Journal } from "../model/journal.ts";
 import { write } from "../model/step.ts";

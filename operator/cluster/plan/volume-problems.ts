@@ -1,4 +1,4 @@
-/** Changes of volumes that are under way, and those that Kubernetes or the storage provider refuses. */
+/** Finds the changes to volumes that are in progress, and those that Kubernetes or the storage provider rejects. */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { type ClusterView, memberClaims } from "../model/cluster-view.ts";

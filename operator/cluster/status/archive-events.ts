@@ -1,4 +1,6 @@
-/** Events about the archive: a new state of it, and each time that cannot be restored. Pure. */
+/**
+ * Builds the events about a cluster's archive, for each change of its state, and for each period that cannot be restored. Pure.
+ */
 import type { QuorateClusterStatus } from "../../api/gen/types.ts";
 import { type StatusEvent, newState } from "./new-state.ts";
 

@@ -1,4 +1,4 @@
-/** The conditions of a cluster. Each message says what to do, if something is to be done. */
+/** Builds the conditions of a cluster. If the user has to act, the message says what to do. */
 import { timeText } from "../../../src/base/time-text.ts";
 import {
   type ClusterConditionType,

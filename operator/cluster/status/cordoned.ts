@@ -1,4 +1,7 @@
-/** Members that wait for a drained node. The operator may not be allowed to read nodes or volumes, so it asks the scheduler. */
+/**
+ * Finds the members that are waiting for a cordoned node. The operator may not be allowed to read nodes or volumes, so it reads
+ * the scheduler's message instead.
+ */
 import { durationMs } from "../../../src/process/duration.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
 import { isTerminating } from "../model/kube-types.ts";

@@ -1,4 +1,4 @@
-/** The events of a cluster: what is new in its status. */
+/** Builds the events of a cluster, from the differences between its old status and its new one. */
 import { findCondition, type Reason } from "../../api/conditions.ts";
 import type {
   Condition,

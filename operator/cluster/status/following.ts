@@ -1,4 +1,4 @@
-/** Whether a cluster is up to date with the one that it follows. Pure. */
+/** Reports whether a cluster is up to date with the cluster that it follows. Pure. */
 import { timeText } from "../../../src/base/time-text.ts";
 import { type ClusterCondition, type ClusterReason, condition } from "../../api/conditions.ts";
 import type { FollowStatus, QuorateClusterStatus } from "../../api/gen/types.ts";

@@ -1,4 +1,4 @@
-/** The condition MemoryPressure. It warns, and holds nothing up. */
+/** Computes the condition MemoryPressure, which only warns, and blocks no operation. */
 import type { ClusterCondition } from "../../api/conditions.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView } from "../model/cluster-view.ts";

@@ -1,4 +1,4 @@
-/** An event when a condition gets another reason. */
+/** Builds an event if the reason of a condition has changed. */
 import { type ClusterConditionType, type Reason, findCondition } from "../../api/conditions.ts";
 import type { QuorateClusterStatus } from "../../api/gen/types.ts";
 

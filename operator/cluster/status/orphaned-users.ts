@@ -1,4 +1,4 @@
-/** The users in the status of a cluster. */
+/** Lists in the status the users that no longer have a QuorateUser. */
 import type { QuorateClusterStatus } from "../../api/gen/types.ts";
 import { ORPHANED_USERS_MAX } from "../../api/schema/cluster-status.ts";
 import type { ObservedState } from "../model/observed-state.ts";

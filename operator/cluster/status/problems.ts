@@ -1,4 +1,4 @@
-/** What is wrong with a cluster, by its cause. Conditions and events are made from this one list. */
+/** Lists the problems of a cluster by their cause. Both conditions and events are built from this list. */
 import { hasTrait } from "../../api/operations.ts";
 import { type ClusterReason, type WaitReason, findCondition } from "../../api/conditions.ts";
 import type { Action, Setback } from "../model/action.ts";

@@ -1,4 +1,4 @@
-/** The condition Ready: the cluster takes writes with all of its members, and the spec is carried out. */
+/** Computes the condition Ready, which is true if the cluster accepts writes with all its members, and matches its spec. */
 import {
   findCondition,
   type ClusterCondition,

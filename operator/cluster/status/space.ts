@@ -1,4 +1,7 @@
-/** What members lack space for, or soon will: the condition SpaceLow, and the problems that make a cluster unready. */
+/**
+ * Finds out whether members have run out of space, or soon will. The results are the condition SpaceLow, and the problems that
+ * make a cluster unready.
+ */
 import { type ClusterCondition, type ClusterReason, condition } from "../../api/conditions.ts";
 import { quantityOf, roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView, MemberSlot } from "../model/cluster-view.ts";

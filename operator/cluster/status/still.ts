@@ -1,4 +1,4 @@
-/** Keeps the status from changing all the time: each write of it is a change that starts a reconcile. */
+/** Keeps small changes out of the status, because each write of the status starts another reconcile. */
 import { isSameJson } from "../../base/json.ts";
 
 const SECONDS = 60;

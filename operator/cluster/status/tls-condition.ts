@@ -1,4 +1,4 @@
-/** The condition TLSReady while a cluster is not purely on TLS, and the address for clients. */
+/** Computes the address for clients, and the condition TLSReady for a cluster that does not use only TLS. */
 import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
 import { CLIENT_PORT, clusterNames, podHost } from "../model/names.ts";
 import { transportStepOf } from "../plan/tls-migration.ts";

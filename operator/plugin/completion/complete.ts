@@ -1,4 +1,4 @@
-/** What can follow behind `kubectl quorate`: commands and flags, and the names of objects in the namespace. */
+/** Computes the completions after `kubectl quorate`: commands, flags, and the names of objects in the namespace. */
 import { type Candidate, completeCommand } from "../../../src/base/command-completion.ts";
 import { commandWords, operandsOf } from "../../../src/process/command.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";

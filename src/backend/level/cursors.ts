@@ -1,6 +1,7 @@
 /**
- * Serves the reads of a view after its snapshot was released, from iterators that were opened just before. There is one for each
- * bucket, since only an iterator's first seek runs in the thread pool, and a bucket may begin with millions of deleted records.
+ * Serves the reads of a view after its snapshot was released, from iterators that were opened just before the release. Each
+ * bucket has its own iterator, because only an iterator's first seek runs in the thread pool, and a bucket may begin with
+ * millions of deleted records.
  */
 import { assert, assertDefined } from "../../base/assert.ts";
 import { compareBytes, EMPTY, equalBytes } from "../../base/bytes.ts";

@@ -1,4 +1,7 @@
-/** Finds what LevelDB's merges have done to a store that was written without backend-10, and how to undo it. See DESIGN.md. */
+/**
+ * Finds the deleted records that LevelDB's merges have brought back in a store that was written without backend-10, and plans
+ * their removal. See DESIGN.md.
+ */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 

@@ -1,6 +1,7 @@
 /**
- * Finds the records that a bucket has too many. Totals are sums, so the shares of these records add up to the difference between
- * the totals that were found and the expected ones. The search tries sets that lack one record, and looks that one up.
+ * Finds the records that a bucket should not have. The totals of a bucket are sums, so the contributions of those records add up
+ * to the difference between the actual and the expected totals. The search tries each set that lacks one record, and looks up the
+ * missing record by its contribution.
  */
 import type { BucketTotals } from "../record.ts";
 

@@ -1,4 +1,7 @@
-/** A view of LevelDB. It reads from a snapshot until a write needs that to end, and from cursors afterwards. */
+/**
+ * A consistent view of LevelDB. The view reads from a snapshot until a write requires the snapshot to be released, and from
+ * cursors after that.
+ */
 import type { BackendIterator, BackendRow, IterateOptions, RecordsView } from "../backend.ts";
 import { Cursors } from "./cursors.ts";
 import { withStorageErrors } from "./errors.ts";

@@ -1,6 +1,6 @@
 /**
- * Guesses from the duration of past reads whether the next one will find its bytes in the page cache, where the system cannot
- * tell. Once reads wait longer for the disk, on average, than the thread pool would cost, all go there for a while.
+ * Guesses whether the next read will find its bytes in the page cache, on systems that cannot tell. If recent reads have waited
+ * longer for the disk on average than the thread pool would take, all reads use the pool for a while.
  */
 
 /** A read counts as slow beyond this time, plus that of copying its bytes. */

@@ -1,6 +1,6 @@
 /**
- * One pass over a file, from front to back. Linux reads ahead meanwhile, and the pages that the pass has fetched leave the page
- * cache behind it. A backup would otherwise replace all that clients read with what nothing reads again.
+ * Reads a file once from front to back. Linux reads ahead meanwhile, and the scan evicts the pages that it has fetched from the
+ * page cache. Otherwise, a backup would push out the values that clients read.
  */
 import { advise, uncachedParts } from "../../process/read-cached.ts";
 

@@ -1,4 +1,4 @@
-/** Opens the value files of a store, and makes them match the state that LevelDB has kept. */
+/** Opens the value files of a store, and brings them in line with the state that LevelDB has kept. */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 

@@ -1,4 +1,4 @@
-/** A snapshot of the store: that of LevelDB, and the value files of the same moment. */
+/** A consistent view of the store, which combines a snapshot of LevelDB with the value files of the same moment. */
 import type {
   BackendIterator,
   BackendRow,

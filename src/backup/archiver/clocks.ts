@@ -1,6 +1,6 @@
 /**
- * Decides whether a time that a member tells is believed. Any one clock may be wrong, so a second one has to agree: that of the
- * archiver, or that of the store.
+ * Decides whether to trust the time that a member reports. Any one clock may be wrong, so the clock of the archiver or of the
+ * store must agree.
  */
 import type { Time } from "../../process/time.ts";
 

@@ -1,4 +1,4 @@
-/** `quorate archive`, which is also `quorate-operator archive`: its commands. */
+/** Declares the commands of `quorate archive`, which is also available as `quorate-operator archive`. */
 import { spawn } from "node:child_process";
 import { accessSync, constants, statSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";

@@ -1,4 +1,4 @@
-/** Finds what a restore needs in an archive, and copies it to a folder, from which `quorate snapshot restore` goes on. */
+/** Finds the files that a restore needs in an archive, and copies them to a folder for `quorate snapshot restore`. */
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RestorePoint, untimedText } from "../../archive/restore-point.ts";

@@ -1,4 +1,4 @@
-/** What an archive has, from a listing of its store. */
+/** Builds the inventory of an archive from a listing of its store. */
 import { type IndexRange, missingBetween } from "../../archive/segment-names.ts";
 import { manifestKey } from "../layout.ts";
 import type { ObjectInfo, ObjectStore } from "../store.ts";

@@ -1,6 +1,7 @@
 /**
- * Which histories in a folder lead to a cluster. A restore, a recovery and a switch give the same data another cluster id, and
- * its history begins after the previous one has ended. Histories that were written at the same time belong to different clusters.
+ * Finds the histories in an archive folder that lead to a cluster. A restore, a recovery, or a switch gives the same data a new
+ * cluster ID, and the new history begins after the previous one has ended. Histories that overlap in time belong to different
+ * clusters.
  */
 import { TransferError } from "../transfer/result.ts";
 import type { ArchiveStore } from "./archive-store.ts";

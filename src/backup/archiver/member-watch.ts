@@ -1,4 +1,4 @@
-/** Pings the member whose log is read, to learn how far the cluster is, and whether the member's times can be believed. */
+/** Pings the member whose log is being read, to learn the cluster's position, and whether the member's clock can be trusted. */
 import { reportsFreeze } from "../../api/freeze-alarm.ts";
 import { deferred } from "../../base/deferred.ts";
 import { timeText } from "../../base/time-text.ts";

@@ -1,4 +1,4 @@
-/** The result of a one-time archive command for a terminal. A pipe gets JSON. */
+/** Formats the result of a one-time archive command for a terminal. A pipe gets JSON instead. */
 import type { TransferResult } from "../transfer/result.ts";
 import type { ArchiveStatus } from "./state.ts";
 

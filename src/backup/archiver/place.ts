@@ -1,4 +1,4 @@
-/** Finds where the log of a cluster is archived, and where it goes on. */
+/** Finds the folder in which a cluster's log is archived, and the entry at which archiving continues. */
 import { type LogPosition, type Mark, UNKNOWN_HASH } from "../../archive/segment.ts";
 import { type Time, sleep } from "../../process/time.ts";
 import { TransferError } from "../transfer/result.ts";

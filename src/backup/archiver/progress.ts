@@ -1,6 +1,6 @@
 /**
- * Tells an archiver that is stuck from one that waits. While the cluster or the store is away, attempts fail and are repeated,
- * and that counts as progress: a restart would not help.
+ * Distinguishes an archiver that is stuck from one that is waiting. While the cluster or the store is unreachable, the archiver
+ * keeps retrying. That counts as progress, because a restart would not help.
  */
 import type { Clock } from "../../base/ports.ts";
 import type { ObjectStore } from "../store.ts";

@@ -1,4 +1,4 @@
-/** `archive prove`: restores the archive for real, and compares the result with a member by HashKV. */
+/** Implements `archive prove`, which restores the archive and compares the result with a member by HashKV. */
 import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";

@@ -1,4 +1,4 @@
-/** From when to when an archive can be restored. Damage costs only the times that need the damaged file. */
+/** Computes the periods that an archive can restore. A damaged file removes only the times that depend on that file. */
 import type { Mark } from "../../archive/segment.ts";
 import { pathFromSnapshot } from "../../archive/segment-names.ts";
 import { readManifest } from "../transfer/backup.ts";

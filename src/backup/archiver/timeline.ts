@@ -1,6 +1,6 @@
 /**
- * Turns the times that members tell into the marks of an archive. Between two marks a restore assumes that nothing was written
- * until shortly before the second one. Wherever that is not known, a mark without a time says so.
+ * Turns the times that members report into the marks of an archive. Between two marks, a restore assumes that nothing was written
+ * until shortly before the second mark. Where that is not known, the archive gets a mark without a time.
  */
 import { MARK_DELAY_MS_MAX } from "../../api/log-marks.ts";
 import type { Mark } from "../../archive/segment.ts";

@@ -1,6 +1,6 @@
 /**
- * What an archiver does beside storing the log: snapshots, the deletion of what is too old, and finding out what can be restored.
- * Each of these runs and fails on its own, so that none keeps another one from being done.
+ * Runs the archiver's other duties: taking snapshots, deleting old files, and computing what can be restored. Each duty runs
+ * separately, so that a failure of one does not block the others.
  */
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";

@@ -1,4 +1,7 @@
-/** Decides what an archive no longer needs. Nothing else deletes from it, except a snapshot that was just found damaged. Pure. */
+/**
+ * Decides which files an archive no longer needs. No other code deletes from an archive, except for a snapshot that has just been
+ * found damaged. Pure.
+ */
 import { manifestKey } from "../layout.ts";
 import type { History, StoredBase, StoredFile } from "./inventory.ts";
 import { originKey, segmentKey } from "./layout.ts";

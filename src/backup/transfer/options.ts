@@ -1,4 +1,4 @@
-/** Turns flags into what several commands need: a store, a cluster to read from, a state of an archive. */
+/** Turns flags into the objects that several commands need: a store, a cluster to read from, and a moment in an archive. */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { parseTime } from "../../base/time-text.ts";
 import { decodeLoosely } from "../../base/text.ts";

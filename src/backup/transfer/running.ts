@@ -1,4 +1,4 @@
-/** A running cluster as the source of a restore: its newest state is read like a stored snapshot. */
+/** Uses a running cluster as the source of a restore. Its newest state is read like a stored snapshot. */
 import { existsSync } from "node:fs";
 import type { FlagValues } from "../../process/flag.ts";
 import { Client } from "../../client/client.ts";

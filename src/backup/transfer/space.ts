@@ -1,4 +1,4 @@
-/** The free space that a restore needs on the member's volume. */
+/** Checks that the member's volume has the free space that a restore needs. */
 
 /** For each byte of the snapshot: the file, the new store, and what LevelDB rewrites meanwhile. */
 const SPACE_FACTOR = 2.5;

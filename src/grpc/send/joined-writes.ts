@@ -1,6 +1,6 @@
 /**
- * Node.js encrypts the pieces of a write only after it has copied them into new memory. For a large write, the page faults of
- * that memory cost several times as much as the encryption, so the pieces are joined in a reused buffer instead.
+ * Joins the pieces of a large TLS write in a reused buffer. Node.js would copy them into new memory before it encrypts them, and
+ * the page faults of that memory cost several times as much as the encryption.
  */
 import type { Writable } from "node:stream";
 import { giveBuffer, takeBuffer } from "../../base/buffer-pool.ts";

@@ -1,4 +1,4 @@
-/** What the event loop and a network thread tell each other. */
+/** Declares the messages between the event loop and a network thread. */
 import type { TlsOptions } from "node:tls";
 
 /** Kinds of records. A connection has the number that its thread gave it. */

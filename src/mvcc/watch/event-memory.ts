@@ -1,6 +1,6 @@
 /**
- * The memory of encoded events until they are delivered. It is used again and again, because the page faults of fresh memory
- * cost more than reading, checking and sending a large event.
+ * Provides the memory for encoded events until they are delivered. The memory is reused, because the page faults of fresh memory
+ * cost more than reading, checking, and sending a large event.
  */
 import type { ValueRead } from "../../backend/backend.ts";
 import type { EventRecord, History } from "../change.ts";

@@ -1,4 +1,4 @@
-/** What each kind of fault does to clients, and what to do about it. A rule that knows more says so itself. */
+/** Lists the usual effect and remedy of each kind of fault. A rule that knows more provides its own text. */
 import type { FaultKind } from "./fault.ts";
 
 const WAITS = "Calls to this member wait. If it is the leader, all writes wait.";

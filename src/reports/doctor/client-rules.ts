@@ -1,4 +1,4 @@
-/** What keeps failing for a client although the cluster is not at fault, such as a request that is too large. */
+/** Finds the calls that fail although the cluster is not at fault, such as requests that are too large. */
 import { isServerError } from "../../api/api-errors.ts";
 import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";

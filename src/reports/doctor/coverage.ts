@@ -1,4 +1,4 @@
-/** What was checked and found in order, and what could not be checked. A subject counts as checked only on all members. */
+/** Summarizes which subjects were checked and found in order, and which could not be checked on every member. */
 import { span } from "../../base/time-text.ts";
 import type { Unchecked } from "../doctor-report.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";

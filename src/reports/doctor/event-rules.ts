@@ -1,4 +1,4 @@
-/** Faults that a member has recorded about itself. */
+/** Finds faults in the events that a member has recorded about itself. */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";

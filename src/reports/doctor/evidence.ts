@@ -1,4 +1,7 @@
-/** What the rules judge. It is plain JSON without keys and values, and all its times are by the caller's clock. */
+/**
+ * Declares the evidence that the rules judge. It is plain JSON without stored keys or values, and its times use the caller's
+ * clock.
+ */
 import type { ShownEvent, ShownVitals } from "../events-report.ts";
 
 export interface Evidence {

@@ -1,4 +1,4 @@
-/** A fault is a possible cause. The rules find faults, and `judge.ts` attaches to them what followed. */
+/** Declares a fault, which is a possible cause. The rules find faults, and `judge.ts` attaches their effects to them. */
 import type { FindingKind } from "../doctor-report.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";

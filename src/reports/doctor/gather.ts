@@ -1,4 +1,4 @@
-/** Gathers the evidence from each member by itself, so that it needs no quorum. */
+/** Gathers the evidence from each member separately, so that `doctor` needs no quorum. */
 import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
 import { span } from "../../base/time-text.ts";

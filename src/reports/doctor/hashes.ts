@@ -1,4 +1,7 @@
-/** Compares the members' data. Each reads its whole store for that, so a large store or a member in trouble is left alone. */
+/**
+ * Compares the members' data by their hashes. Each member reads its whole store for that, so large stores and troubled members
+ * are skipped.
+ */
 import { size } from "../../base/columns.ts";
 import type { Client } from "../../client/client.ts";
 import { type Survey, whyUntold } from "../members.ts";

@@ -1,6 +1,6 @@
 /**
- * Adds to current findings what may contain keys: the prefix, the client that writes there, the watcher. These stay out of the
- * evidence, which people share, and most are read only if a finding needs them.
+ * Adds the details that may contain keys to current findings, such as a prefix and the client that writes there. Those details
+ * are not part of the evidence, because people share the evidence. Most are read only if a finding needs them.
  */
 import { Follow } from "../../api/gen/methods.ts";
 import { size } from "../../base/columns.ts";

@@ -1,4 +1,4 @@
-/** Finds what happened at about the same time. */
+/** Indexes items by time, to find those that happened at about the same time. */
 import type { Period } from "./fault.ts";
 
 /** Returns the items whose periods may come within `NEAR_MS` of a period, in their order, and perhaps some more. */

@@ -1,4 +1,6 @@
-/** Whether a stored object has a `deletionTimestamp`. It is cheap enough to ask of every value, which decoding them is not. */
+/**
+ * Checks whether a stored object has a `deletionTimestamp`. Unlike decoding, this check is cheap enough to run on every value.
+ */
 import { openReader } from "../../api/reader.ts";
 import { encodingOf } from "../value.ts";
 import { uncompressed } from "./compression.ts";

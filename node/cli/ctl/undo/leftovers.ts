@@ -1,4 +1,7 @@
-/** A file for `load` with the values that `undo` could not write. The next compaction may leave no other copy of them. */
+/**
+ * Saves the values that `undo` could not write in a file that `load` can read. The next compaction may remove the only other copy
+ * of those values.
+ */
 import { appendFile, mkdtemp } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -1,6 +1,6 @@
 /**
- * Finds the Kubernetes objects in a plan that were already marked for deletion. Their controllers would delete them again, and a
- * namespace's would also delete everything that was brought back into it.
+ * Finds the Kubernetes objects in an undo plan that were already marked for deletion. Kubernetes would delete such an object
+ * again. For a namespace, Kubernetes would also delete everything that was brought back into it.
  */
 import { isMarkedForDeletion } from "../../../../src/reports/kubernetes/deletion-mark.ts";
 import type { Scope } from "../../../../src/reports/past-revision.ts";

@@ -1,4 +1,4 @@
-/** Compares a range at a past revision with its present, and decides what happens to each key. */
+/** Compares a range of keys at a past revision with the same range now, and decides what `undo` does with each key. */
 import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
 import { assert } from "../../../../src/base/assert.ts";
 import { toKey } from "../../../../src/base/bytes.ts";

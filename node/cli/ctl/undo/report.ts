@@ -1,4 +1,4 @@
-/** What `undo` plans and has done, as `-w json` prints it and as text. */
+/** Formats the plan and the result of `undo`, as JSON and as text. */
 import { timeText } from "../../../../src/base/time-text.ts";
 import { type ShownKey, shownKey } from "../../../../src/reports/report.ts";
 import type { Decision } from "./plan.ts";

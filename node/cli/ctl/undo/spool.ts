@@ -1,6 +1,6 @@
 /**
- * Holds the writes of a plan, so that a compaction cannot take their values while the user decides or the writes run. What does
- * not fit into memory goes to a temporary file without a name, which nothing can leave behind.
+ * Stores the planned writes of `undo`, so that a compaction cannot remove their values while the user decides or the writes run.
+ * Writes that do not fit into memory go to a temporary file. That file has no name, so it disappears with the process.
  */
 import { randomUUID } from "node:crypto";
 import { type FileHandle, open, unlink } from "node:fs/promises";

@@ -1,4 +1,6 @@
-/** Carries out the steps of a plan in transactions. Each step has its own compare, so sending one twice does no harm. */
+/**
+ * Carries out the steps of an undo plan in transactions. Each step has its own comparison, so sending a step twice does no harm.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
 import { type Client, ClientError, compare, op } from "../../../../src/client/client.ts";

@@ -1,4 +1,4 @@
-/** What all pages are made of. */
+/** Components that all pages of the console use. */
 import type { ComponentChildren, VNode } from "preact";
 
 import { moment } from "./format.ts";

@@ -1,4 +1,4 @@
-/** Ways to choose a prefix. */
+/** Components with which the user chooses a key prefix. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Icon } from "./icon.tsx";

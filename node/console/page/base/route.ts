@@ -1,4 +1,7 @@
-/** A view is its URL's fragment, such as `#/keys?prefix=/registry/`, so that each has a link and the browser's history works. */
+/**
+ * Keeps the current view in the fragment of the URL, such as `#/keys?prefix=/registry/`. So each view has a link, and the
+ * browser's history works.
+ */
 import { useEffect, useState } from "preact/hooks";
 
 export const PAGES = ["cluster", "keys", "usage", "leases"] as const;

@@ -1,4 +1,4 @@
-/** Asks the console's server, again and again while the tab is visible. */
+/** Polls the console's server while the tab is visible. */
 import { useEffect, useState } from "preact/hooks";
 import type { Failure, Routes } from "../../api.ts";
 import { queryText } from "./route.ts";

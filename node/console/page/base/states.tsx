@@ -1,4 +1,4 @@
-/** Loading, empty, failed, and incomplete. */
+/** Components for data that is loading, empty, or incomplete, or that could not be read. */
 import type { ComponentChildren, VNode } from "preact";
 import { sentence } from "./format.ts";
 import { Icon, type IconName } from "./icon.tsx";

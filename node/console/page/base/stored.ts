@@ -1,4 +1,6 @@
-/** What outlives a tab. A browser may forbid storage; then it lasts until the page is reloaded. */
+/**
+ * Saves the page's settings in the browser's storage. If the browser forbids that, the settings last until the page is reloaded.
+ */
 type Name = "token" | "theme";
 
 const unsaved = new Map<Name, string>();

@@ -1,4 +1,4 @@
-/** Lines over time. The legend has the latest values, or those under the pointer. */
+/** Draws a line chart over time. The legend shows the latest values, or the values under the pointer. */
 import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import Plot from "uplot";

@@ -1,4 +1,4 @@
-/** Which figures are drawn, and how each follows from two samples. */
+/** Declares the charts of the cluster page, and computes each value from two consecutive samples. */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { span } from "../../../../src/base/time-text.ts";

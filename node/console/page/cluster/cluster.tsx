@@ -1,4 +1,4 @@
-/** How the cluster is now, and what has happened to it. */
+/** The cluster page, which shows the present state of the cluster and its recent events. */
 import type { VNode } from "preact";
 import { countedTowardQuota } from "../../../../src/reports/quota.ts";
 import { span } from "../../../../src/base/time-text.ts";

@@ -1,4 +1,4 @@
-/** What `quorate ctl doctor` says. */
+/** Shows the findings of `quorate ctl doctor`. */
 import type { ComponentChildren, VNode } from "preact";
 import { counted, sentence } from "../base/format.ts";
 import { Icon } from "../base/icon.tsx";

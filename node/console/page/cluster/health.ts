@@ -1,4 +1,7 @@
-/** The cluster's state in a few words. It is good only if the members answer and a recent, complete check has found nothing. */
+/**
+ * Summarizes the cluster's health in a few words. The cluster counts as healthy only if the members answer, and a recent,
+ * complete check has found nothing.
+ */
 import { counted } from "../base/format.ts";
 import type { Tone } from "../base/parts.tsx";
 import type { Answer } from "../base/server.ts";

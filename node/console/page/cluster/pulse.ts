@@ -1,4 +1,7 @@
-/** The findings, and the members' figures of the last minutes. Every page collects them, to show problems and fill the charts. */
+/**
+ * Collects the findings, and the members' figures of the last minutes. This runs on every page, so that each page can show
+ * problems, and the charts have no gaps.
+ */
 import { useMemo, useRef } from "preact/hooks";
 import { type Answer, type Asked, type Polled, useAnswer } from "../base/server.ts";
 

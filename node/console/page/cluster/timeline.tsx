@@ -1,4 +1,4 @@
-/** The members' events: a lane for each member, and the list with the newest first. */
+/** Shows the members' events on a timeline with a lane for each member, and in a list with the newest event first. */
 import type { VNode } from "preact";
 import { count, moment } from "../base/format.ts";
 import { Icon } from "../base/icon.tsx";

@@ -1,4 +1,4 @@
-/** The latest changes of a prefix, from a watch that lasts while the tab is visible. */
+/** Shows the latest changes of a prefix. The watch behind them runs while the tab is visible. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import type { Change, ChangeLine } from "../../api.ts";

@@ -1,4 +1,4 @@
-/** A command for the user's own shell, since the console changes nothing. */
+/** Shows a command that the user can copy into a shell, because the console itself never changes data. */
 import type { VNode } from "preact";
 import { useRef, useState } from "preact/hooks";
 

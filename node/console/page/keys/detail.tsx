@@ -1,4 +1,4 @@
-/** One key: its value, and its versions with their differences. */
+/** Shows one key with its value, its versions, and the differences between them. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { bytes, count } from "../base/format.ts";

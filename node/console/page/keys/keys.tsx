@@ -1,4 +1,4 @@
-/** The keys of a prefix, one key with its versions, and the changes as they happen. */
+/** The keys page, which shows the keys of a prefix, the versions of one key, and live changes. */
 import type { VNode } from "preact";
 import { PageHead } from "../base/parts.tsx";
 import { PrefixSearch } from "../base/prefix.tsx";

@@ -1,4 +1,4 @@
-/** Folders and keys. An open folder shows one page of entries and links to the next, however many keys it has. */
+/** Shows folders and keys as a tree. An open folder shows one page of entries at a time, however many keys it has. */
 import type { VNode } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { count, counted } from "../base/format.ts";

@@ -1,4 +1,4 @@
-/** What the tables of leases, locks and watchers have in common. */
+/** Table cells that the lists of leases, locks, and watchers share. */
 import type { VNode } from "preact";
 import { span } from "../../../../src/base/time-text.ts";
 import type { ShownClient, ShownLease } from "../../../../src/reports/holders-report.ts";

@@ -1,4 +1,4 @@
-/** Who holds what, why a lease has ended, and who watches. */
+/** The leases page, which shows who holds each lease and lock, why leases have ended, and who watches. */
 import type { VNode } from "preact";
 import type { EndReason } from "../../../../src/api/lease-ends.ts";
 import type {

@@ -1,4 +1,7 @@
-/** A member that cannot count must send all its keys. Only a click starts that, and nothing repeats it. */
+/**
+ * Measures usage by reading all keys, for a server that cannot count them itself. The scan is expensive, so it runs only when the
+ * user clicks.
+ */
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { UsageBy, UsageReport } from "../../../../src/reports/usage-report.ts";

@@ -1,4 +1,7 @@
-/** Rectangles whose areas are sizes. The table below has the same rows, also those that are too small to see here. */
+/**
+ * Draws a treemap, in which the area of each rectangle is the size of a prefix. The table below it also has the prefixes that are
+ * too small to draw.
+ */
 import { hierarchy, treemap, treemapSquarify } from "d3-hierarchy";
 import type { VNode } from "preact";
 import { useRef } from "preact/hooks";

@@ -1,4 +1,4 @@
-/** What fills the store. */
+/** The usage page, which shows what fills the store. */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { span } from "../../../../src/base/time-text.ts";

@@ -1,4 +1,4 @@
-/** The clients that write most, and the warning that the quota is near. */
+/** Shows the clients that write the most, and a warning if the store is near its quota. */
 import type { VNode } from "preact";
 import { span } from "../../../../src/base/time-text.ts";
 import { NEAR_FULL_MS } from "../../../../src/reports/usage-report.ts";
