@@ -39,3 +39,12 @@ it("quorate has every page and manifest that its manual links to", () => {
     [],
   );
 });
+
+it("only the two pages for contributors link to design notes", () => {
+  const pages = readTree(["docs"], /\.md$/).filter(({ text }) => /DESIGN\.md[#)]/.test(text));
+  const paths = pages.map(({ path }) => path);
+  assert.deepEqual(
+    paths.filter((path) => !/^docs\/(architecture|development)\.md$/.test(path)),
+    [],
+  );
+});

@@ -7,7 +7,7 @@ import { EntryKind } from "../../../../src/raft/types.ts";
 
 const MIB = 1024 * 1024;
 
-/** In the order of the table in node/config/DESIGN.md. */
+/** In the order of the table in docs/reference/settings.md. */
 function mebibytesOf(budgets: MemoryBudgets): number[] {
   return [
     budgets.responseBudgetBytes,
