@@ -280,7 +280,7 @@ export class Admission {
     const seen = this.#recollection.sightingOf(from);
     const mustBeSuspended = isAccused({ standing, seen }) || peer.isSuspendedSince(standing);
     return mustBeSuspended && standing.suspension === 0n
-      ? `${name} has run with data that its disk lacks`
+      ? `${name} has run with data that its disk lacks, or the network has delayed this connection`
       : "";
   }
 
