@@ -35,7 +35,10 @@ const GAVE_UP = "gaveUpWaiting";
 const NOBODY = { address: "", user: "" };
 
 export interface Listeners {
-  readonly clients: Pick<GrpcServer, "counters" | "takeTraffic" | "remoteAddresses">;
+  readonly clients: Pick<
+    GrpcServer,
+    "counters" | "takeTraffic" | "remoteAddresses" | "fullConnection"
+  >;
   readonly calls: CallStats;
   readonly slow: SlowRequests;
   readonly tls: MemberTls;

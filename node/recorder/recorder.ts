@@ -85,7 +85,7 @@ export class Recorder {
     this.#peers.tick();
     this.#process.tick();
     this.#space.tick();
-    this.#standing.tick(this.#serving?.tls ?? null);
+    this.#standing.tick(this.#serving);
     this.#calls?.tick();
     this.#context.events.tick();
   }

@@ -1,6 +1,8 @@
-/** Records states that need an administrator if they last: trouble with following, backlogs, invalid certificates, and damage. */
+/** Records states that need an administrator if they last, such as backlogs, stuck clients, invalid certificates, and damage. */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
-import type { MemberTls } from "../tls/open.ts";
+import { withoutPort } from "../../src/base/urls.ts";
+import type { Listeners } from "./call-events.ts";
+import type { ClientOfWatcher } from "./client-shares.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
 import type { NewEvent } from "./event-record.ts";
@@ -14,6 +16,14 @@ const UNSTORED_ENTRIES = 200_000;
 /** A watcher may be further behind while it catches up. */
 const WATCHER_REVISIONS = 1_000;
 
+type Serving = Listeners & { readonly clientOfWatcher: ClientOfWatcher };
+
+interface StuckClient {
+  readonly address: string;
+  readonly user: string;
+  readonly count: number;
+}
+
 export class StandingEvents {
   readonly #context: RecorderContext;
   /** By the name of the state, while it holds. */
@@ -25,7 +35,7 @@ export class StandingEvents {
   }
 
   /** Called once a second. */
-  tick(tls: MemberTls | null): void {
+  tick(serving: Serving | null): void {
     const { integrity, sourceReader, successor } = this.#context;
     const { trouble } = sourceReader;
     const { doubt } = successor;
@@ -33,8 +43,26 @@ export class StandingEvents {
     this.#note("secondWriter", doubt && { kind: "secondWriter", cause: doubt.kind });
     this.#note("damage", integrity.scrub.hasDamage ? { kind: "damageFound", cause: "" } : null);
     for (const cause of ["client", "peer"] as const)
-      this.#note(cause, tls?.[cause].hasInvalidFiles ? { kind: "invalidTlsFiles", cause } : null);
+      this.#note(
+        cause,
+        serving?.tls[cause].hasInvalidFiles ? { kind: "invalidTlsFiles", cause } : null,
+      );
     this.#noteBacklogs();
+    if (serving !== null) this.#noteStuckClients(serving);
+  }
+
+  #noteStuckClients({ clients, clientOfWatcher }: Serving): void {
+    const { states, watch } = this.#context;
+    const stuck = (cause: EventCauses["stuckClient"], client: StuckClient | null): void => {
+      const fields = client && { ...client, address: withoutPort(client.address) };
+      this.#note(cause, fields && { kind: "stuckClient", cause, ...fields });
+    };
+    const full = clients.fullConnection();
+    stuck("streams", full && { address: full.remoteAddress, user: "", count: full.streams });
+    // A member that is not up to date lacks revisions that its clients may know from other members.
+    const ahead = states.own === "serving" ? watch.furthestAhead() : null;
+    const count = Math.min(ahead?.revisions ?? 0, Number.MAX_SAFE_INTEGER);
+    stuck("futureRevision", ahead && { ...clientOfWatcher(ahead.watcher), count });
   }
 
   #noteBacklogs(): void {

@@ -85,6 +85,11 @@ export interface EventCauses {
     | "unstored"
     | "watcher";
   /**
+   * An episode in which the client at `address` waits without an error. Its connection has all the `count` "streams" that it may
+   * have, or its watcher begins at a "futureRevision", which is `count` revisions ahead of the store.
+   */
+  readonly stuckClient: "streams" | "futureRevision";
+  /**
    * An episode on the leader of a cluster that follows another one. That one is "unreadable", no longer has what this one needs
    * ("outrun"), or was "replaced" by a third one. Or this one is a minute "behind", "differs" by its hash, or has "diverged" and
    * follows no more.

@@ -94,6 +94,10 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#writer.touch();
   }
 
+  get hasAllStreams(): boolean {
+    return this.#streams.isFull;
+  }
+
   get secure(): boolean {
     return isSecure(this.#socket);
   }

@@ -49,5 +49,9 @@ export const QUEUE_LEEWAY = 8;
 /** Output of a client stream that is larger than this leaves before the end of the turn. */
 export const EARLY_FLUSH_BYTES = 262_144;
 /** Open streams of one connection, and of all. More are rejected with REFUSED_STREAM, which clients retry. */
-export const CONNECTION_STREAMS_MAX = 65_536;
+const CONNECTION_STREAMS_MAX = 65_536;
+
+export function streamsMaxOf({ concurrentStreamsMax }: Limits): number {
+  return Math.min(concurrentStreamsMax, CONNECTION_STREAMS_MAX);
+}
 export const SERVER_STREAMS_MAX = 262_144;

@@ -7,6 +7,7 @@ import { Crowding } from "./crowding.ts";
 import { type Counters, Engine, type EngineOptions } from "./engine.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
 import { Http1 } from "./http1.ts";
+import { streamsMaxOf } from "./limits.ts";
 import { readInPlace } from "./receive/in-place.ts";
 import { HTTP_METHODS } from "./node-http.ts";
 import { closeAfter, detectTls } from "./detect-tls.ts";
@@ -110,6 +111,13 @@ export class GrpcServer {
       if (traffic !== null) all.push(traffic);
     }
     return all;
+  }
+
+  /** Finds the oldest connection that has all the streams that it may have. A client holds back further calls on it. */
+  fullConnection(): { readonly remoteAddress: string; readonly streams: number } | null {
+    for (const { hasAllStreams, remoteAddress } of this.#connections)
+      if (hasAllStreams) return { remoteAddress, streams: streamsMaxOf(this.#engine.limits) };
+    return null;
   }
 
   /** Of each open connection. */

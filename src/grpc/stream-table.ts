@@ -18,7 +18,7 @@ import {
 import { HeaderBlockReader, type HeaderBlockSink } from "./receive/header-block.ts";
 import { encodeFields, HpackDecoder } from "./hpack.ts";
 import { type ExchangeHost, HttpExchange } from "./http-exchange.ts";
-import { ASSEMBLY_BYTES_MAX, CONNECTION_STREAMS_MAX, SERVER_STREAMS_MAX } from "./limits.ts";
+import { ASSEMBLY_BYTES_MAX, SERVER_STREAMS_MAX, streamsMaxOf } from "./limits.ts";
 import type { ConnectionWriter } from "./send/connection-writer.ts";
 import {
   buildHead,
@@ -278,9 +278,13 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
         "too many canceled calls are still running",
       );
     }
-    const max = Math.min(this.engine.limits.concurrentStreamsMax, CONNECTION_STREAMS_MAX);
-    const full = this.#streams.size >= max || this.engine.counters.streams >= SERVER_STREAMS_MAX;
+    const full = this.isFull || this.engine.counters.streams >= SERVER_STREAMS_MAX;
     return full && listBytes >= 0 ? ErrorCode.refusedStream : null;
+  }
+
+  /** Whether the connection has all the streams that it may have. */
+  get isFull(): boolean {
+    return this.#streams.size >= streamsMaxOf(this.engine.limits);
   }
 
   #open(stream: Stream): void {

@@ -40,6 +40,7 @@ export type FindingKind =
   | "slowCalls"
   | "failedCalls"
   | "failingClient"
+  | "stuckClient"
   | "rejectedConnections"
   | "leasesEnded"
   /** Only with the severity `ok`: `cause` says what was checked, and what was not. */

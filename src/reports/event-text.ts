@@ -211,6 +211,7 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
   damageFound: { text: lasting, severity: () => "problem" },
   invalidTlsFiles: { text: lasting, severity: warning },
   backlog: { text: lasting, severity: warning },
+  stuckClient: { text: lasting, severity: warning },
   following: {
     text: lasting,
     severity: ({ cause }) => (cause === "behind" ? "warning" : "problem"),
@@ -284,6 +285,13 @@ function stateText(event: Facts, isOngoing: boolean): string {
         unstored: `${has} up to ${count} entries left to save in its store`,
         watcher: `${has} a watcher that ${is} up to ${count} revisions behind and not catching up`,
       });
+    case "stuckClient": {
+      const client = `${has} a client${event.address && ` (${callerText(event)})`}`;
+      return byCause<"stuckClient">(event, {
+        streams: `${client} whose connection ${is} at its limit of ${count} open calls, so further calls wait`,
+        futureRevision: `${client} whose watch begins ${count} revisions in the future and misses the changes before, as after a restore`,
+      });
+    }
     case "following":
       return byCause<"following">(event, {
         unreadable: `${is} copying nothing, because it ${cannot} read the cluster that it follows`,

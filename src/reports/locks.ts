@@ -4,10 +4,11 @@ import { lockNameOf } from "../api/lease-ends.ts";
 import { hex16 } from "../base/hex.ts";
 import { EMPTY, fromKey, type Key, toKey } from "../base/bytes.ts";
 import type { Client, KeyValue } from "../client/client.ts";
+import type { ShownVitals } from "./events-report.ts";
 import type { Contender, Locks } from "./holders-report.ts";
 import { findLeases, gatherPermitted } from "./leases.ts";
-import { askEach, type Survey, surveyMembers } from "./members.ts";
-import { printable, type Report, shownKey } from "./report.ts";
+import { askEach, type Survey, surveyMembers, whyUntold } from "./members.ts";
+import { idText, printable, type Report, shownKey } from "./report.ts";
 
 /** The leases of so many full queues fit into one request. */
 export const LOCKS_MAX = 200;
@@ -42,6 +43,14 @@ export async function readLocks(
 ): Promise<Locks> {
   const survey = await surveyMembers(client);
   const serializable = !survey.reached.some(({ id, status }) => status.leader === id);
+  return await readFrom(client, survey, { prefix, limit, serializable });
+}
+
+async function readFrom(
+  client: Client,
+  survey: Survey,
+  { prefix, limit, serializable }: { prefix: Uint8Array; limit: number; serializable: boolean },
+): Promise<Locks> {
   const { names, more, gaps } =
     (await askNames(client, survey, prefix, limit)) ??
     (await searchNames(client, prefix, limit, serializable));
@@ -72,6 +81,31 @@ export async function readLocks(
     };
   });
   return { locks, more, gaps: [...gaps, ...found.gaps] };
+}
+
+/**
+ * Returns the longest time for which a client has been waiting for one of the first `LOCKS_MAX` locks, or 0. Candidates of an
+ * election do not count, because they are meant to wait. A failure is added to `gaps`.
+ */
+export async function longestLockWaitMs(
+  client: Client,
+  { reached }: Survey,
+  vitals: readonly ShownVitals[],
+  gaps: string[],
+): Promise<number> {
+  // A member without vitals, such as etcd, would have to read all keys. Without a leader, everybody waits.
+  const leader = reached.find(({ id, status }) => status.leader === id);
+  const nowMs = vitals.find(({ memberId }) => memberId === idText(leader?.id ?? 0n))?.unixMs;
+  if (leader === undefined || nowMs === undefined) return 0;
+  try {
+    const options = { prefix: EMPTY, limit: LOCKS_MAX, serializable: true };
+    const { locks } = await readFrom(client, { reached: [leader], unreached: [] }, options);
+    const waiters = locks.flatMap((lock) => lock.waiters).filter(({ value }) => value === "");
+    return Math.max(0, ...waiters.map(({ queuedUnixMs }) => nowMs - (queuedUnixMs ?? nowMs)));
+  } catch (thrown) {
+    gaps.push(`Could not list the locks: ${whyUntold(thrown)}.`);
+    return 0;
+  }
 }
 
 /** Members look only at the keys that have a lease. Null if none of them can. */

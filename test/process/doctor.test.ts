@@ -1,10 +1,12 @@
 /** `quorate ctl doctor` with one member, and with none. test/conformance/doctor-incidents.test.ts stages the incidents. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync } from "node:fs";
+import { connect } from "node:http2";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { EventRecord, type NewEvent } from "../../node/recorder/event-record.ts";
+import { Lease } from "../../src/api/gen/methods.ts";
 import { silentLogger } from "../../src/base/ports.ts";
 import { Client } from "../../src/client/client.ts";
 import type { DiskDiagnosis } from "../../src/reports/doctor/disk.ts";
@@ -56,6 +58,44 @@ describe("quorate ctl doctor", () => {
       },
     );
   });
+
+  it("names clients that wait without an error", () =>
+    withMembers(1, ["--max-concurrent-streams=8"], async ({ endpoints }) => {
+      const options = { endpoints: [endpoints], timeoutMs: 60_000 };
+      const args = [`--endpoints=${endpoints}`];
+      const stuck = (member, text) =>
+        awaitFinding(args, "stuckClient", member, ({ cause }) => text.test(cause));
+      await using client = new Client(options);
+      const queue = async (name, value) => {
+        for (const id of [1n, 2n].map((at) => at + BigInt(name.length) * 16n)) {
+          await client.call(Lease.leaseGrant, { id, ttl: 600 }, "write");
+          await client.kv.put(`${name}/${id.toString(16)}`, value, { lease: id });
+        }
+      };
+      await queue("election", "candidate");
+      await queue("lock", "");
+      const watches = new AbortController();
+      const watch = Array.fromAsync(
+        client.watch("k", { fromRevision: 506, signal: watches.signal }),
+      );
+      const leaky = connect(`http://${endpoints}`).on("error", () => {});
+      const headers = { ":method": "POST", ":path": "/etcdserverpb.Watch/Watch" };
+      for (let at = 0; at < 8; at++)
+        leaky.request({ ...headers, "content-type": "application/grpc" }).on("error", () => {});
+      try {
+        await stuck("m0", /\(127\.0\.0\.1\) whose watch begins 500 revisions in the future/);
+        await stuck("m0", /\(127\.0\.0\.1\) whose connection is at its limit of 8 open calls/);
+        await stuck(null, /waiting for a lock/);
+      } finally {
+        leaky.destroy();
+        watches.abort();
+        await watch.catch(() => {});
+      }
+      await client.kv.delete({ prefix: "lock/" });
+      await until("nobody is stuck, although a candidate still waits", 30_000, async () =>
+        (await doctor(args)).findings.every((one) => one.kind !== "stuckClient" || !one.isOngoing),
+      );
+    }));
 
   it("waits for as long as its timeout allows if every member is slow to answer", () =>
     withMembers(1, [], async (cluster) => {

@@ -96,6 +96,8 @@ export class WatchStore {
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
   #watchers = 0;
   #eventsDelivered = 0;
+  /** The watcher with the highest start revision, among those that began in the future. */
+  #furthest: Watcher | null = null;
 
   constructor(options: WatchStoreOptions) {
     this.#options = options;
@@ -136,6 +138,23 @@ export class WatchStore {
   /** Number of revisions that the watcher still has to read from the history. */
   lagOf({ synced, minRevision }: Watcher): number {
     return synced ? 0 : Math.max(0, this.#revision + 1 - minRevision);
+  }
+
+  /** Finds the watcher that begins furthest after the next revision, and by how many revisions. Null if no watcher does. */
+  furthestAhead(): { readonly watcher: Watcher; readonly revisions: number } | null {
+    if (this.#furthest?.closed) {
+      this.#furthest = null;
+      for (const { watchers } of this.#streams)
+        for (const watcher of watchers.values()) this.#noteStart(watcher);
+    }
+    const watcher = this.#furthest;
+    const revisions = (watcher?.startRevision ?? 0) - this.#revision - 1;
+    return watcher !== null && revisions > 0 ? { watcher, revisions } : null;
+  }
+
+  #noteStart(watcher: Watcher): void {
+    const highest = Math.max(this.#revision + 1, this.#furthest?.startRevision ?? 0);
+    if (watcher.startRevision > highest) this.#furthest = watcher;
   }
 
   /** Number of events passed to streams since the start. */
@@ -224,6 +243,7 @@ export class WatchStore {
     const { stream, startRevision } = watcher;
     stream.watchers.set(watcher.id, watcher);
     this.#watchers++;
+    this.#noteStart(watcher);
     if (watcher.progressNotify) stream.notifiedCount++;
     if (startRevision === 0 || startRevision > this.#revision) this.#join(watcher);
     else this.#catchUp.add(watcher);

@@ -127,6 +127,10 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
     "The members reject these calls, so that client probably does not work.",
     "Correct what the error names: its requests, its permissions, or a limit of the members. Its own log says more.",
   ],
+  stuckClient: [
+    "The client gets no error, so it keeps waiting. That is in order only if it is meant to wait, as a spare instance is.",
+    "Restart that client, or the holder of the lock, which `quorate ctl locks` names (docs/troubleshooting.md).",
+  ],
   rejectedConnections: [
     "Those clients or peers are not served.",
     "The member's log names their addresses and the reason. Correct their certificates, or stop them.",

@@ -1,14 +1,23 @@
-/** Finds the calls that fail although the cluster is not at fault, such as requests that are too large. */
+/** Finds the clients that fail or wait although the cluster is not at fault, such as those whose requests are too large. */
 import { isServerError } from "../../api/api-errors.ts";
 import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
 import { errorText } from "../event-text.ts";
 import type { Evidence } from "./evidence.ts";
-import { type Fault, joined, periodOf, runsOf, sum } from "./fault.ts";
+import { type Fault, joined, now, periodOf, runsOf, sum } from "./fault.ts";
 import { clientText, counted, list } from "./words.ts";
 
 /** A healthy client fails in bursts, as when its token expires or a compaction ends its watches. Then it recovers. */
 const KEEPS_FAILING = { calls: 5, forMs: 20_000, pauseMsMax: 60_000 };
+const LONG_LOCK_WAIT_MS = 30_000;
+
+export function lockFaults(evidence: Evidence): Fault[] {
+  const { lockWaitMs: waitMs = 0 } = evidence;
+  if (waitMs < LONG_LOCK_WAIT_MS) return [];
+  const fault = { kind: "stuckClient", member: null, severity: "warning" } as const;
+  const cause = `A client has been waiting for a lock for ${span(waitMs)}.`;
+  return [{ ...now(evidence, waitMs), ...fault, cause }];
+}
 
 /** Has a fault without a severity for each failure that does not last. The summary lists the latest of those. */
 export function clientFaults(evidence: Evidence): Fault[] {

@@ -20,6 +20,8 @@ export interface Evidence {
   readonly uncompared: string | null;
   /** Null if no member was asked, because none counts the writes. */
   readonly growth: Growth | null;
+  /** The longest time for which a client has been waiting for a lock. */
+  readonly lockWaitMs?: number;
 }
 
 export interface Growth {

@@ -16,7 +16,7 @@ export interface Fault extends Period {
   readonly member: string | null;
   /** The ends of the links that it affects, if it has no member. Faults of different links are separate findings. */
   readonly ends?: readonly string[];
-  /** Tells apart the faults of one kind that concern neither a member nor a link. */
+  /** Tells apart the faults of one kind if their member or links do not. */
   readonly subject?: string;
   /** Null if it is too small to be reported, unless it explains something. */
   readonly severity: "problem" | "warning" | null;

@@ -6,6 +6,7 @@ import type { Client, TlsOptions } from "../../client/client.ts";
 import { toClientError } from "../../client/error.ts";
 import type { EventsReport, ShownEvent, ShownVitals } from "../events-report.ts";
 import { readEvents } from "../events.ts";
+import { longestLockWaitMs } from "../locks.ts";
 import { type ReachedMember, type Survey, surveyMembers, whyUntold } from "../members.ts";
 import { idText, printable, type Report } from "../report.ts";
 import type { WritersReport } from "../writers-report.ts";
@@ -86,13 +87,14 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   const members = [...(await Promise.all(reached)), ...(await Promise.all(unreached))];
   const unixMs = Date.now();
   const writers = await readCounted(client, survey, record.vitals);
+  const lockWaitMs = await longestLockWaitMs(client, survey, record.vitals, gaps);
   const compared = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
   const events = byCallersClock(record.events, record.vitals);
   const alarms = alarmsOf(survey, names);
   const growth = writers && growthOf(writers);
   const { foreignEndpoints = [] } = survey;
-  const seen = { members, foreignEndpoints, alarms, events, growth, ...compared };
+  const seen = { members, foreignEndpoints, alarms, events, growth, lockWaitMs, ...compared };
   const evidence = { unixMs, sinceUnixMs, ...seen };
   return { evidence, writers, gaps: [...gaps, ...(writers?.gaps ?? [])] };
 }

@@ -3,7 +3,7 @@ import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
 import type { Diagnosis, Finding } from "../doctor-report.ts";
 import { ADVICE } from "./advice.ts";
-import { clientFaults } from "./client-rules.ts";
+import { clientFaults, lockFaults } from "./client-rules.ts";
 import { CLOSES_AT_ONCE } from "./closing.ts";
 import { correlate, type Election, type Incident, isWidespread } from "./correlate.ts";
 import { coverageOf } from "./coverage.ts";
@@ -54,9 +54,8 @@ interface Ranked {
 
 export function judge(evidence: Evidence): Diagnosis {
   const { unixMs, sinceUnixMs } = evidence;
-  const own = [stateFaults, spaceFaults, eventFaults, standingFaults, clientFaults].flatMap(
-    (rules) => rules(evidence),
-  );
+  const rules = [stateFaults, spaceFaults, eventFaults, standingFaults, clientFaults, lockFaults];
+  const own = rules.flatMap((faultsOf) => faultsOf(evidence));
   const faults = withImpairments(evidence, [...own, ...linkFaults(evidence, own)]);
   const recent = correlate(evidence, faults)
     .map((incident) => ({ ...incident, severity: severityOf(incident) }))

@@ -1,5 +1,5 @@
-/** Faults for the states that a member records while they last: following, backlogs, invalid TLS files, and damage. */
-import type { EventCauses } from "../../api/event-kinds.ts";
+/** Faults for the states that a member records while they last: following, backlogs, stuck clients, TLS files, and damage. */
+import type { EventCauses, EventKind } from "../../api/event-kinds.ts";
 import { isOfCluster, standingText } from "../event-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
@@ -27,7 +27,7 @@ const SLOW_STORE: Verdict = {
   remedy: "Check the disk of its --data-dir, or slow down the clients that write most.",
 };
 
-type Standing = "following" | "secondWriter" | "backlog" | "invalidTlsFiles" | "damageFound";
+const STUCK: Verdict = { kind: "stuckClient", severity: "warning" };
 
 const INVALID_FILES: Verdict = {
   kind: "certificate",
@@ -36,7 +36,7 @@ const INVALID_FILES: Verdict = {
   remedy: "Correct the file that its log names. The member loads it without a restart.",
 };
 
-const VERDICTS: { readonly [Kind in Standing]: Readonly<Record<EventCauses[Kind], Verdict>> } = {
+const VERDICTS: { readonly [Kind in EventKind]?: Readonly<Record<EventCauses[Kind], Verdict>> } = {
   following: {
     unreadable: { kind: "following", severity: "problem" },
     behind: {
@@ -83,6 +83,7 @@ const VERDICTS: { readonly [Kind in Standing]: Readonly<Record<EventCauses[Kind]
     unstored: { ...SLOW_STORE, effect: "A restart would take long." },
     watcher: { kind: "slowWatcher", severity: "warning" },
   },
+  stuckClient: { streams: STUCK, futureRevision: STUCK },
   invalidTlsFiles: { client: INVALID_FILES, peer: INVALID_FILES },
   damageFound: {
     "": {
@@ -104,7 +105,8 @@ export function standingFaults(evidence: Evidence): Fault[] {
     const period = periodOf(event, evidence);
     const isReported = event.durationMs >= (period.isOngoing ? LASTING_MS : MEMORABLE_MS);
     const severity = isReported ? verdict.severity : null;
-    return [{ ...period, ...verdict, ...subjectOf(event, period.isOngoing), severity }];
+    const own = verdict === STUCK ? { subject: `${event.member} ${event.cause}` } : {};
+    return [{ ...period, ...verdict, ...subjectOf(event, period.isOngoing), ...own, severity }];
   });
 }
 

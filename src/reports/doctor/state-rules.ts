@@ -274,15 +274,11 @@ function leakedWatchers({ name, vitals }: MemberEvidence, evidence: Evidence): F
   const share = vitals?.repeatedWatchers ?? null;
   if (share === null) return [];
   const cause = `${clientText(share)} has ${counted(share.count, "watcher")} on one connection to ${name}, and many of them watch the same keys.`;
-  const advice = {
-    effect:
-      "The member sends each change once for every watcher, which takes its CPU time and memory.",
-    remedy:
-      "Restart that client, and have it cancel the watches that it no longer needs. `quorate ctl watchers` lists them.",
-  };
-  return [
-    { ...now(evidence), kind: "heavyCaller", member: name, severity: "warning", cause, ...advice },
-  ];
+  const effect = "The member sends each change once for every watcher, which takes CPU and memory.";
+  const remedy =
+    "Restart that client, and have it cancel the watches that it no longer needs. `quorate ctl watchers` lists them.";
+  const fault = { kind: "heavyCaller", member: name, severity: "warning" } as const;
+  return [{ ...now(evidence), ...fault, cause, effect, remedy }];
 }
 
 function differences(evidence: Evidence): Fault[] {

@@ -190,6 +190,19 @@ describe("WatchStore, delivering", () => {
     assert.deepEqual(setup.sink.eventsOf(0), ["a=3@4", "a=4@5"]);
   });
 
+  it("finds the watcher that begins furthest in the future", () => {
+    const setup = new Setup();
+    const ahead = () => setup.store.furthestAhead()?.revisions ?? null;
+    setup.watch("a", { startRevision: 2 });
+    assert.equal(ahead(), null);
+    for (const startRevision of [3, 12]) setup.watch("a", { startRevision });
+    assert.equal(ahead(), 10);
+    setup.store.cancel(setup.stream, 2);
+    assert.equal(ahead(), 1);
+    setup.turn(["a", "1"]);
+    assert.equal(ahead(), null);
+  });
+
   it("nothing is delivered after cancel or close, not even pending events (watch-6)", async () => {
     const setup = new Setup();
     setup.turn(["a", "1"]);
