@@ -4,6 +4,7 @@ HERE=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 K8S_VERSION=${K8S_VERSION:-1.37.3}
 # The first version that can compress what it stores.
 NEXT_K8S_VERSION=${NEXT_K8S_VERSION:-1.38.0-rc.0}
+NEXT_K8S_GO=${NEXT_K8S_GO:-go1.27.3}
 ETCD_VERSION=${ETCD_VERSION:-3.7.4}
 # The module with etcd's `benchmark` is published less often than the server's.
 BENCHMARK_VERSION=${BENCHMARK_VERSION:-3.7.3}
