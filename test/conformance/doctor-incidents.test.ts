@@ -71,6 +71,13 @@ function codeOf(findings: readonly Finding[]): number {
 /** Other tests can really make the members or the proxy between them late. */
 const LATENESS: readonly string[] = ["stalled", "slowNetwork"];
 
+/** Findings that are over are sorted by time, so real lateness before the incident would come first. */
+function firstOf({ findings }: Verdict, staged: Staged): Finding | undefined {
+  return findings.find(
+    ({ kind, isOngoing }) => isOngoing || kind === staged.kind || !LATENESS.includes(kind),
+  );
+}
+
 function isOver({ findings }: Verdict, staged: Staged): boolean {
   const excused = ["checked", ...LATENESS].filter((kind) => kind !== staged.kind);
   return findings.every(({ kind, isOngoing }) => !isOngoing || excused.includes(kind));
@@ -80,7 +87,7 @@ async function check(scene: Scene, stage: () => Promise<Staged>): Promise<void> 
   await using _cleanup = (scene.cleanup = new AsyncDisposableStack());
   const args = [...scene.args, `--since=${new Date().toISOString()}`];
   const staged = await stage();
-  const { findings, code } = await awaitVerdict(args, (one) => names(one.findings[0], staged));
+  const { findings, code } = await awaitVerdict(args, (one) => names(firstOf(one, staged), staged));
   assert.equal(code, codeOf(findings));
 
   await staged.follow?.();

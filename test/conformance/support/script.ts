@@ -5,6 +5,9 @@ import { Normalizer } from "./normalize.ts";
 import { type Finished, Running, run, tool, until } from "../../support/tools.ts";
 import { asPrintedBy37, minorServedBy } from "./versions.ts";
 
+/** `check datascale` writes 10,000 keys, which takes long on a busy machine. */
+const STEP_MS_MAX = 180_000;
+
 /**
  * An etcdctl command line, or one with options. Variables: `$name` for a value that an earlier step saved, `$endpoints` for the
  * addresses of all members, `$client0`, `$peer0`, … for those of one member, `$refusing0` and `$refusing1` for addresses that
@@ -114,7 +117,7 @@ class Session {
     const args = this.#args(step.run);
     const stdin = step.stdin ?? "";
     const { code, stdout, stderr } = await (this.#ctl.run === undefined
-      ? run([...this.#ctl.command, ...args], { stdin })
+      ? run([...this.#ctl.command, ...args], { stdin, timeoutMs: STEP_MS_MAX })
       : this.#ctl.run(args, stdin));
     for (const [name, pattern] of Object.entries(step.save ?? {})) {
       const found = pattern.exec(stdout)?.[1];

@@ -42,15 +42,13 @@ export function agreements(server: () => ApiServer): void {
     });
 
     it("the API server and the operator order quantities alike", async () => {
-      const sizes = ["1Gi", "1G", "1.5Gi", "1536Mi", "1500M", 1_610_612_736, "1610612737", "2e9"];
-      for (const before of sizes)
-        for (const after of sizes) {
-          const { accepted } = await server().judgeChange(
-            QUORATE_CLUSTER,
-            edit(schema, { "storage.size": before }),
-            edit(schema, { "storage.size": after }),
-          );
-          assert.equal(accepted, quantityOf(after) >= quantityOf(before), `${before} to ${after}`);
+      const quotas = ["1Gi", "1G", "1.5Gi", "1536Mi", "1500M", 1_610_612_736, "1610612737", "2e9"];
+      const sizes = ["2Gi", "2G", "3Gi", "3072Mi", "3000M", 3_221_225_472, "3221225473", "4e9"];
+      for (const quota of quotas)
+        for (const size of sizes) {
+          const edits = { "storage.size": size, "server.quotaBackend": quota };
+          const { accepted } = await server().judge(QUORATE_CLUSTER, edit(schema, edits));
+          assert.equal(accepted, quantityOf(size) > 2 * quantityOf(quota), `${quota} on ${size}`);
         }
     });
 

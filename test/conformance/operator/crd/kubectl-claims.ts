@@ -29,7 +29,7 @@ export function kubectlClaims(server: () => ApiServer): void {
       assert.deepEqual(silent(status, "status"), [], resource.kind);
     }
     const { stdout } = await server().kubectl("explain", "qc.spec.server.quotaBackend");
-    assert.match(stdout, /40\s+%\s+of\s+storage\.size/);
+    assert.match(stdout, /40%\s+of\s+storage\.size/);
   });
 
   for (const flags of [[], ["--server-side"]])
