@@ -33,7 +33,8 @@ export const OPERATIONS = {
     traits: ["changesMembers"],
   },
   RemoveMember: {
-    means: "The member with the highest number leaves, because spec.replicas is lower.",
+    means:
+      "The member with the highest number leaves, because spec.replicas is lower or it was an additional member.",
     traits: ["transferIsOptional", "changesMembers"],
   },
   ReplaceMember: {

@@ -149,7 +149,7 @@ describe("a cluster and its disks", () => {
     const { message } = conditionIn(status, "Stalled");
     assert.match(
       message,
-      /class e2e-fixed does not allow volume expansion: data-fixed-0 .*QuorateTasks/,
+      /class e2e-fixed does not allow volume expansion: data-fixed-0 .*move-volumes fixed/,
     );
     assert.equal(conditionIn(status, "Available").reason, "Quorum");
     await warned(fixed.ref, /class e2e-fixed does not allow volume expansion/);

@@ -76,8 +76,8 @@ export const REMEDIES = {
   removeRefusal: (): string => "Fix the cause",
   setSizeBack: (): string => "set storage.size back",
   setPossibleSize: (): string => "Set storage.size to a size that it can provide",
-  replaceForSize: (): string =>
-    "Replace the members one by one with QuorateTasks: new volumes get the new size",
+  replaceForSize: (cluster: string): string =>
+    `Move the members to new volumes of that size: kubectl quorate move-volumes ${cluster}`,
   moveVolumes: (cluster: string): string => `kubectl quorate move-volumes ${cluster}`,
   makeDataFit: (): string =>
     "choose a larger size, or delete keys and defragment; then run the task again",

@@ -87,6 +87,8 @@ export function describeVolumeMove(view: ClusterView): string {
     return `waiting for the cluster${obstacle === null ? "" : `: ${obstacle}`}`;
   const outdated = namesOf(onOutdatedVolumes(view));
   if (awaitsProof(view)) return "an additional member is trying a new volume";
+  const unbound = unboundText(view);
+  if (unbound !== null) return unbound;
   return outdated === ""
     ? "the last member is joining with a new volume"
     : `members that are still on outdated volumes: ${outdated}`;
@@ -111,7 +113,7 @@ function obstacleOf(view: ClusterView): string | null {
   if (volumeMove === undefined && (surge !== undefined || size !== spec.replicas))
     return "the number of members is changing";
   const absent = slots.find(({ ordinal, isHealthy }) => ordinal < size && !isHealthy);
-  if (absent !== undefined) return `${absent.name} is not a healthy voter`;
+  if (absent !== undefined) return unboundText(view) ?? `${absent.name} is not a healthy voter`;
   if (voters.length !== healthyVoters(view) || view.learners.length > 0)
     return "the cluster has a member without a pod";
   const alarms = valueOf(observed.alarms);
@@ -131,9 +133,9 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   if (slot === null || spec.replicas !== slot.ordinal)
     return "the number of members has changed during the move";
   if (journal.surge?.isOver === true)
-    return `the additional member ${slot.name} could not join with a new volume: ${describePod(view, slot)}`;
+    return `the additional member ${slot.name} could not join with a new volume of ${classText(specOf(observed.cluster).storage)}: ${describePod(view, slot)}`;
   if (slot.claim !== null && !meets(slot.claim, specOf(observed.cluster).storage))
-    return `the volume of the additional member ${slot.name} does not match spec.storage`;
+    return `spec.storage no longer asks for a volume like that of the additional member ${slot.name}`;
   const excess = excessDataText(view);
   if (excess !== null) return excess;
   const obstacle = obstacleOf(view);
@@ -147,6 +149,18 @@ function isIdleTooLong({ journal, observed }: ClusterView, since: string = ""): 
   const last = journal.history.findLast(({ outcome }) => outcome === "Done");
   const times = [since, last?.finishedAt ?? since].map((time) => Date.parse(time));
   return observed.now - Math.max(...times) > STEP_MS;
+}
+
+function unboundText({ journal, slots }: ClusterView): string | null {
+  const slot = slots.find(
+    ({ ordinal, claim }) => ordinal < journal.size && claim?.status?.phase === "Pending",
+  );
+  if (slot === undefined) return null;
+  return `${slot.name} is waiting for a volume of ${classText(slot.claim?.spec ?? {})}`;
+}
+
+function classText({ storageClassName }: { readonly storageClassName?: string }): string {
+  return storageClassName ? `the StorageClass ${storageClassName}` : "the default StorageClass";
 }
 
 function excessDataText(view: ClusterView): string | null {

@@ -84,7 +84,7 @@ function refusedGrowth(view: ClusterView): string | null {
   const storageClass = view.observed.claims.get(first.name)?.spec?.storageClassName ?? "";
   return (
     `the storage class ${storageClass} does not allow volume expansion: ${names} cannot be resized${kept}. ` +
-    REMEDIES.replaceForSize()
+    REMEDIES.replaceForSize(view.observed.cluster.metadata.name)
   );
 }
 

@@ -5,17 +5,10 @@
 import type { Reason } from "../../api/conditions.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { findOperation } from "../../api/operations.ts";
-import type { FinishedOperation, Journal, Operation } from "../model/journal.ts";
+import type { FinishedOperation, Journal, Operation, VolumeMove } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import type { StatusEvent } from "./new-state.ts";
-
-/** A move consists of several operations, but has an entry of its own in the history. */
-const MOVE_STARTED: StatusEvent = {
-  type: "Normal",
-  reason: "OperationStarted",
-  message: "MoveVolumes has begun. The members move to new volumes, one at a time.",
-};
 
 /** `written` has replaced the journal that was observed. */
 export function operationEvents(observed: ObservedState, written: Journal): StatusEvent[] {
@@ -25,12 +18,23 @@ export function operationEvents(observed: ObservedState, written: Journal): Stat
     ({ id, type }) => type !== "Refused" && !history.some((known) => known.id === id),
   );
   const { operation } = written;
+  const move = volumeMove === undefined ? written.volumeMove : undefined;
   const hasBegun = operation !== null && operation.id !== before?.id;
   return [
     ...ended.map((entry) => outcomeEvent(observed, entry)),
     ...(hasBegun ? [startEvent(observed, operation)] : []),
-    ...(written.volumeMove !== undefined && volumeMove === undefined ? [MOVE_STARTED] : []),
+    ...(move === undefined ? [] : [moveEvent(observed, move)]),
   ];
+}
+
+/** A move consists of several operations, but has an entry of its own in the history. */
+function moveEvent(observed: ObservedState, { task }: VolumeMove): StatusEvent {
+  const name = findTask(observed, task)?.metadata.name ?? task;
+  return {
+    type: "Normal",
+    reason: "OperationStarted",
+    message: `MoveVolumes has begun for the QuorateTask ${name}. The members move to new volumes, one at a time.`,
+  };
 }
 
 function startEvent(observed: ObservedState, operation: Operation): StatusEvent {

@@ -389,7 +389,7 @@ export const CASES: { readonly [Name in keyof Remedies]: readonly [Case<Name>, .
       { problem: problems.infeasibleGrowth, follow: edit(sizeOf("16Gi")) },
       { problem: problems.infeasibleGrowth, follow: edit(sizeOf("8Gi")) },
     ],
-    replaceForSize: [{ problem: problems.fixedVolumes, follow: replace("kv-0", "kv-1", "kv-2") }],
+    replaceForSize: [{ problem: problems.fixedVolumes, about: ["kv"], follow: move() }],
     moveVolumes: [{ problem: problems.edited(sizeOf("4Gi")), about: ["kv"], follow: move() }],
     makeDataFit: [
       { problem: problems.tooLargeToMove, follow: move(edit(sizeOf("7Gi"))) },

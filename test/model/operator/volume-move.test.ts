@@ -125,7 +125,10 @@ describe("a move to other volumes", () => {
 
   it("fails and removes nothing if the class does not exist", () =>
     withEdit({ ...NEW, storageClassName: "missing" }, async (sandbox, lives) => {
-      assert.match(await move(sandbox), /^Failed: .*kv-3 could not join.*kv-0, kv-1, kv-2$/);
+      assert.match(
+        await move(sandbox),
+        /^Failed: .*kv-3 could not join.*StorageClass missing.*kv-0, kv-1, kv-2$/,
+      );
       await atRest(sandbox);
       assert.deepEqual([livesOf(sandbox), quotasOf(sandbox)], [lives, shareOf(8)]);
     }));
@@ -202,7 +205,7 @@ describe("a move to other volumes", () => {
             await sandbox.time.until("one is left", 10 * MINUTE, isLast);
             sandbox.api.store.delete(STORAGE_CLASS, { namespace: null, name: "fast" });
           };
-          assert.match(await move(sandbox, exhaust), /^Failed/);
+          assert.match(await move(sandbox, exhaust), /^Failed.*a volume of the StorageClass fast/);
           assert.equal(voters(sandbox), replicas);
           sandbox.edit({ storage: { storageClassName: "standard" } });
           await sandbox.time.until("it is whole", 10 * MINUTE, () => sandbox.isSettled(replicas));

@@ -118,7 +118,7 @@ describe("a storage class whose volumes cannot grow", () => {
     const stalled = sandbox.cluster.status?.conditions?.find(({ type }) => type === "Stalled");
     assert.match(
       stalled?.message ?? "",
-      /class fixed does not allow volume expansion: .*QuorateTasks/,
+      /class fixed does not allow volume expansion: .*move-volumes kv/,
     );
     await sandbox.time.run(5 * MINUTE);
     const reported = sandbox.events.filter(({ note }) =>
