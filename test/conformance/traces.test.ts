@@ -221,16 +221,19 @@ describe("go tool pprof", () => {
     await withMembers(1, ["--enable-pprof"], async (cluster) => {
       const member = await awaitLeader(cluster);
       const url = `${member.clientUrl}/debug/pprof`;
-      const profiling = new Running([...pprof, "-seconds=3", `${url}/profile`], { env });
-      await withClient(member, async (client) => {
-        for (let at = 0; profiling.child.exitCode === null && at < 1_000; at++)
-          await putMany(client, `${at}/`, 256);
+      // A member that gets little CPU time has few samples, which can miss any function.
+      await until("a profile has the function that reads requests", 180_000, async () => {
+        const profiling = new Running([...pprof, "-seconds=3", `${url}/profile`], { env });
+        await withClient(member, async (client) => {
+          for (let at = 0; profiling.child.exitCode === null && at < 1_000; at++)
+            await putMany(client, `${at}/`, 256);
+        });
+        const cpu = await profiling.finished;
+        assert.equal(cpu.code, 0, cpu.stderr);
+        assert.match(cpu.stdout, /^Type: cpu$/m);
+        assert.match(cpu.stdout, /^Duration: 3(\.\d+)?s, Total samples = [1-9]/m);
+        return /% +onData$/m.test(cpu.stdout);
       });
-      const cpu = await profiling.finished;
-      assert.equal(cpu.code, 0, cpu.stderr);
-      assert.match(cpu.stdout, /^Type: cpu$/m);
-      assert.match(cpu.stdout, /^Duration: 3(\.\d+)?s, Total samples = [1-9]/m);
-      assert.match(cpu.stdout, /% +onData$/m);
       const heap = await succeed([...pprof, `${url}/heap`], { env });
       assert.match(heap, /^Type: inuse_space$/m);
       assert.match(heap, /B .*% +buffers outside the heap$/m);
