@@ -11,6 +11,7 @@ import { silentLogger } from "../../src/base/ports.ts";
 import { Client } from "../../src/client/client.ts";
 import type { DiskDiagnosis } from "../../src/reports/doctor/disk.ts";
 import type { EventsReport } from "../../src/reports/events-report.ts";
+import { readLocks } from "../../src/reports/locks.ts";
 import { GROUPS, UNSTAGED_ALERTS } from "../conformance/support/incidents/table.ts";
 import { readRules } from "../conformance/support/monitoring.ts";
 import { Cluster, refusingEndpoint } from "../support/cluster.ts";
@@ -63,8 +64,8 @@ describe("quorate ctl doctor", () => {
     withMembers(1, ["--max-concurrent-streams=8"], async ({ endpoints }) => {
       const options = { endpoints: [endpoints], timeoutMs: 60_000 };
       const args = [`--endpoints=${endpoints}`];
-      const stuck = (member, text) =>
-        awaitFinding(args, "stuckClient", member, ({ cause }) => text.test(cause));
+      const stuck = (text) =>
+        awaitFinding(args, "stuckClient", "m0", ({ cause }) => text.test(cause));
       await using client = new Client(options);
       const queue = async (name, value) => {
         for (const id of [1n, 2n].map((at) => at + BigInt(name.length) * 16n)) {
@@ -83,9 +84,20 @@ describe("quorate ctl doctor", () => {
       for (let at = 0; at < 8; at++)
         leaky.request({ ...headers, "content-type": "application/grpc" }).on("error", () => {});
       try {
-        await stuck("m0", /\(127\.0\.0\.1\) whose watch begins 500 revisions in the future/);
-        await stuck("m0", /\(127\.0\.0\.1\) whose connection is at its limit of 8 open calls/);
-        await stuck(null, /waiting for a lock/);
+        await stuck(/\(127\.0\.0\.1\) whose watch begins 500 revisions in the future/);
+        await stuck(/\(127\.0\.0\.1\) whose connection is at its limit of 8 open calls/);
+        await until("the wait for the lock is reported", 180_000, async () => {
+          // A member that is starting or stalled does not know when a key was written. The waiter then asks again.
+          const [{ waiters }] = (await readLocks(client, { prefix: Buffer.from("lock") })).locks;
+          if (waiters[0].queuedUnixMs === null) {
+            await client.kv.delete("lock/42");
+            await client.kv.put("lock/42", "", { lease: 0x42n });
+          }
+          await sleep(2_000);
+          return (await doctor(args)).findings.some(({ cause }) =>
+            /waiting for a lock/.test(cause),
+          );
+        });
       } finally {
         leaky.destroy();
         watches.abort();
