@@ -29,7 +29,7 @@ import { isMoveWanted } from "../model/proven-volumes.ts";
 
 export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMember">): Action {
   if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
+    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
   const slot = slotOf(view, operation.member);
   if (operation.abandoned !== null)
     return planJoinRollback(view, operation, slot, operation.abandoned);

@@ -63,7 +63,7 @@ function openFences({ journal, observed }: ClusterView): string[] {
 }
 
 function reasonNotToFence(view: ClusterView, name: string): string | null {
-  if (view.memberList === null) return "the cluster has no quorum";
+  if (view.memberList === null) return "the operator cannot read the member list";
   const slot = slotOf(view, name);
   if (slot?.member == null) return "it is not a member";
   if (slot.member.isLearner) return "it has not joined yet";

@@ -38,5 +38,5 @@ export function planWakeStep(view: ClusterView): Action {
   if (view.memberList !== null) return finish(view, "Done", "the cluster has a quorum again");
   const absent = view.slots.filter(({ state }) => state === null);
   const reasons = absent.map((slot) => `${slot.name}: ${describePod(view, slot)}`).join("; ");
-  return wait("AwaitQuorum", `the cluster has no quorum yet: ${reasons}`);
+  return wait("AwaitQuorum", `no quorum answers yet: ${reasons}`);
 }

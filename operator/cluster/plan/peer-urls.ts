@@ -22,7 +22,7 @@ const HEALTHY_MS = 3_000;
 
 export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePeers">): Action {
   if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
+    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
   // The member list shows later which URLs have changed.
   if (planMemberRepair(view)?.kind === "journal")
     return finish(view, "Abandoned", "a member must be repaired first");

@@ -44,7 +44,7 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
     const silent = [found?.state, found?.linearizableRead].find((read) => read?.known === false);
     if (silent?.known === false) return `it is running, but a request to it failed: ${silent.why}`;
     return view.memberList === null
-      ? "it is running, but has no quorum"
+      ? "it is running, but the operator cannot read the member list"
       : "it is running, but is behind";
   }
   if (

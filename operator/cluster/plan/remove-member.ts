@@ -28,7 +28,7 @@ export function planRemoveMemberStep(
   operation: Operation<"RemoveMember">,
 ): Action {
   if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
+    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
   const slot = slotOf(view, operation.member);
   if (slot?.member != null) return leave(view, operation, slot);
   return deletePodAndDisk(view, operation, slot);

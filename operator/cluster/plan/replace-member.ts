@@ -23,7 +23,7 @@ export function planReplaceMemberStep(
   operation: Operation<"ReplaceMember">,
 ): Action {
   if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
+    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
   const slot = slotOf(view, operation.member);
   if (slot === null) return finish(view, "Done", `${operation.member} does not exist`);
   // A member with the same peer URL and another id has already replaced it.

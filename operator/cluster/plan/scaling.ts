@@ -23,7 +23,7 @@ import { REMEDIES } from "../model/remedies.ts";
  */
 export function planJoinStart(view: ClusterView): Action | null {
   if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read: there is no quorum");
+    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
   if (view.unknownMembers.length > 0) {
     const urls = view.unknownMembers.flatMap(({ peerUrls }) => peerUrls).join(", ");
     return stalled(

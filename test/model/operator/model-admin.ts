@@ -43,7 +43,7 @@ export class ModelAdmins implements AdminPool {
   forget(): void {}
 }
 
-class ModelAdmin implements Admin {
+export class ModelAdmin implements Admin {
   readonly #world: World;
   readonly #access: AdminAccess;
   readonly #hook: AdminHook;

@@ -9,6 +9,7 @@ import {
 } from "../../../operator/kube/resources.ts";
 import type { Job } from "../../../operator/backup/objects.ts";
 import type { Claim } from "../../../operator/cluster/model/kube-types.ts";
+import { ModelAdmin } from "./model-admin.ts";
 import { NAMESPACE } from "./world.ts";
 import { Sandbox } from "./sandbox.ts";
 import { MINUTE, idOf, lineageOf, settled, voters } from "./settled.ts";
@@ -59,6 +60,17 @@ describe("a member that a user has fenced", () => {
       await sandbox.time.until("back", 10 * MINUTE, () => sandbox.isSettled(3));
       assert.equal(idOf(sandbox, "kv-1"), id);
       assert.notEqual(podOf("kv-1"), pod, "the rollout has waited for it");
+    });
+  });
+
+  it("is refused without a claim about the quorum if only the operator gets no member list", async (t) => {
+    await settled(33, async (sandbox) => {
+      t.mock.method(ModelAdmin.prototype, "members", () => Promise.reject(new Error("no route")));
+      fence(sandbox, "kv-1");
+      const told = () => JSON.stringify(sandbox.cluster.status.conditions);
+      await sandbox.time.until("told", MINUTE, () => told().includes("kv-1 cannot be fenced"));
+      assert.doesNotMatch(told(), /(has|there is) no quorum/);
+      t.mock.restoreAll();
     });
   });
 
