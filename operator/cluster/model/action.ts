@@ -171,3 +171,7 @@ export function wait(reason: WaitReason, message: string, afterMs: number = SOON
 export function stalled(reason: WaitReason, message: string): Wait {
   return { kind: "wait", reason, message, afterMs: STALLED_MS, stalled: true };
 }
+
+export function awaitMemberList(): Action {
+  return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
+}

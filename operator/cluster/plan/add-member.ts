@@ -4,7 +4,7 @@
  */
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
-import { type Action, stalled, wait } from "../model/action.ts";
+import { type Action, stalled, awaitMemberList, wait } from "../model/action.ts";
 import { withBootFile, type Operation } from "../model/journal.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import { awaitReplacement, neededMembers } from "../model/safe-copies.ts";
@@ -28,8 +28,7 @@ import type { Exit } from "../model/exit.ts";
 import { isMoveWanted } from "../model/proven-volumes.ts";
 
 export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMember">): Action {
-  if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
+  if (view.memberList === null) return awaitMemberList();
   const slot = slotOf(view, operation.member);
   if (operation.abandoned !== null)
     return planJoinRollback(view, operation, slot, operation.abandoned);

@@ -3,7 +3,7 @@
  * seen healthy twice. Meanwhile, all members accept and dial both schemes, so none has to restart.
  */
 import { durationMs } from "../../../src/process/duration.ts";
-import { type Action, wait } from "../model/action.ts";
+import { type Action, awaitMemberList, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
 import { finish, proceed } from "../model/step.ts";
 import { mayMove, schemeOf } from "../model/transport.ts";
@@ -21,8 +21,7 @@ import { planMemberRepair } from "./member-repair.ts";
 const HEALTHY_MS = 3_000;
 
 export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePeers">): Action {
-  if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
+  if (view.memberList === null) return awaitMemberList();
   // The member list shows later which URLs have changed.
   if (planMemberRepair(view)?.kind === "journal")
     return finish(view, "Abandoned", "a member must be repaired first");

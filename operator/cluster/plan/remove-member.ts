@@ -2,7 +2,7 @@
  * Removes the member with the highest ordinal: transfers its leadership, removes it from the member list, stops its pod, and
  * deletes its disk if the retention policy says so.
  */
-import { type Action, stalled, wait } from "../model/action.ts";
+import { type Action, stalled, awaitMemberList, wait } from "../model/action.ts";
 import type { RaisedAlarm } from "../../members/port.ts";
 import { isBackupReading, valueOf } from "../model/observed-state.ts";
 import { withBootFile, type Operation } from "../model/journal.ts";
@@ -27,8 +27,7 @@ export function planRemoveMemberStep(
   view: ClusterView,
   operation: Operation<"RemoveMember">,
 ): Action {
-  if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
+  if (view.memberList === null) return awaitMemberList();
   const slot = slotOf(view, operation.member);
   if (slot?.member != null) return leave(view, operation, slot);
   return deletePodAndDisk(view, operation, slot);

@@ -1,5 +1,5 @@
 /** Removes a member, its disk and its pod. The new pod waits with an empty disk, and `AddMember` lets it join like any other. */
-import { type Action, stalled, wait } from "../model/action.ts";
+import { type Action, stalled, awaitMemberList, wait } from "../model/action.ts";
 import { isBackupReading } from "../model/observed-state.ts";
 import { withBootFile, type Operation } from "../model/journal.ts";
 import { isKept, isTerminating } from "../model/kube-types.ts";
@@ -22,8 +22,7 @@ export function planReplaceMemberStep(
   view: ClusterView,
   operation: Operation<"ReplaceMember">,
 ): Action {
-  if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
+  if (view.memberList === null) return awaitMemberList();
   const slot = slotOf(view, operation.member);
   if (slot === null) return finish(view, "Done", `${operation.member} does not exist`);
   // A member with the same peer URL and another id has already replaced it.

@@ -1,5 +1,5 @@
 /** Adds or removes members, one at a time. */
-import { type Action, stalled, wait } from "../model/action.ts";
+import { type Action, stalled, awaitMemberList } from "../model/action.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import { unreadySince } from "../model/kube-types.ts";
 import { neededMembers, unsafeWithout } from "../model/safe-copies.ts";
@@ -22,8 +22,7 @@ import { REMEDIES } from "../model/remedies.ts";
  * begin before its end.
  */
 export function planJoinStart(view: ClusterView): Action | null {
-  if (view.memberList === null)
-    return wait("AwaitMemberList", "the member list cannot be read, because no quorum answers");
+  if (view.memberList === null) return awaitMemberList();
   if (view.unknownMembers.length > 0) {
     const urls = view.unknownMembers.flatMap(({ peerUrls }) => peerUrls).join(", ");
     return stalled(
