@@ -13,7 +13,7 @@ import type { Config } from "../config/config.ts";
 import type { Discovery } from "../config/discovery.ts";
 import { type Identity, NO_FENCE } from "../storage/data-dir.ts";
 import { clusterId, memberId } from "../storage/member-ids.ts";
-import { forgotten } from "../integrity/forgotten.ts";
+import { forgotten } from "../admission/forgotten.ts";
 import { describePeer } from "../peer/calls.ts";
 import type { PeerDialer } from "../peer/dialer.ts";
 import { compareLists, comparePlaces } from "../discovery/same-place.ts";

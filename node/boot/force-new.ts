@@ -30,7 +30,7 @@ import type { Config } from "../config/config.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 import { forcedClusterId } from "../storage/member-ids.ts";
-import { readSeen } from "../storage/runs.ts";
+import { readSeen } from "../admission/runs.ts";
 import { BUMP_REVISION } from "../follow/promote.ts";
 import { copyAside, copyStore } from "./copy-aside.ts";
 import { type ForceRequest, readForceRequest, writeForceRequest } from "./force-request.ts";

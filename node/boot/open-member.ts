@@ -13,14 +13,14 @@ import { type ForceOptions, forceNew, noteFlag } from "./force-new.ts";
 import { readForceRequest } from "./force-request.ts";
 import { systemRandom } from "../runtime/random.ts";
 import type { Config } from "../config/config.ts";
-import { Authors } from "../storage/authors.ts";
+import { Authors } from "../recorder/authors.ts";
 import { DataDir, type Identity } from "../storage/data-dir.ts";
 import { refuseUnfinishedRestore } from "../storage/unfinished-restore.ts";
 import type { DiskSpace } from "../storage/disk-space.ts";
 import { explainDisk, fullDisk } from "../storage/disk-error.ts";
 import { RECOVERY_HINT } from "../integrity/damage.ts";
 import { LastRun } from "../storage/last-run.ts";
-import { LogTimes } from "../storage/log-times.ts";
+import { LogTimes } from "../recorder/log-times.ts";
 import { savePeers, readPeers } from "../storage/peers-file.ts";
 import {
   endRebuildRequest,
@@ -29,8 +29,8 @@ import {
   type RebuildRequest,
   REPLACE_HINT,
 } from "../storage/rebuild-request.ts";
-import type { Recalled } from "../integrity/recollection.ts";
-import { beginRun, readRuns, readSeen } from "../storage/runs.ts";
+import type { Recalled } from "../admission/recollection.ts";
+import { beginRun, readRuns, readSeen } from "../admission/runs.ts";
 import { repair } from "../integrity/repair.ts";
 import { openCheckpoint } from "../storage/index-checkpoint.ts";
 import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";

@@ -1,17 +1,9 @@
 /** Proposes commands, and ends calls with the applied reply or with an error that etcd's clients know. */
-import {
-  API_ERRORS,
-  GRPC_STATUS,
-  toError,
-  undecodable,
-  type ApiError,
-} from "../../src/api/api-errors.ts";
+import { API_ERRORS, toError, type ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
 import { decodeCommand } from "../../src/api/gen/command.ts";
-import { DecodeError, TooDeepError } from "../../src/api/reader.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
-import { QuorateError } from "../../src/base/errors.ts";
-import type { ServerCall, UnaryCall, Status } from "../../src/grpc/service.ts";
+import type { UnaryCall } from "../../src/grpc/service.ts";
 import {
   CommandField,
   commandName,
@@ -27,6 +19,7 @@ import type { ReadFailure, ReadWaiter } from "./linearizable-reads.ts";
 import type { Timeline } from "../stats/log-timeline.ts";
 import { writePhases, type Phases, type Trace } from "../stats/request-trace.ts";
 import { describeCommand } from "./describe-request.ts";
+import { fail, failWith } from "./fail.ts";
 import type { Replica } from "./replica.ts";
 
 export const PROPOSAL_ERRORS: Readonly<Record<ProposalFailure, ApiError>> = {
@@ -43,21 +36,6 @@ export const READ_ERRORS: Readonly<Record<ReadFailure, ApiError>> = {
   timedOut: API_ERRORS.timeout,
   stopped: API_ERRORS.stopped,
 };
-
-export function fail(call: ServerCall, error: ApiError): void {
-  call.end(GRPC_STATUS[error.code] as Status, error.text);
-}
-
-/** Ends the call with what was thrown: a known error as it is, anything else as INTERNAL with its message. */
-export function failWith(call: ServerCall, thrown: unknown): void {
-  if (thrown instanceof DecodeError) {
-    // As in etcd: each level of a transaction counts as one of its operations.
-    fail(call, thrown instanceof TooDeepError ? API_ERRORS.tooManyOps : undecodable(thrown));
-    return;
-  }
-  const error = QuorateError.from(thrown);
-  call.end(GRPC_STATUS[error.code] as Status, error.message);
-}
 
 /**
  * The error of a member that is no voter. A removed member still has clients until it stops, so it returns an error after which

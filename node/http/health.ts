@@ -9,7 +9,7 @@ import { NO_MEMBER } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
-import type { Admission } from "../integrity/admission.ts";
+import type { Admission } from "../admission/admission.ts";
 
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-content-type-options": "nosniff" };
 const JSON_TYPE = { "content-type": "application/json" };

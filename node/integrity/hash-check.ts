@@ -9,7 +9,7 @@ import type { MemberId } from "../../src/raft/types.ts";
 import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { PeerCalls } from "../peer/calls.ts";
-import type { Admission } from "./admission.ts";
+import type { Admission } from "../admission/admission.ts";
 import { compareHashes, type MemberHash, type Verdict } from "./verdict.ts";
 
 /** A peer hashes its whole store in steps, which takes time. */

@@ -15,7 +15,7 @@ import type { RaftStatus } from "../../src/raft/status.ts";
 import type { Index, MemberId, Membership, SnapshotMark, Term } from "../../src/raft/types.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import type { RaftLoop } from "../consensus/raft-loop.ts";
-import type { Admission } from "../integrity/admission.ts";
+import type { Admission } from "../admission/admission.ts";
 import type { MemberStats } from "../stats/stats.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import { makeHandshake, refusalOf } from "../peer/handshake.ts";

@@ -5,7 +5,7 @@ import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import type { HealthMonitor } from "../consensus/health-monitor.ts";
 import type { Replica, States } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
-import type { Admission } from "../integrity/admission.ts";
+import type { Admission } from "../admission/admission.ts";
 import type { RestartGate } from "../rpc/restart-gate.ts";
 
 /** The stand-in stays unless another peer is this much nearer, because each change moves all streams. */

@@ -6,7 +6,7 @@ import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import type { LogReaders } from "../consensus/log-readers.ts";
 import type { Replica } from "../consensus/replica.ts";
-import type { LogTimes } from "../storage/log-times.ts";
+import type { LogTimes } from "../recorder/log-times.ts";
 
 /** A moment by both clocks. One may stand still while the machine is suspended, and the other may be set. */
 interface Moment {

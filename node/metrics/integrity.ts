@@ -1,7 +1,7 @@
 /** Metrics `quorate_integrity_…` of the checks for damaged and divergent data. */
 import type { Registry } from "prom-client";
 import { prefixed } from "../../src/process/metrics.ts";
-import type { Admission } from "../integrity/admission.ts";
+import type { Admission } from "../admission/admission.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 
 export function exposeIntegrity(

@@ -19,7 +19,7 @@ export const SUSPENSION_PROTOCOL = 5;
 /** A member that gets this refusal stops. Members of all versions compare the text, so it must not change. */
 export const REMOVED_REFUSAL = "the member has been removed from the cluster";
 
-/** The fields of a handshake that show whether a member has forgotten something (node/integrity/admission.ts). */
+/** The fields of a handshake that show whether a member has forgotten something (node/admission/admission.ts). */
 export type Evidence = Pick<Handshake, "standing" | "sighting" | "running" | "reinstatement">;
 
 /** `peerUrls` are those of this member; none if they are unknown, or do not matter. */

@@ -6,7 +6,7 @@ import type { SourceReader } from "../follow/source-reader.ts";
 import type { SuccessorWatch } from "../follow/successor-watch.ts";
 import type { Links } from "../peer/links.ts";
 import type { DataDir } from "../storage/data-dir.ts";
-import type { LogTimes } from "../storage/log-times.ts";
+import type { LogTimes } from "./log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
 import type { EventRecord } from "./event-record.ts";
 

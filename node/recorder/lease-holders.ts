@@ -18,6 +18,7 @@ import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
 import { LeaseNewsExchange, setBounded } from "./lease-news.ts";
 import { LeaseOutages } from "./lease-outages.ts";
 import { judgeEnding } from "./lease-verdict.ts";
+import { certificateName } from "../tls/certificate-name.ts";
 
 /** Of the keys of a lease, so many are shown and kept after its end. */
 const KEYS_MAX = 16;
@@ -186,12 +187,6 @@ export function leaseInfoOf(lease: LeaseView, remainingSeconds: number): LeaseIn
     renewedUnixMs: unixMsOf(holder?.renewedMs ?? null),
     remainingSeconds,
   };
-}
-
-/** Empty if the client has shown no certificate. */
-export function certificateName({ certificate }: ServerCall): string {
-  const name = certificate?.subject.CN;
-  return typeof name === "string" ? name : "";
 }
 
 function clientInfoOf({ member, address, closedMs }: ClientConnection, user: string): ClientInfo {

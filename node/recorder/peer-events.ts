@@ -3,7 +3,7 @@ import type { PeerVitals } from "../../src/api/gen/events.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { type LookupFault, lookupFaultOf } from "../../src/client/lookups.ts";
 import type { Link } from "../peer/link.ts";
-import { isAboutCertificate } from "../tls/admission.ts";
+import { isAboutCertificate } from "../tls/certificate-checks.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
 import { type EventRecord, REASON_LENGTH_MAX } from "./event-record.ts";

@@ -31,14 +31,8 @@ import { isHashedPassword } from "../../src/state-machine/auth-commands.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
 import { EntryKind } from "../../src/raft/types.ts";
-import {
-  fail,
-  failWith,
-  linearize,
-  proposeCall,
-  proposeInternal,
-  type Answer,
-} from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
+import { linearize, proposeCall, proposeInternal, type Answer } from "../consensus/propose.ts";
 import type { CallContext } from "./context.ts";
 import type { Unary } from "./row.ts";
 import { answerWithHeader, headerOf } from "./headers.ts";

@@ -3,7 +3,8 @@ import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
-import { fail, failWith, linearize } from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
+import { linearize } from "../consensus/propose.ts";
 import { WaitingMessages } from "./waiting-messages.ts";
 import {
   identify,

@@ -11,7 +11,7 @@ import type { Replica } from "../consensus/replica.ts";
 import type { Freshness } from "../follow/freshness.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
 import type { SuccessorWatch } from "../follow/successor-watch.ts";
-import type { Admission } from "../integrity/admission.ts";
+import type { Admission } from "../admission/admission.ts";
 import type { PrefixLimits } from "./prefix-limits.ts";
 import type { PeerCalls } from "../peer/calls.ts";
 import type { Links } from "../peer/links.ts";
@@ -21,11 +21,11 @@ import type { Recorder } from "../recorder/recorder.ts";
 import type { Usage } from "../recorder/usage.ts";
 import type { Writers } from "../recorder/writers.ts";
 import type { StoreFormat } from "../storage/data-dir.ts";
-import type { Authors } from "../storage/authors.ts";
-import type { LogTimes } from "../storage/log-times.ts";
+import type { Authors } from "../recorder/authors.ts";
+import type { LogTimes } from "../recorder/log-times.ts";
 import type { StoreSpace } from "../storage/store-size.ts";
-import type { DiskReads } from "./disk-reads.ts";
-import type { ResponseBudget } from "./response-budget.ts";
+import type { DiskReads } from "./range/disk-reads.ts";
+import type { ResponseBudget } from "./range/response-budget.ts";
 import type { RestartGate } from "./restart-gate.ts";
 
 /** Enough to identify a caller and to respond. */

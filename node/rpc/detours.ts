@@ -17,7 +17,7 @@ import {
 } from "../../src/grpc/service.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import { isSecure } from "../config/urls.ts";
-import { fail } from "../consensus/propose.ts";
+import { fail } from "../consensus/fail.ts";
 import type { Links } from "../peer/links.ts";
 import { IGNORE_ALL } from "./authorize.ts";
 import { consentOf, isGoClient, namesMember, requiresLeader } from "./client-kind.ts";

@@ -18,7 +18,8 @@ import {
   type MinorVersion,
 } from "../consensus/cluster-version.ts";
 import { FIRST_PROTOCOL, neededProtocol } from "../consensus/entry-rules.ts";
-import { fail, failWith, linearize } from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
+import { linearize } from "../consensus/propose.ts";
 import type { ClusterContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 

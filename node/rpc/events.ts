@@ -12,7 +12,7 @@ import {
 } from "../../src/api/gen/events.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 import { EVENTS_PER_TURN } from "../recorder/event-file.ts";
 import type { ReportContext } from "./context.ts";
 import { headerOf } from "./headers.ts";

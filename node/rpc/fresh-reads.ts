@@ -1,7 +1,7 @@
 /** Delays or rejects reads in a cluster that follows another one, depending on the age of its data. */
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
-import { fail, failWith } from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
 import type { KvContext } from "./context.ts";
 import type { LeaderCall } from "./row.ts";
 

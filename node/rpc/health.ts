@@ -11,7 +11,7 @@ import {
   type UnaryCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 
 export class HealthService {
   #status: number = ServingStatus.notServing;

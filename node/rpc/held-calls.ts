@@ -7,7 +7,7 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import type { Method, ServerCall, StreamCall, StreamReceiver } from "../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { requestTimeoutMs } from "../config/config.ts";
-import { fail, failWith } from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { requiresLeader } from "./client-kind.ts";
 

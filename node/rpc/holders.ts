@@ -21,7 +21,7 @@ import { copyBytes, EMPTY, fromKey, type Key, toKey } from "../../src/base/bytes
 import type { ServerCall } from "../../src/grpc/service.ts";
 import type { LeaseView } from "../../src/lease/lessor.ts";
 import type { Watcher } from "../../src/mvcc/watch/watcher.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 import { type KeptEnd, matcherOf } from "../recorder/ended-leases.ts";
 import { holderOf } from "../recorder/lease-holder.ts";
 import { leaseInfoOf } from "../recorder/lease-holders.ts";

@@ -20,22 +20,16 @@ import type { UnaryCall } from "../../src/grpc/service.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { isPortable, toPortable, type Write } from "../../src/state-machine/portable-write.ts";
 import type { OpReply, Reply } from "../../src/state-machine/reply.ts";
-import {
-  corruptError,
-  fail,
-  failWith,
-  linearize,
-  nonVoterError,
-  proposeCall,
-} from "../consensus/propose.ts";
-import { certificateName } from "../recorder/lease-holders.ts";
+import { fail, failWith } from "../consensus/fail.ts";
+import { corruptError, linearize, nonVoterError, proposeCall } from "../consensus/propose.ts";
+import { certificateName } from "../tls/certificate-name.ts";
 import { Intent } from "../recorder/writers.ts";
 import type { KvContext } from "./context.ts";
-import { RangeCall, serveRange, toQuery } from "./range.ts";
+import { RangeCall, serveRange, toQuery } from "./range/range.ts";
 import { whenFresh, whenNewEnough } from "./fresh-reads.ts";
 import type { Principal } from "./principal.ts";
-import { readOnlyTxn } from "./read-txn.ts";
-import { replyOp } from "./txn-response.ts";
+import { readOnlyTxn } from "./range/read-txn.ts";
+import { replyOp } from "./range/txn-response.ts";
 import type { Unary } from "./row.ts";
 import { answerWithHeader } from "./headers.ts";
 

@@ -31,7 +31,8 @@ import {
 } from "../../src/lease/lessor.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import type { Reply } from "../../src/state-machine/reply.ts";
-import { type Answer, fail, failWith, linearize, proposeCall } from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
+import { type Answer, linearize, proposeCall } from "../consensus/propose.ts";
 import type { ClientConnection } from "../recorder/lease-holder.ts";
 import type { CallContext, LeaseContext } from "./context.ts";
 import type { MovableStream } from "./forward/moving-stream.ts";

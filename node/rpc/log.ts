@@ -18,7 +18,8 @@ import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/ser
 import type { Entry, Index } from "../../src/raft/types.ts";
 import { EntryMemory } from "../../src/wal/reader.ts";
 import type { LogStream } from "../consensus/log-readers.ts";
-import { fail, failWith, linearize, READ_ERRORS } from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
+import { linearize, READ_ERRORS } from "../consensus/propose.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import type { LogContext } from "./context.ts";
 

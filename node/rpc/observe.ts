@@ -6,7 +6,7 @@ import { EventType } from "../../src/api/gen/mvcc.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { Status, type StreamCall, type StreamReceiver } from "../../src/grpc/service.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 import {
   queuePrefix,
   firstInQueue,

@@ -29,7 +29,7 @@ import type { ProposeMessage } from "../../src/raft/message.ts";
 import type { MemberId } from "../../src/raft/types.ts";
 import type { Integrity } from "../integrity/integrity.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 import { apiMembers, memberPromote } from "./cluster.ts";
 import * as follow from "./follow.ts";
 import { type HostContext, HostedCall } from "./forward/host.ts";

@@ -17,7 +17,7 @@ import {
   type StreamCall,
   type StreamReceiver,
 } from "../../src/grpc/service.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 import { Descriptors } from "./descriptors.ts";
 
 const V1 = ServerReflection.serverReflectionInfo;

@@ -10,7 +10,7 @@ import { NO_MEMBER } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import { requestTimeoutMs } from "../config/config.ts";
 import type { Replica } from "../consensus/replica.ts";
-import type { Admission } from "../integrity/admission.ts";
+import type { Admission } from "../admission/admission.ts";
 import type { LastRun } from "../storage/last-run.ts";
 import { HeldCalls } from "./held-calls.ts";
 

@@ -11,7 +11,8 @@ import {
 import { NO_MEMBER } from "../../src/raft/types.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { allMembersServe } from "../consensus/cluster-version.ts";
-import { fail, nonVoterError, proposeCall } from "../consensus/propose.ts";
+import { fail } from "../consensus/fail.ts";
+import { nonVoterError, proposeCall } from "../consensus/propose.ts";
 import { Guard, IGNORE_ALL } from "./authorize.ts";
 import { isGoClient, requiresLeader } from "./client-kind.ts";
 import type { RpcContext } from "./context.ts";

@@ -4,7 +4,7 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
 import { requestTimeoutMs } from "../config/config.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { RpcContext } from "./context.ts";
 import type { LeaderRpc, Unary } from "./row.ts";

@@ -25,7 +25,7 @@ import { ETCD_BUCKETS, EtcdBucket, MetaKey } from "../etcd-database/layout.ts";
 import { snapshotVersionOf } from "../consensus/cluster-version.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 import { openSha256 } from "../runtime/sha256.ts";
-import { failWith } from "../consensus/propose.ts";
+import { failWith } from "../consensus/fail.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { CallContext } from "./context.ts";
 import { headerOf } from "./headers.ts";

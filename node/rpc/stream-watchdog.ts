@@ -1,7 +1,7 @@
 /** Ends streams with the header `hasleader` when there has been no leader for three election timeouts. */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
-import { fail } from "../consensus/propose.ts";
+import { fail } from "../consensus/fail.ts";
 import { requiresLeader } from "./client-kind.ts";
 
 const POLLS_WITHOUT_LEADER = 3;

@@ -22,7 +22,7 @@ import {
   ROWS_DEFAULT,
   ROWS_MAX,
 } from "../../src/reports/usage-tally.ts";
-import { fail, failWith } from "../consensus/propose.ts";
+import { fail, failWith } from "../consensus/fail.ts";
 import { type Forecast, soonest } from "../recorder/quota-forecast.ts";
 import type { Rows } from "../recorder/usage.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";

@@ -2,7 +2,7 @@
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
-import { fail } from "../consensus/propose.ts";
+import { fail } from "../consensus/fail.ts";
 
 /** More end the stream. */
 const BYTES_MAX = 64 * 1024;

@@ -20,8 +20,9 @@ import {
   type WatchSink,
   type WatchStream,
 } from "../../src/mvcc/watch/watcher.ts";
-import { corruptError, fail, failWith, linearize } from "../consensus/propose.ts";
-import { certificateName } from "../recorder/lease-holders.ts";
+import { fail, failWith } from "../consensus/fail.ts";
+import { corruptError, linearize } from "../consensus/propose.ts";
+import { certificateName } from "../tls/certificate-name.ts";
 import { headerOf } from "./headers.ts";
 import { consentOf } from "./client-kind.ts";
 import type { MovableStream } from "./forward/moving-stream.ts";

@@ -12,7 +12,7 @@ import type { GrpcServer } from "../../src/grpc/server.ts";
 import type { TlsListenerOptions } from "../../src/grpc/tls.ts";
 import { findRejection } from "../../src/x509/chain.ts";
 import { findNameError } from "../../src/x509/hosts.ts";
-import { findCertificateError, checkClient, isAboutCertificate } from "./admission.ts";
+import { findCertificateError, checkClient, isAboutCertificate } from "./certificate-checks.ts";
 import { ExpiryWatch } from "./expiry.ts";
 import { shakeHands } from "./handshake.ts";
 import {

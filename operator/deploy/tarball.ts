@@ -52,7 +52,7 @@ export function writeTarball(
   const top = `etcd-v${etcdVersion}-linux-${architecture}/`;
   withFolder((folder) => {
     show(
-      [process.execPath, "node/dev/standalone/main.ts", folder, IN_NODE[architecture]],
+      [process.execPath, "node/build/executable/main.ts", folder, IN_NODE[architecture]],
       "The build needs `npm ci` first, and access to your npm registry.",
     );
     const bytes = readFileSync(join(folder, "quorate"));

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 
-/** Only a bundle has it: see node/dev/bundle.ts. */
+/** Only a bundle has it: see node/build/bundle.ts. */
 declare const BUNDLED_COMMIT: string | undefined;
 /** `git archive` fills this in, as .gitattributes asks. */
 const ARCHIVED = "$Format:%H$";

@@ -95,7 +95,7 @@ describe("npm run tarball", () => {
     cpSync(join(ROOT, "package.json"), join(cwd, "package.json"));
     const lock = readFileSync(join(ROOT, "package-lock.json"), "utf8");
     writeFileSync(join(cwd, "package-lock.json"), lock.replaceAll("sha512-", "sha512-A"));
-    const command = [process.execPath, join(ROOT, "node/dev/standalone/main.ts"), "built"];
+    const command = [process.execPath, join(ROOT, "node/build/executable/main.ts"), "built"];
     const { stderr } = await run(command, { cwd, timeoutMs: LIFETIME_MS });
     assert.match(stderr, /node-linux-\S+ has the checksum sha512-\S+, but package-lock.json has/);
     assert.ok(!readdirSync(cwd).includes("built"));

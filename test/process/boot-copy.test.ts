@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { SUSPENDED } from "../../src/api/boot.ts";
 import { DataDir } from "../../node/storage/data-dir.ts";
-import { readSeen } from "../../node/storage/runs.ts";
+import { readSeen } from "../../node/admission/runs.ts";
 import { until } from "../support/tools.ts";
 import { BootCluster, grow, ticket } from "./boot-cluster.ts";
 import { awaitCaughtUp, copyAtOnce, putMany, readAll, withClient } from "./support.ts";

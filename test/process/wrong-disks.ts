@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync, renameSync, rmSync } from "node:fs";
 import { DataDir } from "../../node/storage/data-dir.ts";
 import { ReadOnlyDevice, recoverReadOnly } from "../../node/storage/read-only-log.ts";
-import { readSeen } from "../../node/storage/runs.ts";
+import { readSeen } from "../../node/admission/runs.ts";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { until } from "../support/tools.ts";
 import { AGAIN, Connection } from "./bare-connection.ts";

@@ -15,11 +15,11 @@ import type {
   UnaryCall,
 } from "../../../src/grpc/service.ts";
 import type { MemberId } from "../../../src/raft/types.ts";
-import { fail } from "../../consensus/propose.ts";
+import { fail } from "../../consensus/fail.ts";
 import type { PeerCalls } from "../../peer/calls.ts";
 import { makeHandshake } from "../../peer/handshake.ts";
 import type { Links } from "../../peer/links.ts";
-import { certificateName } from "../../recorder/lease-holders.ts";
+import { certificateName } from "../../tls/certificate-name.ts";
 import { requiresLeader } from "../client-kind.ts";
 import type { CallContext } from "../context.ts";
 import { loginFor, tokenOf } from "../principal.ts";

@@ -11,7 +11,7 @@ import {
   type StreamCall,
   type StreamReceiver,
 } from "../../../src/grpc/service.ts";
-import { fail, failWith } from "../../consensus/propose.ts";
+import { fail, failWith } from "../../consensus/fail.ts";
 import type { RpcContext } from "../context.ts";
 import { refusePeer } from "../refuse-peer.ts";
 import { ALL_RPCS } from "../rpcs.ts";

@@ -458,7 +458,7 @@ export function decodeHandshake(buffer: Uint8Array, start = 0, end: number = buf
   return mergeHandshake(openReader(buffer, start, end), handshake());
 }
 
-/** See node/integrity/admission.ts. */
+/** See node/admission/admission.ts. */
 export interface Standing {
   /** The number of the sender's run, and the ids of its last runs, which end with this one. */
   run: number;

@@ -1,6 +1,6 @@
 /** What members make of disks that are copies. */
 import { findOriginal } from "../../../node/boot/copied-disk.ts";
-import { forgotten } from "../../../node/integrity/forgotten.ts";
+import { forgotten } from "../../../node/admission/forgotten.ts";
 import { type BootFile, OTHER_HISTORY } from "../../../src/api/boot.ts";
 import { type Disk, idOf } from "./consensus.ts";
 import type { Process, World } from "./world.ts";

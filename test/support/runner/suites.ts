@@ -105,7 +105,7 @@ export const CHANGES: readonly { paths: readonly string[]; adds: readonly string
   { paths: ["Dockerfile", ".dockerignore"], adds: ["packaging/image.test.ts"] },
   { paths: ["README.md", "docs"], adds: ["packaging/manual.test.ts"] },
   {
-    paths: ["package.json", "package-lock.json", "node/bin", "node/standalone"],
+    paths: ["package.json", "package-lock.json", "node/bin", "node/executable"],
     adds: ["bundled-node", "fresh-clone", "launcher", "package", "tarball"].map(
       (name) => `packaging/${name}.test.ts`,
     ),

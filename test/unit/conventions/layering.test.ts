@@ -134,6 +134,7 @@ const MEMBER: Program = {
     "discovery/",
     "peer/",
     "consensus/",
+    "admission/",
     "integrity/",
     "etcd-database/",
     "follow/",

@@ -10,6 +10,8 @@ const OWN_FILES: readonly string[] = [
   "node/etcd-database/snap-file.ts",
   "node/metrics/",
   "node/console/assets.ts",
+  "node/admission/",
+  "node/build/",
   "node/dev/",
   "node/discovery/srv.ts",
   "node/recorder/",

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { Client, credentials } from "@grpc/grpc-js";
-import { ResponseBudget } from "../../../../../node/rpc/response-budget.ts";
+import { ResponseBudget } from "../../../../../node/rpc/range/response-budget.ts";
 import { encodeRangeRequest, rangeRequest } from "../../../../../src/api/gen/kv.ts";
 import { KV } from "../../../../../src/api/gen/methods.ts";
 import { MemberClient } from "../../../../support/client.ts";

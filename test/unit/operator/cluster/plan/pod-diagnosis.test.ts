@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
-import { forgotten } from "../../../../../node/integrity/forgotten.ts";
+import { forgotten } from "../../../../../node/admission/forgotten.ts";
 import {
   type ClusterView,
   type MemberSlot,

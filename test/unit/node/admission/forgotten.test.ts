@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { Admission, type AdmissionContext } from "../../../../node/integrity/admission.ts";
-import { hasForgotten, judge } from "../../../../node/integrity/forgotten.ts";
+import { Admission, type AdmissionContext } from "../../../../node/admission/admission.ts";
+import { hasForgotten, judge } from "../../../../node/admission/forgotten.ts";
 import { makeHandshake } from "../../../../node/peer/handshake.ts";
 import { DataDir, NO_FENCE } from "../../../../node/storage/data-dir.ts";
 import {
@@ -16,7 +16,7 @@ import {
   type Runs,
   saveSeen,
   skipRuns,
-} from "../../../../node/storage/runs.ts";
+} from "../../../../node/admission/runs.ts";
 import { type Sighting, standing } from "../../../../src/api/gen/peer.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
 import type { MemberId } from "../../../../src/raft/types.ts";

@@ -2,20 +2,21 @@
  * KV.RangeStream: sends a range in messages of growing size, and reads further rows while the client receives them. If the client
  * pauses, the stream holds neither the revision nor memory: the rest may be compacted, as in etcd.
  */
-import { toError, type ApiError } from "../../src/api/api-errors.ts";
-import { encodeRangeStreamHead } from "../../src/api/fast-encoders.ts";
-import { decodeRangeRequest } from "../../src/api/gen/kv.ts";
-import { checkRangeStream } from "../../src/api/validate.ts";
-import { copyBytes, type Key } from "../../src/base/bytes.ts";
-import { Status, type StreamCall } from "../../src/grpc/service.ts";
-import type { RangeQuery, RangeSummary, RevisionError } from "../../src/mvcc/range.ts";
-import type { RowFields } from "../../src/mvcc/row-fields.ts";
-import { corruptError, fail, failWith, linearize, takeoverError } from "../consensus/propose.ts";
-import type { KvContext } from "./context.ts";
-import type { Principal } from "./principal.ts";
+import { toError, type ApiError } from "../../../src/api/api-errors.ts";
+import { encodeRangeStreamHead } from "../../../src/api/fast-encoders.ts";
+import { decodeRangeRequest } from "../../../src/api/gen/kv.ts";
+import { checkRangeStream } from "../../../src/api/validate.ts";
+import { copyBytes, type Key } from "../../../src/base/bytes.ts";
+import { Status, type StreamCall } from "../../../src/grpc/service.ts";
+import type { RangeQuery, RangeSummary, RevisionError } from "../../../src/mvcc/range.ts";
+import type { RowFields } from "../../../src/mvcc/row-fields.ts";
+import { fail, failWith } from "../../consensus/fail.ts";
+import { corruptError, linearize, takeoverError } from "../../consensus/propose.ts";
+import type { KvContext } from "../context.ts";
+import type { Principal } from "../principal.ts";
 import { failOutdated, failRevision, recordDuration, toQuery } from "./range.ts";
 import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
-import type { RequestStream } from "./row.ts";
+import type { RequestStream } from "../row.ts";
 
 /** Rows of the first message, as in etcd. */
 const FIRST_ROWS = 10;

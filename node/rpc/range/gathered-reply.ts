@@ -1,6 +1,6 @@
 /** Sends replies without copying their long rows. */
-import { openWriter, type Writer } from "../../src/api/writer.ts";
-import type { UnaryCall } from "../../src/grpc/service.ts";
+import { openWriter, type Writer } from "../../../src/api/writer.ts";
+import type { UnaryCall } from "../../../src/grpc/service.ts";
 
 /**
  * Replies with the message that `append` writes, and returns its size. Long rows must not change afterwards: they are not copied,

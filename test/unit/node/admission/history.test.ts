@@ -5,7 +5,7 @@ import {
   compareHistories,
   completeHistory,
   hasReplaced,
-} from "../../../../node/integrity/history.ts";
+} from "../../../../node/admission/history.ts";
 
 /** `text` is like "1 2a 2a 3b": the term and the leadership of each entry. A "|" follows the committed ones. */
 function logOf(text: string) {

@@ -7,10 +7,10 @@ import {
   freeBatch,
   ReadAhead,
   type ReadPage,
-} from "../../../../node/rpc/read-ahead.ts";
-import { RowFields } from "../../../../src/mvcc/row-fields.ts";
-import { Fixture, query, takeAll } from "../../src/mvcc/fixture.ts";
-import "../../../support/seed.ts";
+} from "../../../../../node/rpc/range/read-ahead.ts";
+import { RowFields } from "../../../../../src/mvcc/row-fields.ts";
+import { Fixture, query, takeAll } from "../../../src/mvcc/fixture.ts";
+import "../../../../support/seed.ts";
 
 const KEYS = 3_000;
 /** Has no common factor with `KEYS`, so that steps of this size visit all keys, each far from the last. */

@@ -1,12 +1,12 @@
 /** The reply to a range of more than one key. Its rows are taken a part at a time, as the client receives them. */
-import { appendHeader, appendRangeBody } from "../../src/api/fast-encoders.ts";
-import { openWriter } from "../../src/api/writer.ts";
-import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
-import { EMPTY } from "../../src/base/bytes.ts";
-import type { ReplySource, UnaryCall } from "../../src/grpc/service.ts";
-import type { RangeSummary } from "../../src/mvcc/range.ts";
-import { RowFields } from "../../src/mvcc/row-fields.ts";
-import type { KvContext } from "./context.ts";
+import { appendHeader, appendRangeBody } from "../../../src/api/fast-encoders.ts";
+import { openWriter } from "../../../src/api/writer.ts";
+import { giveBuffer, takeBuffer } from "../../../src/base/buffer-pool.ts";
+import { EMPTY } from "../../../src/base/bytes.ts";
+import type { ReplySource, UnaryCall } from "../../../src/grpc/service.ts";
+import type { RangeSummary } from "../../../src/mvcc/range.ts";
+import { RowFields } from "../../../src/mvcc/row-fields.ts";
+import type { KvContext } from "../context.ts";
 import type { OutgoingReply } from "./response-budget.ts";
 
 /** Up to this size it is cheaper to copy a reply than to have the socket read its parts. */

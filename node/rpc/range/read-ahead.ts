@@ -3,11 +3,11 @@
  * each other in key order may lie far apart. The more of them are read together, the fewer blocks are read for each. Of
  * rows in value files only the revisions are read ahead.
  */
-import { giveBuffer } from "../../src/base/buffer-pool.ts";
-import { type Key, successor } from "../../src/base/bytes.ts";
-import type { RangeQuery, RangeSummary, RevisionError } from "../../src/mvcc/range.ts";
-import { keyOf } from "../../src/mvcc/record.ts";
-import { RowFields, RowsReleased, splitFields } from "../../src/mvcc/row-fields.ts";
+import { giveBuffer } from "../../../src/base/buffer-pool.ts";
+import { type Key, successor } from "../../../src/base/bytes.ts";
+import type { RangeQuery, RangeSummary, RevisionError } from "../../../src/mvcc/range.ts";
+import { keyOf } from "../../../src/mvcc/record.ts";
+import { RowFields, RowsReleased, splitFields } from "../../../src/mvcc/row-fields.ts";
 
 /** Smaller batches are not worth to be read ahead: the client may want no more than these. */
 const BATCH_BYTES_MIN = 256 * 1024;

@@ -1,11 +1,11 @@
 /**
- * `node node/dev/standalone/main.ts FOLDER [ARCHITECTURE]` writes the standalone program `quorate` for Linux, and the licenses
+ * `node node/build/executable/main.ts FOLDER [ARCHITECTURE]` writes the standalone program `quorate` for Linux, and the licenses
  * of its parts. The image and the tarballs that are laid out like etcd's have it under etcd's three names.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { NO_WARNINGS, V8_FLAGS } from "../../runtime/node-flags.ts";
-import { type Addon, LOADER } from "../../standalone/names.ts";
+import { type Addon, LOADER } from "../../executable/names.ts";
 import { bundleScripts } from "./assets.ts";
 import { buildExecutable } from "./executable.ts";
 import { readLocked } from "./locked-package.ts";

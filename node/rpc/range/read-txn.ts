@@ -1,17 +1,18 @@
 /** Transactions that only read. They need no log entry, and no read index either if every range is serializable. */
-import type { ApiError } from "../../src/api/api-errors.ts";
-import type { TxnRequest } from "../../src/api/gen/kv.ts";
-import type { UnaryCall } from "../../src/grpc/service.ts";
-import type { Pin } from "../../src/mvcc/pins.ts";
-import { isEmptyTxn } from "../../src/state-machine/authorize.ts";
-import { type Branch, Executor } from "../../src/state-machine/txn.ts";
-import type { Timeline } from "../stats/log-timeline.ts";
-import type { Phases } from "../stats/request-trace.ts";
-import { fail, failWith, takeoverError } from "../consensus/propose.ts";
-import { describeTxn } from "../consensus/describe-request.ts";
-import type { KvContext } from "./context.ts";
-import { whenFresh, whenNewEnough } from "./fresh-reads.ts";
-import { outdated, type Principal } from "./principal.ts";
+import type { ApiError } from "../../../src/api/api-errors.ts";
+import type { TxnRequest } from "../../../src/api/gen/kv.ts";
+import type { UnaryCall } from "../../../src/grpc/service.ts";
+import type { Pin } from "../../../src/mvcc/pins.ts";
+import { isEmptyTxn } from "../../../src/state-machine/authorize.ts";
+import { type Branch, Executor } from "../../../src/state-machine/txn.ts";
+import type { Timeline } from "../../stats/log-timeline.ts";
+import type { Phases } from "../../stats/request-trace.ts";
+import { fail, failWith } from "../../consensus/fail.ts";
+import { takeoverError } from "../../consensus/propose.ts";
+import { describeTxn } from "../../consensus/describe-request.ts";
+import type { KvContext } from "../context.ts";
+import { whenFresh, whenNewEnough } from "../fresh-reads.ts";
+import { outdated, type Principal } from "../principal.ts";
 import { ReadCall } from "./read-call.ts";
 import { replyOp } from "./txn-response.ts";
 

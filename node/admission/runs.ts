@@ -8,8 +8,8 @@ import { crc32 } from "node:zlib";
 import type { Leadership, Sighting } from "../../src/api/gen/peer.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
 import { randomId } from "../runtime/random.ts";
-import type { DataDir, Identity } from "./data-dir.ts";
-import { isDiskFull } from "./disk-error.ts";
+import type { DataDir, Identity } from "../storage/data-dir.ts";
+import { isDiskFull } from "../storage/disk-error.ts";
 
 /** A peer that has missed more runs than this can only compare their numbers. */
 const IDS_MAX = 64;

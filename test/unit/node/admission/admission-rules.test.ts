@@ -1,7 +1,7 @@
 /** The states of admission, and the effects of each input. */
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { stepAdmission } from "../../../../node/integrity/admission-rules.ts";
+import { stepAdmission } from "../../../../node/admission/admission-rules.ts";
 import { handshake, sighting, standing } from "../../../../src/api/gen/peer.ts";
 
 const MEETING = { kind: "meetingPeers" };

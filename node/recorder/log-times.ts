@@ -20,7 +20,7 @@ import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { crc32c } from "../../src/base/checksum.ts";
 import { replaceFile } from "../../src/process/replace-file.ts";
-import type { DiskSpace } from "./disk-space.ts";
+import type { DiskSpace } from "../storage/disk-space.ts";
 import { findKept, type Kept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
 const MARK_BYTES = 32;

@@ -1,11 +1,12 @@
 /** The base of ranges and read-only transactions, which both wait for a read index. */
-import type { UnaryCall } from "../../src/grpc/service.ts";
-import type { ReadFailure, ReadWaiter } from "../consensus/linearizable-reads.ts";
-import { fail, READ_ERRORS } from "../consensus/propose.ts";
-import type { Timeline } from "../stats/log-timeline.ts";
-import { type Phases, readPhases, type ReadTimes, type Trace } from "../stats/request-trace.ts";
-import type { KvContext } from "./context.ts";
-import type { Principal } from "./principal.ts";
+import type { UnaryCall } from "../../../src/grpc/service.ts";
+import type { ReadFailure, ReadWaiter } from "../../consensus/linearizable-reads.ts";
+import { fail } from "../../consensus/fail.ts";
+import { READ_ERRORS } from "../../consensus/propose.ts";
+import type { Timeline } from "../../stats/log-timeline.ts";
+import { type Phases, readPhases, type ReadTimes, type Trace } from "../../stats/request-trace.ts";
+import type { KvContext } from "../context.ts";
+import type { Principal } from "../principal.ts";
 
 export abstract class ReadCall<Request> implements ReadWaiter, Trace {
   protected readonly context: KvContext;

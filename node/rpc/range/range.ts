@@ -9,33 +9,34 @@
  * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | `ResponseBudget`, which shrinks them |
  * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | backpressure, if it only reads |
  */
-import { API_ERRORS } from "../../src/api/api-errors.ts";
-import { SortOrder, SortTarget } from "../../src/api/gen/kv.ts";
-import type { RangeRequest } from "../../src/api/gen/kv.ts";
+import { API_ERRORS } from "../../../src/api/api-errors.ts";
+import { SortOrder, SortTarget } from "../../../src/api/gen/kv.ts";
+import type { RangeRequest } from "../../../src/api/gen/kv.ts";
 import {
   appendHeader,
   appendRangeBody,
   encodeRangeResponseRaw,
-} from "../../src/api/fast-encoders.ts";
-import { toKey } from "../../src/base/bytes.ts";
-import type { ServerCall, UnaryCall } from "../../src/grpc/service.ts";
-import { toRangeEnd } from "../../src/state-machine/range-end.ts";
+} from "../../../src/api/fast-encoders.ts";
+import { toKey } from "../../../src/base/bytes.ts";
+import type { ServerCall, UnaryCall } from "../../../src/grpc/service.ts";
+import { toRangeEnd } from "../../../src/state-machine/range-end.ts";
 import {
   isIndexed,
   type RangeOutcome,
   type RangeQuery,
   type RangeSummary,
   type RevisionError,
-} from "../../src/mvcc/range.ts";
-import { PART_BYTES, RowsReleased } from "../../src/mvcc/row-fields.ts";
-import type { MemberStats } from "../stats/stats.ts";
-import type { Timeline } from "../stats/log-timeline.ts";
-import type { Phases, Trace } from "../stats/request-trace.ts";
-import { fail, failWith, takeoverError } from "../consensus/propose.ts";
-import { describeRange } from "../consensus/describe-request.ts";
-import type { KvContext } from "./context.ts";
+} from "../../../src/mvcc/range.ts";
+import { PART_BYTES, RowsReleased } from "../../../src/mvcc/row-fields.ts";
+import type { MemberStats } from "../../stats/stats.ts";
+import type { Timeline } from "../../stats/log-timeline.ts";
+import type { Phases, Trace } from "../../stats/request-trace.ts";
+import { fail, failWith } from "../../consensus/fail.ts";
+import { takeoverError } from "../../consensus/propose.ts";
+import { describeRange } from "../../consensus/describe-request.ts";
+import type { KvContext } from "../context.ts";
 import { replyGathered } from "./gathered-reply.ts";
-import { outdated, type Principal } from "./principal.ts";
+import { outdated, type Principal } from "../principal.ts";
 import { RangeReply } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
 

@@ -25,8 +25,8 @@ import { replaceFile } from "../../src/process/replace-file.ts";
 import type { Index } from "../../src/raft/types.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 import { AuthorRuns, RUN_BYTES } from "./author-runs.ts";
-import type { Identity } from "./data-dir.ts";
-import type { DiskSpace } from "./disk-space.ts";
+import type { Identity } from "../storage/data-dir.ts";
+import type { DiskSpace } from "../storage/disk-space.ts";
 
 const MAGIC = Buffer.from("QAUTHOR1", "latin1");
 const CRC_BYTES = 4;

@@ -7,7 +7,7 @@
  *
  * They are a few system calls, and are encoded here so that the build needs no compiler for either processor.
  */
-import { ADDONS } from "../../standalone/names.ts";
+import { ADDONS } from "../../executable/names.ts";
 
 type Call = "close" | "fcntl" | "memfd_create" | "mmap" | "munmap" | "write";
 type Code = readonly number[];

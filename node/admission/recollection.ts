@@ -4,7 +4,7 @@ import type { Sighting } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { DataDir } from "../storage/data-dir.ts";
-import { type Runs, saveSeen, type Seen, skipRuns } from "../storage/runs.ts";
+import { type Runs, saveSeen, type Seen, skipRuns } from "./runs.ts";
 import { hasForgotten } from "./forgotten.ts";
 import type { History } from "./history.ts";
 

@@ -2,27 +2,27 @@
  * Encodes the responses of puts, deletions and transactions. The state machine returns references to rows and previous values;
  * only the member with the client reads them.
  */
-import type { ApiError } from "../../src/api/api-errors.ts";
-import { QuorateError } from "../../src/base/errors.ts";
-import type { Writer } from "../../src/api/writer.ts";
+import type { ApiError } from "../../../src/api/api-errors.ts";
+import { QuorateError } from "../../../src/base/errors.ts";
+import type { Writer } from "../../../src/api/writer.ts";
 import {
   appendDeleteRangeBody,
   appendHeader,
   appendNestedHeader,
   appendPutBody,
   appendRangeBody,
-} from "../../src/api/fast-encoders.ts";
+} from "../../../src/api/fast-encoders.ts";
 import type {
   DeleteRangeReply,
   OpReply,
   RangeReply,
   TxnReply,
-} from "../../src/state-machine/reply.ts";
-import type { RangeRows } from "../../src/mvcc/range.ts";
-import type { Store } from "../../src/mvcc/store.ts";
-import type { UnaryCall } from "../../src/grpc/service.ts";
-import { fail, failWith } from "../consensus/propose.ts";
-import type { KvContext } from "./context.ts";
+} from "../../../src/state-machine/reply.ts";
+import type { RangeRows } from "../../../src/mvcc/range.ts";
+import type { Store } from "../../../src/mvcc/store.ts";
+import type { UnaryCall } from "../../../src/grpc/service.ts";
+import { fail, failWith } from "../../consensus/fail.ts";
+import type { KvContext } from "../context.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { toQuery } from "./range.ts";
 

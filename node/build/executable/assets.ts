@@ -3,7 +3,7 @@ import { createRequire } from "node:module";
 import { basename, resolve } from "node:path";
 import { type Plugin, build } from "esbuild";
 import { bundlePage } from "../../console/bundle-page.ts";
-import { type Addon, LOADER, START, assetOfPackage } from "../../standalone/names.ts";
+import { type Addon, LOADER, START, assetOfPackage } from "../../executable/names.ts";
 import { MANIFEST, MEMBER_SCRIPTS, MODULES, licenses } from "../bundling.ts";
 
 /** Node's own exit code for a main module that waits for something that cannot happen anymore is 13. */
@@ -25,7 +25,7 @@ const WITHOUT_FILES: Plugin = {
       importer.includes("/classic-level/") ? addon("classic-level.addon") : null,
     );
     bundler.onResolve({ filter: /\/base\/thread-script\.ts$/ }, () => ({
-      path: resolve("node/standalone/thread-script.ts"),
+      path: resolve("node/executable/thread-script.ts"),
     }));
   },
 };
@@ -82,7 +82,7 @@ export async function bundleScripts(): Promise<Scripts> {
   const loader = await build({
     ...whole,
     format: "iife",
-    entryPoints: [{ in: "node/standalone/loader.ts", out: basename(LOADER, ".js") }],
+    entryPoints: [{ in: "node/executable/loader.ts", out: basename(LOADER, ".js") }],
   });
   const page = await bundlePage("node/console");
   const files = [program, packages, loader].flatMap(({ outputFiles }) => outputFiles);

@@ -3,10 +3,10 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
-import type { ConfirmingLog } from "../../../../node/storage/author-file.ts";
-import { AuthorRuns, RUN_BYTES, RUNS_MAX } from "../../../../node/storage/author-runs.ts";
-import { Authors, type AuthorsOptions } from "../../../../node/storage/authors.ts";
-import { findKept, type VersionIndex } from "../../../../node/storage/kept-stretches.ts";
+import type { ConfirmingLog } from "../../../../node/recorder/author-file.ts";
+import { AuthorRuns, RUN_BYTES, RUNS_MAX } from "../../../../node/recorder/author-runs.ts";
+import { Authors, type AuthorsOptions } from "../../../../node/recorder/authors.ts";
+import { findKept, type VersionIndex } from "../../../../node/recorder/kept-stretches.ts";
 import { type ChangeAuthor, ChangeCause } from "../../../../src/api/gen/history.ts";
 import { crc32 } from "../../../../src/base/checksum.ts";
 import { silentLogger } from "../../../../src/base/ports.ts";
