@@ -1,12 +1,21 @@
 /** `status` and `members`: print what the operator wrote into the status of clusters. */
 import { fitText } from "../../src/base/terminal-text.ts";
-import type { Condition, MemberStatus, OperationStatus, QuorateCluster } from "../api/gen/types.ts";
+import type {
+  Condition,
+  MemberStatus,
+  OperationStatus,
+  QuorateCluster,
+  QuorateTask,
+} from "../api/gen/types.ts";
+import { isOver } from "../cluster/model/task-status.ts";
+import { KubeError } from "../kube/api.ts";
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import { findOperation } from "../api/operations.ts";
 import { findCondition } from "../api/conditions.ts";
 import { archiveText } from "./archive.ts";
+import { tasksOf } from "./cancel.ts";
 import { command, type Globals } from "./command.ts";
-import { type OperatorState, operatorOf } from "./operator-state.ts";
+import { operatorOf } from "./operator-state.ts";
 import { type Session, clusterOf } from "./session.ts";
 import { troublesOf } from "./troubles.ts";
 import { age, columns, size } from "../../src/base/columns.ts";
@@ -23,9 +32,7 @@ export const SHOW_COMMANDS = [
       }
       const cluster = await clusterOf(session, name);
       session.out(
-        flags.output === "json"
-          ? json(cluster)
-          : describeCluster(session, cluster, await operatorOf(session, cluster)),
+        flags.output === "json" ? json(cluster) : await describeCluster(session, cluster),
       );
     },
   }),
@@ -57,16 +64,18 @@ async function listClusters(session: Session, flags: Globals): Promise<void> {
   const now = session.time.wall();
   const titles = ["NAME", "READY", "STATUS", "VERSION", "LEADER", "OPERATION", "AGE"];
   const operators = await Promise.all(items.map(async (each) => await operatorOf(session, each)));
+  const moves = await Promise.all(items.map(async (each) => await moveOf(session, each)));
   const rows = items.map((cluster, at) => {
-    const { metadata, spec, status } = cluster;
+    const { metadata, status } = cluster;
+    const move = isRunning(moves[at]) ? "MoveVolumes" : "";
     const cells = [
       metadata.name,
-      `${status?.readyReplicas ?? 0}/${spec.replicas ?? 3}`,
+      `${status?.readyReplicas ?? 0}/${memberCount(cluster)}`,
       headline(cluster, operators[at]?.isAbsent === true),
       status?.version ?? "",
       status?.leader ?? "",
       status?.operation === undefined
-        ? ""
+        ? move
         : [status.operation.type, status.operation.member].filter(Boolean).join(" "),
       age(now - Date.parse(metadata.creationTimestamp ?? "")),
     ];
@@ -75,6 +84,30 @@ async function listClusters(session: Session, flags: Globals): Promise<void> {
   session.out(
     columns(flags["all-namespaces"] ? ["NAMESPACE", ...titles] : titles, rows, session.columns),
   );
+}
+
+/** There are more pods than the spec asks for while a surge member exists, and during a scale-in. */
+function memberCount({ spec, status }: QuorateCluster): number {
+  return Math.max(spec.replicas ?? 3, status?.replicas ?? 0);
+}
+
+/** The unfinished task that moves volumes. A move consists of several operations, so the cluster's status does not show it. */
+async function moveOf(
+  { api }: Session,
+  { metadata }: QuorateCluster,
+): Promise<QuorateTask | undefined> {
+  try {
+    const tasks = await tasksOf({ api, namespace: metadata.namespace ?? "" }, metadata.name);
+    const moves = tasks.filter((task) => task.spec.moveVolumes !== undefined && !isOver(task));
+    return moves.find(isRunning) ?? moves[0];
+  } catch (thrown) {
+    if (thrown instanceof KubeError && thrown.code === "forbidden") return undefined;
+    throw thrown;
+  }
+}
+
+function isRunning(task: QuorateTask | undefined): boolean {
+  return task?.status?.phase === "Running";
 }
 
 /** The state of a cluster in a word or two. */
@@ -91,15 +124,12 @@ function headline({ metadata, spec, status }: QuorateCluster, isOutdated: boolea
   return ready?.reason ?? "Unknown";
 }
 
-function describeCluster(
-  session: Session,
-  cluster: QuorateCluster,
-  operator: OperatorState,
-): string {
+async function describeCluster(session: Session, cluster: QuorateCluster): Promise<string> {
+  const operator = await operatorOf(session, cluster);
+  const volumes = volumesText(cluster, await moveOf(session, cluster));
   const now = session.time.wall();
   const { metadata, spec, status } = cluster;
-  const { operation, backup, alarms = [], outdatedVolumes = [] } = status ?? {};
-  const outdated = `outdated on ${outdatedVolumes.join(", ")}: kubectl quorate move-volumes ${metadata.name}`;
+  const { operation, backup, alarms = [] } = status ?? {};
   const quota = status?.dbQuota === undefined ? "" : ` of ${sizeText(status.dbQuota, "")}`;
   const rows: readonly (readonly [string, string])[] = [
     [
@@ -108,15 +138,12 @@ function describeCluster(
     ],
     ["Status", headline(cluster, operator.isAbsent)],
     ["Operator", operator.text],
-    [
-      "Members",
-      `${status?.readyReplicas ?? 0} of ${spec.replicas ?? 3} ready, leader ${status?.leader ?? "unknown"}`,
-    ],
+    ["Members", membersText(cluster)],
     ["Endpoint", status?.endpoint ?? "unknown"],
     ["Version", versionText(cluster)],
     ["Database", sizeText(status?.dbSize, "unknown") + quota],
     ...(alarms.length === 0 ? [] : [["Alarms", alarms.join(", ")] as const]),
-    ...(outdatedVolumes.length === 0 ? [] : [["Volumes", outdated] as const]),
+    ...(volumes === null ? [] : [["Volumes", volumes] as const]),
     ...(operation === undefined ? [] : [["Operation", operationText(operation, now)] as const]),
     [
       "Backup",
@@ -132,6 +159,29 @@ function describeCluster(
     fitText(`${title.padEnd(10)} ${text.trim()}\n`, session.columns),
   );
   return [...problemTables(cluster, session.columns), summary.join("")].join("\n");
+}
+
+function membersText(cluster: QuorateCluster): string {
+  const { replicas = 3 } = cluster.spec;
+  const { readyReplicas = 0, leader = "unknown" } = cluster.status ?? {};
+  const count = memberCount(cluster);
+  const desired = count === replicas ? "" : ` (spec.replicas is ${replicas})`;
+  return `${readyReplicas} of ${count} ready${desired}, leader ${leader}`;
+}
+
+/** Null if there is neither a move nor an outdated volume. */
+function volumesText(
+  { metadata, status }: QuorateCluster,
+  move: QuorateTask | undefined,
+): string | null {
+  if (move !== undefined) {
+    const state = `the QuorateTask ${move.metadata.name} is ${isRunning(move) ? "running" : "pending"}`;
+    return move.status?.message === undefined ? state : `${state}: ${move.status.message}`;
+  }
+  const outdated = status?.outdatedVolumes ?? [];
+  return outdated.length === 0
+    ? null
+    : `outdated on ${outdated.join(", ")}: kubectl quorate move-volumes ${metadata.name}`;
 }
 
 /** The conditions and the members that need attention. A healthy cluster has neither table. */

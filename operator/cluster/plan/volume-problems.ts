@@ -68,6 +68,8 @@ export function volumeProblem(view: ClusterView): string | null {
 }
 
 function refusedGrowth(view: ClusterView): string | null {
+  // A move replaces the volumes that cannot grow.
+  if (view.journal.volumeMove !== undefined) return null;
   const wanted = quantityOf(specForClaims(view.observed.cluster, view.journal).storage.size);
   const { storageClassName } = view.observed.cluster.spec.storage;
   const refused = refusedChanges(view, "expandClaim").filter(({ name }) => {

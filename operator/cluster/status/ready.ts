@@ -115,7 +115,7 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
 }
 
 function unprovenVolumesText(view: ClusterView): string {
-  if (!awaitsProof(view)) return "";
+  if (!awaitsProof(view) || view.journal.volumeMove !== undefined) return "";
   const command = REMEDIES.moveVolumes(view.observed.cluster.metadata.name);
   return `, but spec.storage asks for other volumes than they have. To move the members, run ${command}`;
 }

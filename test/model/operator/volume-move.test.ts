@@ -240,6 +240,26 @@ describe("a move to other volumes", () => {
         { replicas: 1, storage: { size: "8Gi", storageClassName: "manual" } },
       ));
 
+  for (const storage of [NEW, { size: "16Gi" }])
+    it(`to ${storage.size} is not advised by any condition while it runs`, () =>
+      withEdit(
+        {},
+        async (sandbox) => {
+          const isAdvised = () => JSON.stringify(sandbox.cluster.status).includes("move-volumes");
+          sandbox.edit({ storage });
+          await sandbox.time.until("it is advised", MINUTE, isAdvised);
+          const advised = [];
+          sandbox.onAction = () => {
+            if (sandbox.journal.volumeMove !== undefined) advised.push(isAdvised());
+          };
+          assert.match(await move(sandbox), /^Complete/);
+          // The first status was written before the move began.
+          assert.deepEqual(new Set(advised.slice(1)), new Set([false]));
+          await atRest(sandbox);
+        },
+        { replicas: 1, storage: { size: "8Gi", storageClassName: "manual" } },
+      ));
+
   it("runs between two tasks that replace members", () =>
     withEdit(NEW, async (sandbox) => {
       sandbox.task("a", { replaceMember: { member: "kv-1" } });

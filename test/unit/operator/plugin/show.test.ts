@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
-import type { QuorateCluster } from "../../../../operator/api/gen/types.ts";
+import type { QuorateCluster, QuorateTask } from "../../../../operator/api/gen/types.ts";
 import { KubeError } from "../../../../operator/kube/api.ts";
-import { LEASE } from "../../../../operator/kube/resources.ts";
+import { LEASE, QUORATE_TASK } from "../../../../operator/kube/resources.ts";
 import { NAMESPACE, Stage } from "./stage.ts";
 
 describe("kubectl quorate status", () => {
@@ -84,6 +84,47 @@ describe("kubectl quorate status", () => {
     await stage.addCluster("kv", {}, { outdatedVolumes: ["kv-0", "kv-2"] });
     const line = /^Volumes +outdated on kv-0, kv-2: kubectl quorate move-volumes kv$/m;
     assert.match(await stage.run("status", "kv"), line);
+  });
+
+  async function addMove(name: string, phase: string): Promise<void> {
+    const metadata = { namespace: NAMESPACE, name };
+    await stage.admin.create<QuorateTask>(QUORATE_TASK, {
+      apiVersion: "quorate.io/v1alpha1",
+      kind: "QuorateTask",
+      metadata,
+      spec: { clusterRef: { name: "kv" }, moveVolumes: {} },
+    });
+    stage.fake.setStatus(QUORATE_TASK, metadata, { phase, message: "kv-0 is next" });
+  }
+
+  it("shows a move of volumes between its operations, and does not advise another move", async () => {
+    await stage.addCluster("kv", {}, { outdatedVolumes: ["kv-0"], operation: undefined });
+    await addMove("earlier", "Failed");
+    assert.match(await stage.run("status", "kv"), /move-volumes/);
+    await addMove("queued", "Pending");
+    assert.doesNotMatch(await stage.run("status", "kv"), /move-volumes/);
+    assert.doesNotMatch(await stage.run("status"), /MoveVolumes/);
+    await addMove("started", "Running");
+    const line = /^Volumes +the QuorateTask started is running: kv-0 is next$/m;
+    assert.match(await stage.run("status", "kv"), line);
+    assert.match(await stage.run("status"), /^kv .* MoveVolumes /m);
+  });
+
+  it("works without the permission to list tasks", async () => {
+    await stage.addCluster("kv", {}, { outdatedVolumes: ["kv-0"] });
+    stage.fake.faults.plan({
+      on: { manager: "kubectl-quorate", resource: "quoratetasks" },
+      times: 1,
+      error: new KubeError("forbidden", "no"),
+    });
+    assert.match(await stage.run("status", "kv"), /^Volumes +outdated on kv-0/m);
+  });
+
+  it("counts a surge member in both numbers", async () => {
+    await stage.addCluster("kv", { replicas: 1 }, { replicas: 2, readyReplicas: 2 });
+    const line = /^Members +2 of 2 ready \(spec\.replicas is 1\), leader kv-1$/m;
+    assert.match(await stage.run("status", "kv"), line);
+    assert.match(await stage.run("status"), /^kv +2\/2 /m);
   });
 
   it("says whether an operator keeps the status up to date", async () => {
