@@ -5,6 +5,7 @@ import {
   CONFIG_MAP,
   PERSISTENT_VOLUME_CLAIM,
   QUORATE_TASK,
+  STATEFUL_SET,
   STORAGE_CLASS,
 } from "../../../operator/kube/resources.ts";
 import { at } from "./problems.ts";
@@ -164,6 +165,22 @@ describe("a move to other volumes", () => {
       await sandbox.time.until("it is gone", 2 * MINUTE, () => claimsOf(sandbox).length === 3);
       await atRest(sandbox);
       assert.deepEqual([livesOf(sandbox), quotasOf(sandbox)], [lives, shareOf(8)]);
+    }));
+
+  it("keeps the lower quota after a late cancellation, until the size is set back", () =>
+    withEdit(NEW, async (sandbox) => {
+      sandbox.task("move", { moveVolumes: {} });
+      const isAccepted = () => sandbox.journal.accepted.spec.storage.size === NEW.size;
+      await sandbox.time.until("the size is accepted", 5 * MINUTE, isAccepted);
+      sandbox.api.store.delete(QUORATE_TASK, at("move"));
+      await atRest(sandbox);
+      assert.deepEqual([volumesOf(sandbox), quotasOf(sandbox)], [OLD_VOLUMES, shareOf(4)]);
+      // The data must fit the volume that a repair would create.
+      const [set] = sandbox.api.store.all(STATEFUL_SET);
+      assert.equal(set.spec.volumeClaimTemplates[0].spec.resources.requests.storage, NEW.size);
+      sandbox.edit({ storage: { size: "8Gi" } });
+      await atRest(sandbox);
+      assert.deepEqual([volumesOf(sandbox), quotasOf(sandbox)], [OLD_VOLUMES, shareOf(8)]);
     }));
 
   it("can be canceled halfway, and another task moves the rest", () =>
