@@ -10,6 +10,8 @@ const COPIES: Readonly<Record<string, RegExp>> = {
   "package-lock.json": /(?<="name": "quorate",\n {2,6}"version": ")[^"]+/g,
   "charts/quorate-operator/Chart.yaml": /(?<=^(?:version|appVersion): ).+/gm,
   "manifests/samples/cluster-production.yaml": /(?<=^ {2}version: ).+/gm,
+  "README.md": /(?<=team\/etcd:)\S+/g,
+  "docs/kubeadm.md": /(?<=team\/etcd:)\S+/g,
   "docs/client-library.md": /(?<=quorate-client-)\d\S+(?=\.tgz)/g,
   "docs/etcd-compatibility.md": /(?<="quorate":")[^"]+/g,
   "docs/kubernetes.md": /(?<=^TAG=)\S+(?=-\$)/gm,
