@@ -1,7 +1,7 @@
 /**
  * Keeps the evidence that a disk is the one that its member used last. A run is the time from one start of a member to its end.
  * `RUNS` lists this member's runs, and `SEEN` has the newest run of each peer. A disk that lacks a run that a peer has seen is
- * empty, or is a copy. node/integrity/DESIGN.md has the rules.
+ * empty, or is a copy. node/admission/DESIGN.md has the rules.
  */
 import { join } from "node:path";
 import { crc32 } from "node:zlib";

@@ -1,6 +1,6 @@
 /**
  * Counts quorums if some members are suspended, which means that they have forgotten votes or entries. A suspended member counts
- * only if every voter agrees. That applies to elections, commits, and reads alike. node/integrity/DESIGN.md explains why this is
+ * only if every voter agrees. That applies to elections, commits, and reads alike. node/admission/DESIGN.md explains why this is
  * safe.
  */
 import type { Core, LeaderRole } from "./core.ts";

@@ -1,4 +1,4 @@
-/** The import order of the folders, explained in node/DESIGN.md. A change of this table must change that file too. */
+/** Declares which folders may import which, and checks every import. */
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { type SourceFile, importsOf, readTree, resolveImport } from "./scan.ts";
