@@ -131,6 +131,10 @@ export const WAIT_REASONS = {
   AwaitStatefulSet: info("The StatefulSet is being recreated while its pods keep running."),
   AwaitSurvivor: info("The survivor of a recovery does not answer yet.", UNHEALTHY),
   AwaitTrust: info("A member does not have the expected certificate authorities yet."),
+  AwaitUsers: info(
+    "A restore waits up to ten minutes for the operator to remove deleted users from the restored data.",
+    "If the wait times out, the restore completes with a warning in its message. In that case, check the users of the cluster.",
+  ),
   AwaitVolumes: info(
     "Volumes are being resized or get other attributes. Members keep their quota until every volume has grown.",
     "If it takes long, look at the events of the claim that the message names.",

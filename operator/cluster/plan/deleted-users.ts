@@ -1,7 +1,4 @@
-/**
- * Removes deleted users that a restore of older data has brought back. This decision precedes the steps of a restore, so the
- * users are gone when the restore ends.
- */
+/** Removes deleted users that a restore of older data has brought back. A restore waits for this before it ends. */
 import type { Action } from "../model/action.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 

@@ -10,7 +10,7 @@ import { type DataSource, isBeforeStop, type Operation } from "../model/journal.
 import type { ObservedState } from "../model/observed-state.ts";
 import { podName } from "../model/names.ts";
 import { isOverdue, isTerminating } from "../model/kube-types.ts";
-import { type OperationStart, finish, proceed } from "../model/step.ts";
+import { type OperationStart, finish, isLate, proceed } from "../model/step.ts";
 import { type ClusterView, slotOf } from "../model/cluster-view.ts";
 import { describePod } from "./pod-diagnosis.ts";
 import { planSnapshotCheck, stopMembers } from "./restore-check.ts";
@@ -130,9 +130,28 @@ function planRestoredStart(
     const why = first === null ? "it has no pod" : describePod(view, first);
     return wait("AwaitSeed", `${firstMemberOf(view)} does not serve the restored data yet: ${why}`);
   }
-  return finish(
-    view,
-    "Done",
-    `restored cluster ${restored.clusterId} at revision ${restored.revision}`,
-  );
+  const result = `restored cluster ${restored.clusterId} at revision ${restored.revision}`;
+  return planRestoreEnd(view, operation, result);
+}
+
+/**
+ * Waits until `planDeletedUsers` has removed the deleted users. The wait ends at the step's deadline, because nothing can
+ * interrupt a restore, and the restored data may require a root password that the operator does not have.
+ */
+function planRestoreEnd(
+  view: ClusterView,
+  operation: Operation<"Restore">,
+  result: string,
+): Action {
+  const deleted = view.observed.orphanedUsers?.deleted;
+  if (deleted?.length === 0) return finish(view, "Done", result);
+  if (operation.step !== "RemoveUsers") return proceed(view, operation, { step: "RemoveUsers" });
+  const why =
+    deleted === undefined
+      ? "the operator cannot read the users and roles in the restored data"
+      : `the operator cannot remove ${deleted.join(", ")} from the restored data`;
+  const warning = `deleted users may have access again, because ${why}`;
+  return isLate(view, operation)
+    ? finish(view, "Done", `${result}, but ${warning}`)
+    : wait("AwaitUsers", warning);
 }

@@ -64,8 +64,20 @@ async function restore(sandbox: Sandbox, from: object = FILE): Promise<string[]>
   };
   sandbox.task("back", { restore: { from, acknowledgeDataLoss: true } });
   const isComplete = (): boolean => sandbox.taskStatus("back")?.phase === "Complete";
-  await sandbox.time.until("the restore is complete", 10 * MINUTE, isComplete);
+  await sandbox.time.until("the restore is complete", 15 * MINUTE, isComplete);
   return users ?? assert.fail("the operation has not ended");
+}
+
+/** Restores a backup that has the deleted user "web". One call to the members fails for the given time. */
+async function restoreDeletedUser(sandbox: Sandbox, failing: string, ms: number): Promise<void> {
+  await createUser(sandbox, "web");
+  backUp(sandbox);
+  await deleteUser(sandbox, "web");
+  const end = sandbox.time.wall() + ms;
+  sandbox.onCall = async (call) => {
+    if (call === failing && sandbox.time.wall() < end) throw new Error("deadline exceeded");
+  };
+  await restore(sandbox);
 }
 
 describe("a restore", () => {
@@ -86,6 +98,25 @@ describe("a restore", () => {
       assert.deepEqual(sandbox.cluster.status?.orphanedUsers, ["again", "retained", "unrecorded"]);
     };
     await settled(1, scene, ONE);
+  });
+
+  for (const failing of ["roles", "rolesOf web", "removeUser web"])
+    it(`is not complete while the call ${failing} fails`, async () => {
+      const scene = async (sandbox: Sandbox): Promise<void> => {
+        await restoreDeletedUser(sandbox, failing, 3 * MINUTE);
+        assert.deepEqual(usersOf(sandbox), []);
+        assert.doesNotMatch(sandbox.taskStatus("back")?.message ?? "", /deleted users/);
+      };
+      await settled(6, scene, ONE);
+    });
+
+  it("ends with a warning if the users cannot be read for ten minutes", async () => {
+    const scene = async (sandbox: Sandbox): Promise<void> => {
+      await restoreDeletedUser(sandbox, "roles", 11 * MINUTE);
+      assert.match(sandbox.taskStatus("back")?.message ?? "", /deleted users may have access/);
+      await sandbox.time.until("it is removed", 2 * MINUTE, () => usersOf(sandbox).length === 0);
+    };
+    await settled(7, scene, ONE);
   });
 
   it("keeps a user that a person has made under the name of a deleted one", async () => {
