@@ -34,11 +34,12 @@ export const OPERATIONS = {
   },
   RemoveMember: {
     means:
-      "The member with the highest number leaves, because spec.replicas is lower or it was an additional member.",
+      "The member with the highest number is removed, because spec.replicas was lowered or an additional member is no longer needed.",
     traits: ["transferIsOptional", "changesMembers"],
   },
   ReplaceMember: {
-    means: "A member leaves with its disk, and an empty one takes its place.",
+    means:
+      "A member is removed and its volume is deleted. A member with an empty volume takes its place.",
     traits: ["changesMembers"],
   },
   RecreatePod: {
@@ -47,11 +48,11 @@ export const OPERATIONS = {
   },
   Roll: {
     means:
-      "Pods get a new template, one at a time. They restart, unless only CPU and memory change.",
+      "Pods get a new template, one at a time. Each pod restarts, unless only CPU and memory change.",
     traits: ["disruptive", "transferIsOptional"],
   },
   GrowVolumes: {
-    means: "The StatefulSet is recreated for other volumes; its pods keep running.",
+    means: "The StatefulSet is recreated with a new volume claim template. The pods keep running.",
     traits: ["disruptive"],
   },
   Hibernate: {
@@ -63,11 +64,11 @@ export const OPERATIONS = {
     traits: ["startsOrStops"],
   },
   RepairSpace: {
-    means: "The alarm NOSPACE is repaired: compaction, then defragmentation.",
+    means: "The operator compacts and defragments the database to clear the alarm NOSPACE.",
     traits: [],
   },
   RepairCorruption: {
-    means: "The alarm CORRUPT is repaired: the data of all members is compared.",
+    means: "The operator compares the data of all members to clear the alarm CORRUPT.",
     traits: [],
   },
   Defragment: {
@@ -75,19 +76,19 @@ export const OPERATIONS = {
     traits: [],
   },
   MoveLeader: {
-    means: "A QuorateTask moves the leadership.",
+    means: "A QuorateTask transfers the leadership to another member.",
     traits: [],
   },
   Downgrade: {
-    means: "A QuorateTask allows the previous minor version.",
+    means: "A QuorateTask allows a downgrade to the previous minor version.",
     traits: [],
   },
   RecoverQuorum: {
-    means: "A QuorateTask continues with the data of one member.",
+    means: "A QuorateTask recovers the cluster from the data of one member.",
     traits: ["startsOrStops", "changesMembers", "replacesData", "discardsDisks"],
   },
   MovePeers: {
-    means: "Members get new peer URLs, on the way to TLS or away from it.",
+    means: "Members get new peer URLs, because TLS is being turned on or off.",
     traits: ["disruptive"],
   },
   RotateAuthority: {

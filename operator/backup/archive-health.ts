@@ -53,7 +53,7 @@ export function archiveState(facts: ArchiveFacts): ArchiveState {
 const OF_MEMBERS: ReadonlySet<string> = new Set(["ClusterUnavailable", "Interrupted", "Failed"]);
 
 const RESTS = {
-  Hibernating: "spec.replicas is 0: nothing changes, and nothing is stored",
+  Hibernating: "spec.replicas is 0: the data does not change, so nothing is archived",
   Following: "archiving starts when this cluster begins to accept writes",
   NotBegun: "archiving starts once the cluster has been created or recovered",
   Restoring: "the archive's pod is stopped, so that the restore can use its volume",

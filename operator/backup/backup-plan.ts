@@ -68,7 +68,7 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
     const created = Date.parse(backup.metadata.creationTimestamp ?? "");
     const seconds = deadlineSecondsOf(spec);
     return now - created > seconds * 1000
-      ? failed(facts, reason, `could not begin within ${seconds} s: ${message}`)
+      ? failed(facts, reason, `the backup could not begin within ${seconds} s: ${message}`)
       : waiting(facts, reason, message);
   }
   const template = jobTemplateOf(cluster, cluster.spec.podTemplate);

@@ -62,7 +62,7 @@ async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise
     return {
       kind: "missing",
       reason: "BackupNotFound",
-      message: `there is no QuorateBackup ${name}: create it, or name the file in its store`,
+      message: `there is no QuorateBackup ${name}: create it, or specify the store and the path of the backup file`,
     };
   const { metadata, status } = backup;
   switch (metadata.deletionTimestamp === undefined ? status?.phase : "Deleting") {

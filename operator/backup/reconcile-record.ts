@@ -47,11 +47,13 @@ function recordedStatus(
   const hasData = result?.phase === "Complete";
   const phase = hasData ? "Complete" : "Failed";
   const { completedAt = timeText(now), message: failure = "" } = result ?? {};
-  const ended = hasData ? "contains the data" : `failed (${failure})`;
+  const ended = hasData
+    ? `It contains the data as of ${completedAt}`
+    : `The original failed (${failure}) at ${completedAt}`;
   const what =
     result === undefined
       ? "is a copy of a backup whose result is unknown"
-      : `was created again, and ${ended} as of ${completedAt}`;
+      : `was created again. ${ended}`;
   const message = `no new snapshot was taken: this backup ${what}. To back up the current data, create a backup with another name`;
   return statusOf({ backup, now }, { ...result, phase, message, completedAt }, NOT_REPEATED);
 }

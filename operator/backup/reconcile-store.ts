@@ -74,7 +74,7 @@ async function checkStore(
       ? "the Job's environment"
       : `the ServiceAccount ${serviceAccountName}`;
   // Whether the Jobs' own credentials work cannot be checked from here.
-  const notSeen = `its credentials come from ${origin}, so only a backup shows whether they are valid`;
+  const notSeen = `the credentials come from ${origin}, so only a backup shows whether they are valid`;
   try {
     const target = await targetOf(kube, namespace, place);
     if (target === null) return unseen(notSeen);

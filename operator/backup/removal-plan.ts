@@ -79,7 +79,7 @@ function planDeleteJob(facts: ObservedBackup, { job, pods }: ObservedJob): Backu
       return deleting(facts, `the stored file is being deleted${note}`, action);
     }
     case "failed": {
-      const message = `the stored file could not be deleted: ${outcome.message}. It will be retried; to leave the file behind, set the annotation ${ABANDON_FILE}=true`;
+      const message = `the stored file could not be deleted: ${outcome.message}. The operator will try again. To leave the file behind, set the annotation ${ABANDON_FILE}=true`;
       return facts.now - failedAt(job, pods) < AGAIN_MS
         ? deleting(facts, message)
         : deleting(facts, message, { kind: "deleteJob", job, leavesPods: true });

@@ -170,7 +170,11 @@ function waiting(
   const activeDeadlineSeconds = deadlineSecondsOf(backup.spec);
   const created = Date.parse(backup.metadata.creationTimestamp ?? "");
   if (now - created > activeDeadlineSeconds * 1000)
-    return failed(facts, reason, `could not begin within ${activeDeadlineSeconds} s: ${message}`);
+    return failed(
+      facts,
+      reason,
+      `the backup could not begin within ${activeDeadlineSeconds} s: ${message}`,
+    );
   const status = statusOf(facts, { phase: "Pending", message }, reason);
   return { status, action: NONE, afterMs: LOOK_MS };
 }

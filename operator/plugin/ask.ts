@@ -100,7 +100,7 @@ export const ASK_COMMANDS = [
   command({
     words: "move-leader",
     usage: "CLUSTER [MEMBER]",
-    help: "transfers the leadership to the given member, or to the most suitable one",
+    help: "transfers the leadership to the given member, or by default to the most up-to-date member",
     rejects: ["to"],
     async run(session, flags, [name, to]) {
       await runTask(session, flags, name, "move-leader", {
@@ -121,7 +121,7 @@ export const ASK_COMMANDS = [
   command({
     words: "replace",
     usage: "CLUSTER MEMBER",
-    help: "removes a member with its disk and adds an empty one in its place",
+    help: "removes a member, deletes its volume, and adds a member with an empty volume in its place",
     async run(session, flags, [name, member]) {
       await runTask(session, flags, name, "replace", { replaceMember: { member } });
     },

@@ -21,7 +21,7 @@ const RECONCILE_MS = 10_000;
 export const CANCEL_COMMAND = command({
   words: "cancel",
   usage: "CLUSTER [TASK]",
-  help: "deletes a QuorateTask, by default the one that runs, and reports whether that was in time",
+  help: "cancels a QuorateTask (by default the running task), and reports whether its operation could be stopped",
   async run(session, flags, [cluster, named]) {
     await clusterOf(session, cluster);
     const task = await chooseTask(session, cluster, named);

@@ -6,25 +6,29 @@ import * as flag from "../../src/process/flag.ts";
 import type { Session } from "./session.ts";
 
 export const CONNECTION_FLAGS = {
-  namespace: flag.text(null, "namespace to use instead of the context's", {
+  namespace: flag.text(null, "namespace to use; defaults to the namespace of the context", {
     short: "n",
     placeholder: "NAMESPACE",
   }),
-  kubeconfig: flag.text(null, "file to use instead of $KUBECONFIG or ~/.kube/config", {
+  kubeconfig: flag.text(null, "kubeconfig file to use instead of $KUBECONFIG or ~/.kube/config", {
     placeholder: "FILE",
   }),
-  context: flag.text(null, "context to use instead of the kubeconfig's current one"),
+  context: flag.text(null, "kubeconfig context to use; defaults to the current context"),
 };
 
 export const GLOBAL_FLAGS = {
   ...CONNECTION_FLAGS,
-  "all-namespaces": flag.boolean(false, "with status, show the clusters in all namespaces", {
-    short: "A",
-  }),
-  output: flag.text(null, "json for machine-readable output; with report, the file to write", {
+  "all-namespaces": flag.boolean(
+    false,
+    "for the status command, list the clusters in all namespaces",
+    {
+      short: "A",
+    },
+  ),
+  output: flag.text(null, "output format (json); for the report command, the file to write", {
     short: "o",
   }),
-  "no-wait": flag.boolean(false, "return before the operator has finished"),
+  "no-wait": flag.boolean(false, "return at once, without waiting for the operator to finish"),
   timeout: flag.map(
     flag.text("10m", "how long to wait for the operator; a number means seconds", {
       placeholder: "DURATION",
@@ -39,7 +43,7 @@ export type Globals = flag.FlagValues<typeof GLOBAL_FLAGS>;
 
 /** These name a target, or data. */
 export const NAMING_FLAGS = {
-  to: flag.text(null, "the cluster to follow, instead of the one in the spec"),
+  to: flag.text(null, "the cluster to follow; defaults to the cluster in spec.follow"),
   backup: flag.text(null, "the QuorateBackup to restore", { placeholder: "BACKUP" }),
   at: flag.map(flag.text(null, "the time in the archive to go back to"), (text) =>
     new Date(parseTime("--at", text)).toISOString(),

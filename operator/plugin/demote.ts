@@ -15,7 +15,7 @@ const POLL_MS = 1_000;
 export const DEMOTE_COMMAND = command({
   words: "demote",
   usage: "CLUSTER [--to CLUSTER]",
-  help: "lets a cluster follow the one that has taken over from it, without copying the data",
+  help: "makes a former primary follow the cluster that has taken over, without copying the data",
   flags: { to: NAMING_FLAGS.to },
   async run(session, flags, [name]) {
     const cluster = await clusterOf(session, name);

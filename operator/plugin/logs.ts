@@ -13,7 +13,7 @@ export const LOGS_COMMAND = command({
   help: "prints the logs of the members",
   flags: {
     follow: flag.boolean(false, "keep printing new lines", { short: "f" }),
-    previous: flag.boolean(false, "the log before the last restart", { short: "p" }),
+    previous: flag.boolean(false, "print the logs from before the last restart", { short: "p" }),
     tail: flag.integer(null, "number of recent lines to print", { min: 1 }),
   },
   async run(session, flags, [cluster, member]) {

@@ -44,7 +44,7 @@ const OPERATOR_SELECTOR = "app.kubernetes.io/name=quorate-operator";
 export const REPORT_COMMAND = command({
   words: "report",
   usage: "CLUSTER [--output FILE]",
-  help: "collects objects, logs and the findings of doctor in one archive, without Secrets",
+  help: "collects objects, logs, and the output of the doctor command in one archive, without Secrets",
   async run(session, flags, [name]) {
     const cluster = await clusterOf(session, name);
     const report = new Report(session);

@@ -24,7 +24,7 @@ export const SHOW_COMMANDS = [
   command({
     words: "status",
     usage: "[CLUSTER]",
-    help: "shows the problems and the state of one cluster, or lists all in a namespace",
+    help: "shows the problems and the state of one cluster, or lists all clusters in a namespace",
     async run(session, flags, [name]) {
       if (name === undefined) {
         await listClusters(session, flags);

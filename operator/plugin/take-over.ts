@@ -11,13 +11,13 @@ export const TAKE_OVER_COMMANDS = [
   command({
     words: "follow",
     usage: "CLUSTER",
-    help: "shows how far a cluster is behind the one that it follows",
+    help: "shows how far a standby is behind the cluster that it follows",
     run: (session, _flags, [name]) => runFollow(session, name, ["status"]),
   }),
   command({
     words: "switch",
     usage: "CLUSTER [--max-freeze DURATION]",
-    help: "moves writes to a standby from the cluster that it follows, without data loss",
+    help: "makes a standby take over from the cluster that it follows, without data loss",
     flags: { "max-freeze": flag.text(null, "how long both clusters may reject writes") },
     rejects: ["to", "at", "revision"],
     run: (session, { "max-freeze": limit }, [name]) =>

@@ -52,22 +52,26 @@ const POSITIVE = { sign: "positive" } as const;
 const NAME_COLUMNS = 34;
 
 const FLAGS = {
-  "watch-namespaces": list("", "comma-separated list of namespaces to watch; empty: all"),
+  "watch-namespaces": list("", "comma-separated list of namespaces to watch; defaults to all namespaces"),
   "leader-elect": boolean(true, "reconcile only while this replica holds the leader election lease", { takesWord: true }),
-  "leader-election-namespace": text("", "namespace of the lease; empty: the operator's namespace"),
-  "leader-election-name": text("quorate-operator", "name of the lease"),
-  "leader-election-lease-duration": duration("15s", "how long other replicas wait after the last renewal they saw", POSITIVE),
+  "leader-election-namespace": text("", "namespace of the leader election lease; defaults to the operator's namespace"),
+  "leader-election-name": text("quorate-operator", "name of the leader election lease"),
+  "leader-election-lease-duration": duration(
+    "15s",
+    "how long other replicas wait for a renewal before they take the lease",
+    POSITIVE,
+  ),
   "leader-election-renew-deadline": duration("10s", "how long the leader tries to renew the lease before it exits", POSITIVE),
   "leader-election-retry-period": duration("2s", "time between two attempts to acquire or renew the lease", POSITIVE),
-  "metrics-host": text("", "listen address of probes and metrics; empty: all addresses"),
-  "metrics-port": integer(8080, "port of /livez, /readyz and /metrics", { min: 0, max: 65_535 }),
-  workers: integer(4, "objects of each kind that are reconciled at the same time", { min: 1, max: 100 }),
-  "image-repository": text("", "default image of members, without a tag; empty: the operator's image"),
-  "pull-default-image": boolean(false, `let members and Jobs pull ${DEFAULT_REPOSITORY}, which a mirror of yours serves`),
-  "cluster-domain": text("", "DNS domain of the Kubernetes cluster; empty: taken from /etc/resolv.conf"),
-  kubeconfig: text("", "kubeconfig file; empty: the pod's service account, or KUBECONFIG"),
-  context: text("", "context of the kubeconfig; empty: the current context"),
-  "log-level": choice(LEVELS, "info", LEVELS.join(", ")),
+  "metrics-host": text("", "address on which to serve probes and metrics; defaults to all addresses"),
+  "metrics-port": integer(8080, "port on which to serve /livez, /readyz and /metrics", { min: 0, max: 65_535 }),
+  workers: integer(4, "number of objects of each kind to reconcile at the same time", { min: 1, max: 100 }),
+  "image-repository": text("", "image repository for members, without a tag; defaults to the operator's image"),
+  "pull-default-image": boolean(false, `let members and Jobs pull ${DEFAULT_REPOSITORY}; set only if your own mirror serves it`),
+  "cluster-domain": text("", "DNS domain of the Kubernetes cluster; defaults to the domain in /etc/resolv.conf"),
+  kubeconfig: text("", "path to a kubeconfig file; defaults to the pod's service account, or KUBECONFIG"),
+  context: text("", "kubeconfig context to use; defaults to the current context"),
+  "log-level": choice(LEVELS, "info", `lowest level to log: ${LEVELS.join(", ")}`),
 };
 
 /** A whole number may be written in any way that JavaScript knows, such as 8.08e3. */

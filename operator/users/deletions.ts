@@ -23,7 +23,7 @@ export async function recordDeletion(
   if (record !== null && !isRecordOf(record, name))
     return blocked(
       "ForeignObject",
-      `the user ${user} was removed, but the operator cannot record that, because the ConfigMap ${record.metadata.name} belongs to another owner: delete the ConfigMap, or set deletionPolicy to Retain`,
+      `the user ${user} was removed, but the operator cannot record the deletion, because the ConfigMap ${record.metadata.name} belongs to another owner: delete the ConfigMap, or set deletionPolicy to Retain`,
     );
   const names = deletedUsersIn(record, name);
   if (!names.includes(user)) await writeRecord(kube, cluster, record, [...names, user]);

@@ -108,7 +108,7 @@ async function provide(
   if (rival !== undefined)
     return blocked(
       "NameTaken",
-      `the QuorateUser ${rival.metadata.name} already manages the user ${userName}: delete one of the two`,
+      `the QuorateUser ${rival.metadata.name} already manages the user ${userName}: delete one of the two QuorateUsers`,
     );
   const { endpoint, clusterID } = cluster.status ?? {};
   if (endpoint === undefined || clusterID === undefined)
@@ -137,7 +137,7 @@ async function provide(
     reason: enforced ? "CanLogIn" : NOT_ENFORCED,
     message: enforced
       ? `applications log in as ${userName} with the Secret ${subject.secretName}`
-      : `the cluster ${name} has authentication disabled, so every client has full access: set its spec.auth`,
+      : `the cluster ${name} has authentication disabled, so every client has full access: set spec.auth of the QuorateCluster`,
     needsUser: false,
     credentialID,
     certificateEnd: login.tls === null ? null : endOf(login.tls),
@@ -302,7 +302,7 @@ async function removeUser(admin: Admin | null, userName: string): Promise<Outcom
   if (admin === null)
     return waiting(
       "ClusterNotReady",
-      `the user ${userName} can be removed once the cluster runs: start it, or set deletionPolicy to Retain`,
+      `the user ${userName} can be removed once the cluster runs: start the cluster, or set deletionPolicy to Retain`,
     );
   try {
     await admin.removeUser({ name: userName, ownRole: roleOf(userName) });

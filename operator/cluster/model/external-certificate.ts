@@ -89,7 +89,7 @@ function missing(view: ClusterView, leaf: ManagedCertificate, secret: string): s
 function unknownCa(view: ClusterView, leaf: ManagedCertificate, secret: string): string {
   const isPublic = suppliedCa(view.observed, { ...leaf, isServer: false }) !== null;
   if (isPublic)
-    return `a public CA has signed the certificate in the Secret ${secret}: the members would accept any publicly issued certificate as a peer's. ${REMEDIES.useOwnCa()}`;
+    return `a public CA has signed the certificate in the Secret ${secret}. The members would accept any client with a publicly issued certificate as a peer. ${REMEDIES.useOwnCa()}`;
   if (!isByCertManager(view, leaf)) return missing(view, leaf, secret);
   return `the issuer of the Secret ${secret} does not return its CA: ${REMEDIES.nameCaSecret(leaf.side)}`;
 }

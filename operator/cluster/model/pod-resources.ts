@@ -131,7 +131,7 @@ export function pendingResize({ metadata, status }: Pod): string | null {
   const pending = resizeCondition(status?.conditions);
   if (pending !== null) return pending.message ?? pending.reason ?? "";
   const isSeen = (status?.observedGeneration ?? 0) >= (metadata.generation ?? 0);
-  return isSeen ? null : "the kubelet has not seen it yet";
+  return isSeen ? null : "the kubelet has not seen the change yet";
 }
 
 function resizeCondition(conditions: readonly Condition[] = []): Condition | null {

@@ -7,12 +7,13 @@ import { CONTAINER } from "./names.ts";
 export const REMEDIES = {
   raiseMemory: (): string => `raise the memory of the container ${CONTAINER} in spec.podTemplate`,
   raiseHeap: (): string =>
-    `set a larger heap with the variable NODE_OPTIONS=--max-old-space-size=MIB of the container ${CONTAINER} in spec.podTemplate, and keep its memory limit at twice that or more`,
+    `enlarge the heap (in spec.podTemplate, set NODE_OPTIONS=--max-old-space-size=MIB for the container ${CONTAINER}, with a memory limit of at least twice the heap)`,
   shrinkKeys: (): string => "delete keys and compact",
-  deleteKeys: (): string => "delete keys; the operator then compacts, and repeats the repair",
+  deleteKeys: (): string =>
+    "delete keys. The operator then compacts the database, and repeats the repair",
   removeOtherFiles: (): string => "remove other files from the volume",
   deletePrefixKeys: (): string => "delete keys with that prefix",
-  raiseReachedLimit: (): string => "raise its size in spec.server.prefixLimits",
+  raiseReachedLimit: (): string => "raise the limit in spec.server.prefixLimits",
   bringBackMembers: (): string =>
     "bring back the members that the Degraded condition names, and keep their volumes",
   renewCertificate: (secret: string): string => `renew the certificate in the Secret ${secret}`,
@@ -41,19 +42,20 @@ export const REMEDIES = {
   restoreIntoNewCluster: (): string => "restore a backup into a new cluster",
   restoreBackup: (): string => "restore a backup with a QuorateTask",
   deleteForeignClaims: (): string => "delete the claims that you do not need, and their pods",
-  deleteRetainedClaim: (): string => "delete the claim and its pod if you do not need them",
+  deleteRetainedClaim: (): string => "delete the claim and its pod if you do not need the data",
   deleteForeignObject: (): string => "delete or rename it",
   restoreJournal: (): string => "restore the ConfigMap",
-  deleteJournal: (): string => "delete it",
-  removeStranger: (): string => "Remove it with quorate ctl member remove if you do not need it",
+  deleteJournal: (): string => "delete it so that the operator rebuilds the journal",
+  removeStranger: (): string =>
+    "If you do not need that member, remove it with quorate ctl member remove",
   createReplaceTask: (): string => "create a replaceMember QuorateTask",
   replaceWrongMembers: (): string =>
-    "replace the wrong members with QuorateTasks while a correct member leads, since replacements copy the leader's data",
+    "replace the members that have wrong data, using QuorateTasks. A replacement copies the leader's data, so make sure that the leader has the correct data",
   addMembers: (): string => "add members first",
-  renameTask: (): string => "To run it, create a task with another name",
+  renameTask: (): string => "To run the task, create it with another name",
   allowRepeat: (annotation: string): string =>
     `delete it and create it from a manifest with the annotation ${annotation}: "true"`,
-  addPassword: (): string => "add it; authentication settings do not change until you do",
+  addPassword: (): string => "add that key. Until then, the authentication settings do not change",
   correctSpec: (): string => "Correct or revert the spec",
   retryRollout: (annotation: string): string =>
     `retry by changing the value of the annotation ${annotation}`,
@@ -61,15 +63,14 @@ export const REMEDIES = {
   allowDowngrade: (): string => "first create a downgrade QuorateTask for that version",
   convertStores: (format: string): string =>
     `set store-format to "${format}" in spec.server.extraArgs`,
-  removeFormatFlag: (): string => "remove it from spec.server.extraArgs",
-  setVersion: (): string => "set spec.version to it",
+  removeFormatFlag: (): string => "remove that flag from spec.server.extraArgs",
+  setVersion: (): string => "set spec.version to that version",
   useLayout: (layouts: string): string => `use ${layouts}`,
-  correctTimeZone: (): string => "correct the name; no update window opens until you do",
-  raisePrefixLimit: (): string =>
-    'use a size such as "100Mi"; the prefix has no limit until you do',
+  correctTimeZone: (): string => "correct the name. Until then, no update window opens",
+  raisePrefixLimit: (): string => 'use a size such as "100Mi". Until then, the prefix has no limit',
   restartPods: (): string => "delete the pods one at a time",
   refusePlaintext: (url: string): string =>
-    `move them to ${url}, then remove unsafe.acceptPlaintext`,
+    `move these clients to ${url}, then remove unsafe.acceptPlaintext`,
   useOwnCa: (): string => "Use a CA of your own for spec.tls.peer.issuer",
   nameCaSecret: (side: string): string =>
     `store the CA certificate in a Secret as ca.crt, and reference that Secret in spec.tls.${side}.issuer.certManager.caSecretRef`,
@@ -88,11 +89,11 @@ export const REMEDIES = {
     "If the driver cannot change a volume in use, delete the pods one at a time",
   followAnother: (): string => "specify another cluster",
   createFollowed: (): string => "create it",
-  addSecretKeys: (): string => "add it",
+  addSecretKeys: (): string => "add the missing keys to the Secret",
   correctFollow: (): string => "Correct spec.follow; the operator retries every few minutes",
-  demote: (): string => "let it follow the other one: kubectl quorate demote",
+  demote: (): string => "run kubectl quorate demote to make it follow the other cluster",
   growToThree: (): string => "set spec.replicas to 3",
-  replaceEach: (): string => "replace each of them with kubectl quorate replace",
+  replaceEach: (): string => "replace each of these members with kubectl quorate replace",
   recoverQuorum: (survivor: string): string =>
     `create a recoverQuorum QuorateTask with survivor ${survivor} and acknowledgeDataLoss`,
   recoverCommand: (cluster: string, namespace: string, survivor: string): string =>
@@ -100,7 +101,7 @@ export const REMEDIES = {
   recoverWithAnother: (): string => "Recover with another survivor",
   beginEmpty: (journal: string): string => `delete the ConfigMap ${journal} to begin without data`,
   acceptChange: (): string => "Change the spec to match the object",
-  exemptObject: (): string => "exempt the object",
+  exemptObject: (): string => "exempt the object from that webhook or controller",
   installGatewayApi: (): string => "install Gateway API 1.5 or newer, which provides TLSRoute v1",
   addHostName: (): string => "add a DNS name to hostNames",
 } as const;

@@ -98,12 +98,15 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   if (pod === null && claim !== null && isTerminating(claim))
     return wait(
       "AwaitDiskGone",
-      `the claim ${claim.metadata.name} is still being deleted, and ${slot.name} starts with a new one`,
+      `the claim ${claim.metadata.name} is still being deleted. After that, ${slot.name} starts with a new claim`,
     );
   if (pod === null) return wait("AwaitPod", `${slot.name} has no pod yet`);
   const [other] = view.learners;
   if (other !== undefined)
-    return wait("AwaitLearner", `there is another learner: ${other.peerUrls.join(", ")}`);
+    return wait(
+      "AwaitLearner",
+      `${slot.name} cannot join while there is another learner: ${other.peerUrls.join(", ")}`,
+    );
   const file = bootFileOf(view, slot.name);
   if (file.ticket !== null || file.fence !== null)
     return write(view, { boot: withBootFile(view.journal, slot.name, null) });
@@ -168,7 +171,7 @@ function planPromotion(
   if (healthyVoters(view) + 1 < quorumOf(voters))
     return wait(
       "AwaitQuorum",
-      `with ${slot.name} as a voter, ${quorumOf(voters)} healthy members are needed`,
+      `${slot.name} cannot be promoted yet, because the quorum would then need ${quorumOf(voters)} healthy members`,
     );
   return { kind: "memberPromote", id };
 }

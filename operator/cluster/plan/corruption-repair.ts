@@ -108,7 +108,7 @@ function compareHistories(
     return finish(
       view,
       "Failed",
-      `the members have different histories, and no majority has the same one: ${[...groups.values()].map((group) => group.map(({ name }) => name).join(" and ")).join(" against ")}. ` +
+      `the members have different histories, and no history has a majority: ${[...groups.values()].map((group) => group.map(({ name }) => name).join(" and ")).join(" against ")}. ` +
         `Either ${REMEDIES.restoreBackup()}, or ${REMEDIES.replaceWrongMembers()}`,
     );
   const divergent = members.find((slot) => !largest.includes(slot));
@@ -136,7 +136,7 @@ function planDivergentMember(
   if (alarm === undefined)
     return wait(
       "AwaitQuorum",
-      `${divergent.name} differs from the majority, and will be replaced when the other members are healthy`,
+      `the data of ${divergent.name} differs from the majority. ${divergent.name} will be replaced when the other members are healthy`,
     );
   const id = divergent.member?.id ?? null;
   return operation.divergentId === id

@@ -69,5 +69,5 @@ function reasonNotToFence(view: ClusterView, name: string): string | null {
   if (slot.member.isLearner) return "it has not joined yet";
   return view.voters.length >= 3 && canRestart(view, slot)
     ? null
-    : "without it, too few members are healthy for a quorum";
+    : "too few of the other members are healthy for a quorum";
 }

@@ -70,7 +70,7 @@ export function whyUnreadable(
   for (const { name, boot } of slots) {
     const { store, protocol } = boot?.needs ?? reads;
     if (protocol > reads.protocol)
-      return `${build.image} speaks peer protocol ${reads.protocol}, but the log of ${name} has entries that need ${protocol}`;
+      return `${build.image} speaks peer protocol ${reads.protocol}, but the log of ${name} has entries that need protocol ${protocol}`;
     if (store > reads.store)
       return `${build.image} cannot read store format ${store}, which ${name} has: ${REMEDIES.convertStores(String(reads.store))}`;
   }

@@ -35,7 +35,7 @@ export function planFrozen(view: ClusterView): Action | null {
 
 /** `rest`: what comes of it. */
 export function frozenWait(rest: string): Wait {
-  const what = "another cluster has taken over, or is about to: this one takes no writes";
+  const what = "another cluster has taken over, or is about to. This cluster takes no writes";
   return wait("Frozen", `${what}, and ${rest}`, LOOK_MS);
 }
 

@@ -61,7 +61,7 @@ export function deletedClaimsWait(view: ClusterView): Wait | null {
   const first = voters === 1 ? `${REMEDIES.growToThree()}, then ` : "";
   const next = isManual
     ? `Repairs are manual: ${first}${REMEDIES.replaceEach()}`
-    : "The operator replaces them one at a time, while there is a quorum and room for a new pod";
+    : "The operator replaces these members one at a time, as long as there is a quorum and room for a new pod";
   const message =
     `the claims of ${deleted.map(({ name }) => name).join(", ")} are being deleted, and their data will be lost when their pods stop: ` +
     `do not delete these pods or drain their nodes. ${next}`;

@@ -36,8 +36,8 @@ function planOtherHistory({ slots }: ClusterView): Action | null {
   if (slot === undefined) return null;
   return stalled(
     "DataLost",
-    `the other members have continued from older copies of their disks, without writes that only ${slot.name} has. Copy its ` +
-      `volume if you need them, then ${REMEDIES.createReplaceTask()}`,
+    `the other members have continued from older copies of their disks, and lack writes that only ${slot.name} has. ` +
+      `If you need these writes, copy the volume of ${slot.name}. Then ${REMEDIES.createReplaceTask()}`,
   );
 }
 

@@ -65,7 +65,7 @@ function describeNode(view: ClusterView, slot: MemberSlot, pod: Pod): string {
   const cluster = view.observed.cluster.metadata.name;
   const others =
     slot.member !== null && canRemove(view, slot)
-      ? `. To replace it with an empty member: ${REMEDIES.replaceMember(cluster, name)}`
+      ? `. To replace ${name} with an empty member, run ${REMEDIES.replaceMember(cluster, name)}`
       : "";
   if (view.observed.readyNodes.has(node))
     return `the node ${node} has not stopped the deleted pod ${name}: see kubectl describe pod ${name}${others}`;

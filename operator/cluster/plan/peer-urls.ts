@@ -39,7 +39,7 @@ export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePee
   const { observed, journal } = view;
   if (next !== null && (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation)
     return finish(view, "Abandoned", "the spec has changed");
-  if (next === null) return finish(view, "Done", `every member has a peer URL with ${scheme}`);
+  if (next === null) return finish(view, "Done", `the peer URL of every member uses ${scheme}`);
   return (
     awaitHealthy(view, next) ??
     awaitBackup(view) ??

@@ -18,7 +18,7 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   const { pod, boot } = slot;
   if (pod === null) return `it has no pod${rejectionOf(view, slot)}`;
   if (isOverdue(pod, view.observed.now))
-    return `its pod was deleted, and ${pod.spec?.nodeName ?? "its node"} has not confirmed that it has stopped`;
+    return `its pod was deleted, and ${pod.spec?.nodeName ?? "its node"} has not confirmed that the pod has stopped`;
   if (isOnSilentNode(view, slot)) return `its node ${pod.spec?.nodeName ?? ""} does not answer`;
   if (isTerminating(pod)) return "its pod is being deleted";
   if (isFencedByUser(view.journal, slot.name))
@@ -45,7 +45,7 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
     if (silent?.known === false) return `it is running, but a request to it failed: ${silent.why}`;
     return view.memberList === null
       ? "it is running, but the operator cannot read the member list"
-      : "it is running, but is behind";
+      : "it is running, but is behind the leader";
   }
   if (
     boot?.phase === "AwaitingTicket" &&
@@ -64,7 +64,7 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
 /** Continues a sentence which says that the member has no pod; empty if no cause is known. */
 export function rejectionOf({ observed }: ClusterView, { name }: MemberSlot): string {
   const error = observed.rejectedPods.get(name);
-  return error === undefined ? "" : `, because Kubernetes rejects it: ${error}`;
+  return error === undefined ? "" : `, because Kubernetes rejects the pod: ${error}`;
 }
 
 function lastOutput(message: string | undefined): string {

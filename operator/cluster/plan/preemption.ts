@@ -85,7 +85,7 @@ export function planRepairPreemption(
     planReplacementStart(view);
   const urgent = repair?.kind === "journal" ? repair.document.operation : null;
   if (urgent == null || subjectOf(urgent) === subjectOf(operation)) return null;
-  const why = `${urgent.type} is more urgent; the operation was waiting: ${message}`;
+  const why = `${urgent.type} is more urgent than this operation, which was waiting: ${message}`;
   return interrupt(view, operation, "otherWork", why);
 }
 

@@ -87,7 +87,7 @@ export function failedRolloutMessage(view: ClusterView): string | null {
   const kept =
     left.length === 0
       ? ""
-      : ` Not rolled back: ${left.join(", ")}, since ${lastGood.pinned.version} may not be able to read the data there.`;
+      : ` Not rolled back: ${left.join(", ")}. Version ${lastGood.pinned.version} may not be able to read the data of these members.`;
   return `${failed.message}. Pods use the last good template.${kept} ${REMEDIES.correctSpec()}, or ${REMEDIES.retryRollout(RETRY_ANNOTATION)}`;
 }
 

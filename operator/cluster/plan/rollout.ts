@@ -121,7 +121,11 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
     });
   // It began outside a window, which only restarts need.
   if (operation.resizeFrom !== undefined && !mayRestartNow(view))
-    return finish(view, "Abandoned", `${next.name} must restart, in the next update window`);
+    return finish(
+      view,
+      "Abandoned",
+      `${next.name} must restart, and has to wait for the next update window`,
+    );
   // A store may have been converted since the spec was accepted, for example while the rollout waited for its window.
   const unreadable = whyUnreadable(view.journal, templateSource(view.journal), [next]);
   if (unreadable !== null)
@@ -273,13 +277,16 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
       60_000,
     );
   if (!canRestart(view, next))
-    return wait("AwaitQuorum", `the cluster needs ${next.name} for its quorum`);
+    return wait(
+      "AwaitQuorum",
+      `the cluster needs ${next.name} for its quorum, so ${next.name} cannot restart yet`,
+    );
   // With a local volume, its next pod could start nowhere.
   const node = next.pod?.spec?.nodeName ?? "";
   if (view.voters.length < 3 && observed.cordonedNodes.has(node))
     return wait(
       "AwaitQuorum",
-      `the cluster needs ${next.name} for its quorum, and its node ${node} is cordoned`,
+      `the cluster needs ${next.name} for its quorum, and ${next.name} is on the node ${node}, which is cordoned`,
     );
   return null;
 }

@@ -88,7 +88,7 @@ export function planSpaceRepairStep(
   const [alarm] = spaceAlarms(view);
   if (alarm === undefined)
     return view.observed.alarms.known
-      ? finish(view, "Done", "there is space again")
+      ? finish(view, "Done", "the database has free space again")
       : wait("AwaitAlarms", `the alarms cannot be read: ${view.observed.alarms.why}`);
   const lost = lostMember(view);
   if (lost !== null) return finish(view, "Abandoned", `${lost.name} must be replaced first`);
@@ -189,9 +189,9 @@ export function spaceRefusal(view: ClusterView): string | null {
     const { windows = [], timeZone } = view.spec.update;
     return isWindowOpen(windows, timeZone, view.observed.now)
       ? null
-      : `the members get the larger quota only in the next update window. To end this sooner, ${REMEDIES.restartPods()}`;
+      : `the members get the larger quota only in the next update window. To apply the quota sooner, ${REMEDIES.restartPods()}`;
   }
-  return `live data fills the database: ${spaceRemedy(view)}. Or ${REMEDIES.deleteKeys()}`;
+  return `live data fills the database: ${spaceRemedy(view)}. Alternatively, ${REMEDIES.deleteKeys()}`;
 }
 
 /** A quota that the spec names does not follow the volumes. */

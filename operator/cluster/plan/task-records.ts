@@ -81,7 +81,9 @@ function suspicionOf(view: ClusterView, task: QuorateTask): string | null {
   const mark = metadata.annotations?.[ACCEPTED_ANNOTATION];
   // A copy with another name is a new request.
   if (mark?.startsWith(`${metadata.name}/`) === true)
-    return mark === markOf(view, task) ? LOST : "this task is a copy of one that may have run";
+    return mark === markOf(view, task)
+      ? LOST
+      : "this task is a copy of a task that may have run already";
   if (mark === undefined && metadata.labels?.[VELERO_LABEL] !== undefined)
     return "Velero has restored this task, which may have run already";
   // The API server gives every object a default status, so only the phase shows that an operator has seen this one.

@@ -184,7 +184,11 @@ export function planTask(view: ClusterView): Action | null {
     if (refusal !== null) return refuse(view, task, refusal);
     return begin(view, { type: "Downgrade", step: "Enable", version }, {}, key);
   }
-  return refuse(view, task, "this operator does not know the task: upgrade the operator");
+  return refuse(
+    view,
+    task,
+    "this operator does not support the action of this task: upgrade the operator",
+  );
 }
 
 /** Ends a task that cannot be started. */
@@ -247,7 +251,11 @@ export function planMoveLeaderStep(view: ClusterView, operation: Operation<"Move
   if (targetId === undefined) return finish(view, "Failed", `${operation.member} is not a member`);
   if (target !== null && (target.isImpaired || isDistant(target))) {
     const why = target.isImpaired ? "impaired" : "far from its peers";
-    return finish(view, "Failed", `${target.name} is ${why}, and would give leadership away`);
+    return finish(
+      view,
+      "Failed",
+      `${target.name} is ${why}, and would transfer the leadership to another member`,
+    );
   }
   return { kind: "moveLeader", from: leader.name, targetId };
 }
@@ -258,7 +266,7 @@ function refuseDowngrade(from: string, to: string): string | null {
   const [major, minor] = majorMinorOf(to);
   return major === oldMajor && minor === oldMinor - 1
     ? null
-    : `${to} is not in the minor version before ${from}`;
+    : `${to} is not in the minor version before ${from}. A downgrade goes back exactly one minor version`;
 }
 
 /**

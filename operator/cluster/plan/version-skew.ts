@@ -30,7 +30,7 @@ export function refuseVersionSkew(view: ClusterView, wanted: string): string | n
   for (const { name } of slots) {
     const far = left[name]?.find((version) => Math.abs(minorOf(wanted) - minorOf(version)) > 1);
     if (far !== undefined)
-      return `spec.version ${wanted} skips a minor version for ${name}, which may still run ${far}: it is accepted when every member runs ${journal.pinned.version}`;
+      return `spec.version ${wanted} skips a minor version for ${name}, which may still run ${far}. The new version is accepted when every member runs ${journal.pinned.version}`;
   }
   return null;
 }

@@ -66,7 +66,11 @@ export function planVolumeGrowthStep(
       ? wait("AwaitStatefulSet", "the StatefulSet is being recreated while its pods keep running")
       : { kind: "orphanStatefulSet", uid: operation.statefulSetUid };
   }
-  return finish(view, "Done", `new volumes have ${view.spec.storage.size}`);
+  return finish(
+    view,
+    "Done",
+    `the StatefulSet was recreated, and new volumes have ${view.spec.storage.size}`,
+  );
 }
 
 /** Raises the quota once every volume has grown. Members restart with it. */

@@ -86,7 +86,8 @@ export function describeVolumeMove(view: ClusterView): string {
   if (view.journal.volumeMove === undefined)
     return `waiting for the cluster${obstacle === null ? "" : `: ${obstacle}`}`;
   const outdated = namesOf(onOutdatedVolumes(view));
-  if (awaitsProof(view)) return "an additional member is trying a new volume";
+  if (awaitsProof(view))
+    return "an additional member is joining, to test a volume with the new settings";
   const unbound = unboundText(view);
   if (unbound !== null) return unbound;
   return outdated === ""
@@ -135,7 +136,7 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   if (journal.surge?.isOver === true)
     return `the additional member ${slot.name} could not join with a new volume of ${classText(specOf(observed.cluster).storage)}: ${describePod(view, slot)}`;
   if (slot.claim !== null && !meets(slot.claim, specOf(observed.cluster).storage))
-    return `spec.storage no longer asks for a volume like that of the additional member ${slot.name}`;
+    return `spec.storage has changed, and no longer matches the volume of the additional member ${slot.name}`;
   const excess = excessDataText(view);
   if (excess !== null) return excess;
   const obstacle = obstacleOf(view);
@@ -166,7 +167,7 @@ function classText({ storageClassName }: { readonly storageClassName?: string })
 function excessDataText(view: ClusterView): string | null {
   const cramped = crampedMember(view);
   if (cramped !== undefined)
-    return `the data leave too little room on the new volume of ${cramped.name}: ${REMEDIES.makeDataFit()}`;
+    return `the data leaves too little room on the new volume of ${cramped.name}: ${REMEDIES.makeDataFit()}`;
   const bytes = sizeOfExcessData(view);
   if (bytes === null) return null;
   const [data, quota] = [bytes, quotaBackendBytes(specOf(view.observed.cluster))].map((each) =>
@@ -178,7 +179,7 @@ function excessDataText(view: ClusterView): string | null {
 function retainedClaimText({ journal, observed, slots }: ClusterView): string | null {
   if (!slots.some(({ ordinal }) => ordinal === journal.size)) return null;
   const name = claimName(observed.cluster.metadata.name, journal.size);
-  return `the additional member needs the name of the retained claim ${name}: ${REMEDIES.deleteClaimBeforeMove()}`;
+  return `the retained claim ${name} has the name that the claim of the additional member needs: ${REMEDIES.deleteClaimBeforeMove()}`;
 }
 
 function surgeOf(view: ClusterView): MemberSlot | null {

@@ -111,7 +111,7 @@ function infeasibleGrowth(view: ClusterView): string | null {
   if (first === undefined) return null;
   return (
     `the storage provider cannot resize ${namesOf(failed)} to ${view.spec.storage.size}${keptQuota(view)}${errorOf(first)}. ` +
-    `${REMEDIES.setPossibleSize()}, or back to ${first.status?.capacity?.storage ?? "the former one"}`
+    `${REMEDIES.setPossibleSize()}, or back to ${first.status?.capacity?.storage ?? "the previous size"}`
   );
 }
 
@@ -177,6 +177,6 @@ function keptQuota(view: ClusterView): string {
     return `, and the quota of the databases stays at ${inMiB}`;
   const smallest = smallestVolume(memberClaims(view));
   return smallest !== null && quota > smallest / 2
-    ? `, and the quota of the databases, ${inMiB}, is too large for them until you ${REMEDIES.setSizeBack()}`
+    ? `, and the quota of the databases, ${inMiB}, is too large for these volumes until you ${REMEDIES.setSizeBack()}`
     : "";
 }

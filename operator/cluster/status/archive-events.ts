@@ -17,7 +17,7 @@ export function archiveEvents(
     ...gaps.map(({ from, to }): StatusEvent => ({
       type: "Warning",
       reason: "Gap",
-      message: `the archive: nothing between ${from} and ${to} can be restored`,
+      message: `the archive has a gap: nothing between ${from} and ${to} can be restored`,
     })),
   ];
 }

@@ -210,7 +210,9 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
     ...[...absent, ...impaired].map(
       (slot) => `${slot.name}: ${describePod(view, slot)}${impairmentAdvice(view, slot)}`,
     ),
-    ...view.unknownMembers.map(({ peerUrls }) => `${peerUrls.join(", ")}: no pod has this URL`),
+    ...view.unknownMembers.map(
+      ({ peerUrls }) => `${peerUrls.join(", ")}: no pod has the peer URL of this member`,
+    ),
   ];
   if (reasons.length === 0) return condition("Degraded", false, "None", "all members are healthy");
   const isOnlyImpaired = view.slots.filter((slot) => slot.isImpaired).length === reasons.length;
@@ -287,7 +289,7 @@ function buildTopology(
         "TopologySatisfied",
         false,
         "ZoneHoldsMajority",
-        `zone ${zone} has ${count} of ${voters} voters: without it there is no quorum`,
+        `zone ${zone} has ${count} of ${voters} voters: if that zone fails, the cluster loses its quorum`,
       )
     : condition("TopologySatisfied", true, "Spread", "no zone has a majority of the voters");
 }
@@ -366,14 +368,14 @@ function buildQuorumLost(
       "QuorumLost",
       false,
       "Transient",
-      "no quorum answers at the moment, but it is not considered lost yet",
+      "no quorum answers at the moment, but the quorum is not considered lost yet",
     );
   const pending = view.slots.some(({ pod }) => pod === null || pod.status?.phase === "Pending");
   const best = bestSurvivor(view);
   const hint =
     best === null
       ? "no member has reported the contents of its disk"
-      : `if the others are lost for good, ${REMEDIES.recoverQuorum(best.name)}: the cluster then continues with its data`;
+      : `if the other members are lost for good, ${REMEDIES.recoverQuorum(best.name)}. The cluster then continues with the data of ${best.name}`;
   return condition(
     "QuorumLost",
     true,

@@ -31,7 +31,7 @@ export function isCordonedForLong({ observed, spec }: ClusterView, { pod }: Memb
 
 /** A replacement costs a copy of the data. It is advised only if the volume is what keeps the pod from other nodes. */
 export function cordonedMessage(view: ClusterView, slot: MemberSlot): string {
-  const what = `the pod ${slot.name} fits on no node while a node is cordoned: ${REMEDIES.uncordonNode()}`;
+  const what = `the pod ${slot.name} cannot be scheduled while a node is cordoned: ${REMEDIES.uncordonNode()}`;
   if (!VOLUME_ELSEWHERE.test(schedulerMessage(slot)) || !canRemove(view, slot)) return what;
   const command = REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name);
   return `${what}. If its volume is on a node that stays out of service, an empty member can take its place: ${command}`;

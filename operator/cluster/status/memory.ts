@@ -41,7 +41,7 @@ function keysMessage({ slots }: ClusterView): string | null {
   if (keysBytesMax === 0)
     return `${limit} is too small for ${names} under load, even without keys: ${REMEDIES.raiseMemory()}`;
   return (
-    `the keys of ${names} take ${NEAR * 100}% or more of the memory that ${limit} leaves for them: ` +
+    `the keys of ${names} take ${NEAR * 100}% or more of the memory that ${limit} leaves for keys: ` +
     `${REMEDIES.raiseMemory()}, or ${REMEDIES.shrinkKeys()}`
   );
 }

@@ -50,7 +50,7 @@ export function buildReady(
       "Ready",
       false,
       "MembersImpaired",
-      `${healthy}; much slower than the others: ${impaired.join(", ")}`,
+      `${healthy}; members that are much slower than the others: ${impaired.join(", ")}`,
     );
   const isWhole =
     view.voters.length === spec.replicas &&
@@ -117,7 +117,7 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
 function unprovenVolumesText(view: ClusterView): string {
   if (!awaitsProof(view) || view.journal.volumeMove !== undefined) return "";
   const command = REMEDIES.moveVolumes(view.observed.cluster.metadata.name);
-  return `, but spec.storage asks for other volumes than they have. To move the members, run ${command}`;
+  return `, but their volumes do not match spec.storage. To move the members, run ${command}`;
 }
 
 /** Whether the spec is accepted as it is now. Pausing the operator changes the spec too, and is never accepted by it. */

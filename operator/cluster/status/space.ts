@@ -47,8 +47,8 @@ export function hasSpaceAlarm(view: ClusterView): boolean {
 }
 
 function quotaMessage(view: ClusterView, what: string): string {
-  const look = `see kubectl quorate usage ${view.observed.cluster.metadata.name}`;
-  return `the database ${what} its quota${fillerText(view)}: ${look}, and ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
+  const look = `To see what uses the space, run kubectl quorate usage ${view.observed.cluster.metadata.name}`;
+  return `the database ${what} its quota${fillerText(view)}. ${look}. Then ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
 }
 
 /** In steps of 10%, since each new message is an event. Empty if the members do not tell. */

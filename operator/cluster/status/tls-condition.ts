@@ -91,18 +91,21 @@ function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"T
     return [
       "TurningTLSOff",
       isThere
-        ? `${stageOf(view)}; clients must move to ${plain} now: those with TLS are rejected after the last restarts`
+        ? `${stageOf(view)}; clients must move to ${plain} now: clients with TLS are rejected after the last restarts`
         : `${stageOf(view)}; clients continue to use ${now}`,
     ];
   // All members use TLS; only whether they also accept plaintext changes.
   if ([current, ...running(view)].every((one) => !servesPeers(one, "http")))
     return wanted === "Tls"
       ? ["RefusingPlaintext", `${stageOf(view)}; clients use ${secure}`]
-      : ["AcceptingPlaintext", `${stageOf(view)}; clients continue to use ${now} until then`];
+      : [
+          "AcceptingPlaintext",
+          `${stageOf(view)}; clients continue to use ${now} until the members have restarted`,
+        ];
   const after =
     wanted === "Tls"
-      ? `those without TLS are rejected after the last restarts; with unsafe.acceptPlaintext, they are still accepted`
-      : `those without TLS are accepted until unsafe.acceptPlaintext is removed`;
+      ? `clients without TLS are rejected after the last restarts; with unsafe.acceptPlaintext, they are still accepted`
+      : `clients without TLS are accepted until unsafe.acceptPlaintext is removed`;
   return [
     "TurningTLSOn",
     isThere

@@ -82,10 +82,16 @@ describe("the cluster that spec.follow names", () => {
     const tls = { etcd: { endpoints, tlsSecretRef: { name: "tls" } } };
     assert.equal(await why(tls), "there is no Secret tls: create it");
     secret("tls", { "tls.crt": "cert" });
-    assert.equal(await why(tls), "the Secret tls has no ca.crt: add it");
+    assert.equal(
+      await why(tls),
+      "the Secret tls has no ca.crt: add the missing keys to the Secret",
+    );
     secret("user", { username: "" });
     const user = { etcd: { endpoints, userSecretRef: { name: "user" } } };
-    assert.equal(await why(user), "the Secret user has no username and no password: add it");
+    assert.equal(
+      await why(user),
+      "the Secret user has no username and no password: add the missing keys to the Secret",
+    );
   });
 
   it("of the same namespace is reached by its Service, with the operator's own certificate", async () => {

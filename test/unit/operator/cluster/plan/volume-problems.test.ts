@@ -45,7 +45,10 @@ const GOLD = { volumeAttributesClassName: "gold" };
 describe("a volume", () => {
   it("that is too small for the quota of an earlier release restarts no member, and is reported", () => {
     const sketch = sketchOf("100Gi", { spec: GOLD }, [["expandClaim data-kv-0", CLASS]]);
-    assert.match(problemOf(sketch), /quota of the databases, 40960Mi, is too large for them until/);
+    assert.match(
+      problemOf(sketch),
+      /quota of the databases, 40960Mi, is too large for these volumes until/,
+    );
     assert.equal(next(sketch).kind, "settled");
   });
 

@@ -165,7 +165,7 @@ describe("a cluster after a failed rollout", () => {
       assert.deepEqual(versions(sandbox).toSorted(), ["1.4.2", "1.4.2", "1.5.0"]);
       assert.match(
         condition(sandbox, "Stalled")?.message ?? "",
-        /Not rolled back: kv-\d, since 1\.4\.2 may not be able to read/,
+        /Not rolled back: kv-\d\. Version 1\.4\.2 may not be able to read/,
       );
       assert.equal(sandbox.events.filter(({ reason }) => reason === "RollFailed").length, 1);
       sandbox.edit({ version: "1.4.2" });

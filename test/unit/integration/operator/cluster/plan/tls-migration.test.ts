@@ -122,7 +122,10 @@ describe("turning TLS on", () => {
       assert.deepEqual(new Set(serves(sandbox)), new Set(["clients http+https, peers https"]));
       const { status, reason, message = "" } = reported(sandbox);
       assert.deepEqual([status, reason], ["True", "PlaintextAccepted"]);
-      assert.match(message, /move them to https:\/\/kv-client\.data\.svc:2379, then remove/);
+      assert.match(
+        message,
+        /move these clients to https:\/\/kv-client\.data\.svc:2379, then remove/,
+      );
       sandbox.actions.length = 0;
       await changeTls(sandbox, TLS);
       assert.deepEqual(
