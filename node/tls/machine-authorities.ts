@@ -1,5 +1,4 @@
 /** Provides the certificate authorities that verify a server if no flag names any. */
-import { getCACertificates } from "node:tls";
 import type { ClientOptions } from "../../src/client/client.ts";
 
 /**
@@ -7,6 +6,8 @@ import type { ClientOptions } from "../../src/client/client.ts";
  * Companies install their own CA there.
  */
 export function machineAuthorities(): string {
+  // A command that makes no connection starts sooner without this module.
+  const { getCACertificates } = process.getBuiltinModule("node:tls");
   return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])].join("\n");
 }
 

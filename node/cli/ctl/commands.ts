@@ -1,5 +1,4 @@
 /** All commands of `quorate ctl`. */
-import { asCalled } from "../../runtime/program.ts";
 import { AUTH_COMMANDS } from "./auth.ts";
 import { CHECK_PERF_COMMAND } from "./check-perf.ts";
 import { COMPLETION_COMMAND } from "./completion.ts";
@@ -10,7 +9,6 @@ import { ENDPOINT_COMMANDS } from "./endpoint.ts";
 import { EVENTS_COMMAND } from "./events.ts";
 import { SNAPSHOT_FILE_COMMANDS } from "./files.ts";
 import { FOLLOW_COMMANDS } from "./follow.ts";
-import { GLOBAL_FLAGS } from "./globals.ts";
 import { HISTORY_COMMAND } from "./history.ts";
 import { HOLDERS_COMMANDS } from "./holders.ts";
 import { KV_COMMANDS } from "./kv.ts";
@@ -22,7 +20,7 @@ import { MAKE_MIRROR_COMMAND } from "./make-mirror.ts";
 import { MEMBER_COMMANDS } from "./member.ts";
 import { ROLE_COMMANDS } from "./role.ts";
 import { SNAPSHOT_COMMAND } from "./snapshot.ts";
-import type { Tool } from "./tool.ts";
+import { ctlWith, type Tool } from "./tool.ts";
 import { TXN_COMMAND } from "./txn.ts";
 import { UNDO_COMMAND } from "./undo/command.ts";
 import { USAGE_COMMAND } from "./usage.ts";
@@ -63,12 +61,4 @@ export const CTL_COMMANDS: readonly CtlCommand[] = [
   CONSOLE_COMMAND,
 ];
 
-export const CTL: Tool = {
-  name: asCalled("quorate ctl"),
-  about:
-    "Talks to members, of Quorate or of etcd, with etcdctl's arguments. This program is part of Quorate.",
-  commands: CTL_COMMANDS,
-  abbreviated: ABBREVIATED,
-  flags: GLOBAL_FLAGS,
-  flagsTitle: "Flags of all commands, also as QUORATECTL_NAME or ETCDCTL_NAME in the environment",
-};
+export const CTL: Tool = ctlWith(CTL_COMMANDS, ABBREVIATED);

@@ -1,5 +1,5 @@
 /** `quorate ctl` has the commands, arguments, output and exit codes of etcdctl, so that an image needs no second tool. */
-import { ClientError } from "../../../src/client/client.ts";
+import { ClientError } from "../../../src/client/error.ts";
 import { fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
 import { type CommandIo, ENDED_BY_SIGNAL, printHelp } from "../base/command-io.ts";
@@ -8,8 +8,7 @@ import { Context, type CtlCommand, unlessAborted } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 import { parseLine, takeWord } from "./flags.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
-import { KV_COMMANDS } from "./kv.ts";
-import type { Found } from "./tool.ts";
+import { ctlWith, findCommand, type Found } from "./tool.ts";
 
 /** Flags, each with another setting that would replace it. A flag on the command line wins over the variable of that setting. */
 const OVERRULING = [
@@ -17,8 +16,26 @@ const OVERRULING = [
   ["user", "auth-jwt-token"],
 ] as const;
 
+type Load = () => Promise<readonly CtlCommand[]>;
+
+const loadKv: Load = async () => (await import("./kv.ts")).KV_COMMANDS;
+
+/**
+ * Scripts and probes call these commands in loops, so each starts without the modules of the other commands. A loader returns
+ * every command that begins with its word.
+ */
+export const FREQUENT_COMMANDS: ReadonlyMap<string, Load> = new Map<string, Load>([
+  ["get", loadKv],
+  ["put", loadKv],
+  ["del", loadKv],
+  ["txn", async () => [(await import("./txn.ts")).TXN_COMMAND]],
+  ["member", async () => (await import("./member.ts")).MEMBER_COMMANDS],
+  ["endpoint", async () => (await import("./endpoint.ts")).ENDPOINT_COMMANDS],
+  ["version", async () => [(await import("./version.ts")).VERSION_COMMAND]],
+]);
+
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
-  return await runTool(GLOBAL_FLAGS, io, () => findCommand(args));
+  return await runTool(GLOBAL_FLAGS, io, () => loadCommand(args));
 }
 
 /** `globals` are the flags of all commands. Resolves with the exit code of etcd's tools, or with ENDED_BY_SIGNAL. */
@@ -70,14 +87,9 @@ function exitCodeOf(thrown: unknown): number {
   return isLogin ? Exit.badConnection : Exit.error;
 }
 
-/** Scripts call get and put in loops, so these start without the modules of the other commands. */
-async function findCommand(args: readonly string[]): Promise<Found | string> {
-  const { word, rest } = takeWord(GLOBAL_FLAGS, args);
-  const command = KV_COMMANDS.find(({ words }) => words === word);
-  if (command !== undefined) {
-    const { flags } = parseLine({ ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS }, rest);
-    if (!flags.help) return { command, rest };
-  }
-  const [{ CTL }, tool] = await Promise.all([import("./commands.ts"), import("./tool.ts")]);
-  return tool.findCommand(CTL, args);
+async function loadCommand(args: readonly string[]): Promise<Found | string> {
+  const load = FREQUENT_COMMANDS.get(takeWord(GLOBAL_FLAGS, args).word ?? "");
+  if (load === undefined) return findCommand((await import("./commands.ts")).CTL, args);
+  const commands = await load();
+  return findCommand(ctlWith(commands, commands), args);
 }

@@ -1,6 +1,6 @@
 /** etcdctl's exit codes, which scripts check, and its error messages. */
 import { API_ERRORS, statusText } from "../../../src/api/api-errors.ts";
-import { ClientError } from "../../../src/client/client.ts";
+import { ClientError } from "../../../src/client/error.ts";
 
 export const Exit = {
   success: 0,

@@ -1,5 +1,5 @@
 /** The flags that every command of `quorate ctl` takes: endpoints, credentials, output format. */
-import { Client, type ClientOptions, type TlsOptions } from "../../../src/client/client.ts";
+import type { Client, ClientOptions, TlsOptions } from "../../../src/client/client.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { machineAuthorities } from "../../tls/machine-authorities.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
@@ -74,8 +74,10 @@ export async function openClient(
     tls: tlsOf(flags, endpoints),
     ...(token === "" ? { user: await userOf(flags, askPassword) } : { token }),
   };
+  // The client needs grpc-js, which takes longer to load than everything else that a command needs.
+  const library = await import("../../../src/client/client.ts");
   try {
-    return new Client(options);
+    return new library.Client(options);
   } catch (thrown) {
     throw badArgs(thrown instanceof Error ? thrown.message : String(thrown));
   }

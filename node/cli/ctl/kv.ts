@@ -7,7 +7,7 @@ import {
   rangeRequest,
 } from "../../../src/api/gen/kv.ts";
 import { columnsOf } from "../../../src/base/terminal-text.ts";
-import { CompactedError } from "../../../src/client/client.ts";
+import { CompactedError } from "../../../src/client/error.ts";
 import * as flag from "../../../src/process/flag.ts";
 import { printable } from "../../../src/reports/report.ts";
 import { type Context, command } from "./context.ts";

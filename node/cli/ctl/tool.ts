@@ -8,10 +8,12 @@ import {
   within,
 } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
+import { asCalled } from "../../runtime/program.ts";
 import { absence, hint, meantBy, similar } from "../base/hints.ts";
 import type { CtlCommand } from "./context.ts";
 import { CtlError, Exit } from "./exit.ts";
 import { parseLine, takeWord } from "./flags.ts";
+import { GLOBAL_FLAGS } from "./globals.ts";
 import { quote } from "./go-text.ts";
 
 export interface Tool {
@@ -30,6 +32,19 @@ export interface Tool {
 export interface Found {
   readonly command: CtlCommand;
   readonly rest: readonly string[];
+}
+
+/** Describes `quorate ctl` with the given commands. */
+export function ctlWith(commands: readonly CtlCommand[], abbreviated: readonly CtlCommand[]): Tool {
+  return {
+    name: asCalled("quorate ctl"),
+    about:
+      "Talks to members, of Quorate or of etcd, with etcdctl's arguments. This program is part of Quorate.",
+    commands,
+    abbreviated,
+    flags: GLOBAL_FLAGS,
+    flagsTitle: "Flags of all commands, also as QUORATECTL_NAME or ETCDCTL_NAME in the environment",
+  };
 }
 
 /** Returns a help text if the arguments ask for one. */

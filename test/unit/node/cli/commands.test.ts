@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { COMMANDS, loadCommands } from "../../../../node/cli/commands.ts";
 import { CTL_COMMANDS } from "../../../../node/cli/ctl/commands.ts";
+import { FREQUENT_COMMANDS } from "../../../../node/cli/ctl/ctl.ts";
 import { commandFirst } from "../../../../node/cli/is-command.ts";
 import { helpText } from "../../../../node/cli/help.ts";
 import { QUORATE_VERSION } from "../../../../node/runtime/version.ts";
@@ -56,6 +57,14 @@ describe("commands", () => {
     for (const { words, usage = "", flags = {} } of all)
       for (const [, name = ""] of usage.matchAll(/--([a-z-]+)/g))
         assert.ok(name in flags, `${words} --${name}`);
+  });
+
+  it("the loader of a frequent command returns every command that begins with its word", async () => {
+    for (const [word, load] of FREQUENT_COMMANDS) {
+      const beginning = (commands) => commands.filter(({ words }) => words.split(" ")[0] === word);
+      assert.notDeepEqual(beginning(CTL_COMMANDS), [], word);
+      assert.deepEqual(beginning(await load()), beginning(CTL_COMMANDS), word);
+    }
   });
 
   it("a variable QUORATECTL_NAME hides ETCDCTL_NAME, even if it is empty", async () => {
