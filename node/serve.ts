@@ -246,16 +246,16 @@ async function startServing(
   await listenAll(clients, "listen-client-urls", listenClientUrls, tls.client, config);
   await listenAll(plain, "listen-client-http-urls", listenClientHttpUrls, tls.client, config);
   probes.use(http);
-  const poll = setInterval(() => {
+  const endPolls = member.heartbeats.every(config.electionMs, () => {
     watchdog.poll(member.leader() !== NO_MEMBER || member.states.standIn !== null);
     slow.tick();
     stalls.poll();
-  }, config.electionMs);
-  const reclaiming = reclaimMemory(member);
+  });
+  const endReclaiming = reclaimMemory(member);
   void announceWhenReady(options, member, health);
   return async (graceful) => {
-    clearInterval(poll);
-    clearInterval(reclaiming);
+    endPolls();
+    endReclaiming();
     diagnostics.profiles?.close();
     member.states.onStopping();
     if (graceful) {
@@ -403,7 +403,8 @@ function errorHandler(options: ServeOptions): (error: unknown, where: string) =>
   };
 }
 
-function reclaimMemory(member: Member): NodeJS.Timeout | undefined {
+/** Returns a function that ends the reclaiming. */
+function reclaimMemory(member: Member): () => void {
   const trimCaches = (): void => {
     member.trimLogCache(IDLE_LOG_CACHE_BYTES);
     dropFreeSegments();
@@ -416,7 +417,8 @@ function reclaimMemory(member: Member): NodeJS.Timeout | undefined {
     () => member.loop.proposals.count > 0,
   );
   const reclaimer = new MemoryReclaimer(memory, member.config.electionMs);
-  return setInterval(() => reclaimer.tick(), RECLAIMER_TICK_MS);
+  // A collection blocks the event loop, so it waits until the heartbeat has been sent.
+  return member.heartbeats.every(RECLAIMER_TICK_MS, () => setImmediate(() => reclaimer.tick()));
 }
 
 async function announceWhenReady(

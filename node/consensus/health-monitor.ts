@@ -191,23 +191,11 @@ export class HealthMonitor {
     this.#recent.push({ delays: own, atMs: nowMs });
     this.#noteSlowLeader(own, nowMs);
 
-    const peers = this.#healthOf(this.#standIns(others));
-    const delays = peers.map((peer) => peer.delays);
-    const isBusy = cpuMs > BUSY_CPU_SHARE * (config.heartbeatMs + lateMs);
-    const judged = this.#withoutOwnWork(own, nowMs, isBusy);
-    const cause = this.#judge.causeOf(judged, delays, quorum);
     const verdict = this.#judge.impairment;
-    this.#judge.observe(cause, config.heartbeatMs + lateMs);
-    this.#distance.observe(
-      this.#distance.causeOf(judged, delays, quorum),
-      config.heartbeatMs + lateMs,
-    );
-    if (cause === "disk") this.#probeDisk();
+    const isAnySlow = !this.#isAtEase(own, others) && this.#compare(own, others, nowMs, cpuMs);
     // While any disk is slow, all members need current figures: the fault may have ended, or may affect them all.
-    const isAnySlow = [own, ...delays].some(({ disk }) => disk > this.#judge.harmlessMs);
     if (others.length >= quorum)
       void this.#reads.maybeRead(nowMs, isAnySlow ? 0 : config.electionMs);
-    this.#conclude(own, peers, quorum);
     if (lateMs <= this.#judge.harmlessMs || this.#impairment !== "network")
       this.#isCutOff =
         this.#impairment === "network" &&
@@ -226,6 +214,32 @@ export class HealthMonitor {
     this.#reportedState = state;
     this.#sendReports(all, nowMs);
     if (this.#wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
+  }
+
+  /** Whether a comparison with the peers could change nothing. That is the case at nearly every heartbeat. */
+  #isAtEase(own: Delays, voters: readonly Link[]): boolean {
+    if (this.#wantsSuccessor || !this.#judge.isAtEase(own) || !this.#distance.isAtEase(own))
+      return false;
+    const { harmlessMs } = this.#judge;
+    return voters.every(
+      ({ peer }) => (this.#heard.get(peer)?.delays.disk ?? Infinity) <= harmlessMs,
+    );
+  }
+
+  /** Compares this member's delays with those of the other voters. Returns whether any disk is slow. */
+  #compare(own: Delays, voters: readonly Link[], nowMs: number, cpuMs: number): boolean {
+    const { config, machine } = this.#context;
+    const quorum = majority(machine.membership().voters.length);
+    const peers = this.#healthOf(this.#standIns(voters));
+    const delays = peers.map((peer) => peer.delays);
+    const elapsedMs = config.heartbeatMs + own.process;
+    const judged = this.#withoutOwnWork(own, nowMs, cpuMs > BUSY_CPU_SHARE * elapsedMs);
+    const cause = this.#judge.causeOf(judged, delays, quorum);
+    this.#judge.observe(cause, elapsedMs);
+    this.#distance.observe(this.#distance.causeOf(judged, delays, quorum), elapsedMs);
+    if (cause === "disk") this.#probeDisk();
+    this.#conclude(own, peers, quorum);
+    return [own, ...delays].some(({ disk }) => disk > this.#judge.harmlessMs);
   }
 
   /**

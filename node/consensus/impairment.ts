@@ -47,6 +47,18 @@ export class ImpairmentJudge {
     return this.#impairment;
   }
 
+  /** Whether there is no evidence, and these delays could not add any, whatever the delays of the peers are. */
+  isAtEase(own: Delays): boolean {
+    const harmless = this.#harmless;
+    return (
+      this.#evidenceMs === 0 &&
+      own.process <= harmless.process &&
+      own.disk <= harmless.disk &&
+      own.network <= harmless.network &&
+      own.leaderLink <= harmless.leaderLink
+    );
+  }
+
   /** The first cause for which `own` is clearly worse than the delays of `quorum` of the `peers`; null if there is none. */
   causeOf(own: Delays, peers: readonly Delays[], quorum: number): Impairment | null {
     const causes = Object.keys(own) as Impairment[];

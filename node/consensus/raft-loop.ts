@@ -153,12 +153,12 @@ export class RaftLoop {
   }
 
   /**
-   * Called at each clock tick. A turn steps at most one tick, after the received messages, so that a blocked event loop
-   * does not count as missed heartbeats.
+   * Called at each clock tick. A turn steps at most one tick. A late tick waits for the received messages, so that a blocked event
+   * loop does not count as missed heartbeats. A tick that is on time saves that pass through the event loop.
    */
-  tick(): void {
+  tick(isOnTime: boolean = false): void {
     this.#tickDue = true;
-    this.schedule();
+    this.schedule(isOnTime);
   }
 
   /** Takes a message of a peer. A snapshot message must come only after its snapshot is durable here. */

@@ -63,6 +63,7 @@ import { SnapshotTransfer } from "./snapshot-transfer.ts";
 import { StoreSpace } from "../storage/store-size.ts";
 import { neededProtocol } from "../consensus/entry-rules.ts";
 import { FormatKeeper } from "./store-format.ts";
+import { HeartbeatClock } from "./heartbeat-clock.ts";
 import { PeriodicTasks } from "./periodic-tasks.ts";
 import { EventRecord } from "../recorder/event-record.ts";
 import { Recorder } from "../recorder/recorder.ts";
@@ -103,6 +104,7 @@ export class Member implements Replica {
   });
   readonly restartGate: RestartGate;
   readonly health: HealthMonitor;
+  readonly heartbeats: HeartbeatClock;
   readonly states: StateKeeper = new StateKeeper(this);
   readonly detours: Detours;
   readonly forwarder: Forwarder = new Forwarder(this);
@@ -154,6 +156,7 @@ export class Member implements Replica {
     const { config, opened, logger } = options;
     this.#options = options;
     this.config = config;
+    this.heartbeats = new HeartbeatClock(config.heartbeatMs);
     this.logger = logger;
     this.stats = options.stats;
     this.authenticator = options.authenticator;

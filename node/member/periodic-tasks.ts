@@ -12,6 +12,7 @@ import type { HealthMonitor } from "../consensus/health-monitor.ts";
 import type { LeaseManager } from "../consensus/lease-manager.ts";
 import type { PrefixLimits } from "../rpc/prefix-limits.ts";
 import type { SelfRemoval } from "./self-removal.ts";
+import type { HeartbeatClock } from "./heartbeat-clock.ts";
 import type { LogRetention } from "./log-retention.ts";
 import { TimeKeeper, type TimeKeeperContext } from "./time-keeper.ts";
 import { proposeInternal } from "../consensus/propose.ts";
@@ -39,6 +40,7 @@ interface TaskContext extends DiskContext, TimeKeeperContext {
   readonly forwarder: Forwarder;
   readonly freshness: Freshness;
   readonly health: HealthMonitor;
+  readonly heartbeats: HeartbeatClock;
   readonly holders: LeaseHolders;
   readonly integrity: Integrity;
   readonly leases: LeaseManager;
@@ -54,6 +56,8 @@ interface TaskContext extends DiskContext, TimeKeeperContext {
 }
 
 const SECOND_MS = 1_000;
+/** The timers of an idle event loop fire up to this much late. */
+const ON_TIME_MS = 2;
 
 export class PeriodicTasks {
   readonly #context: TaskContext;
@@ -63,7 +67,6 @@ export class PeriodicTasks {
   readonly #version: ClusterVersion;
   readonly #timeKeeper: TimeKeeper;
   readonly #disk: DiskWatch;
-  readonly #timers: NodeJS.Timeout[] = [];
   #lastTickMs = 0;
   #lastCpuMs = 0;
   #isSampling = false;
@@ -84,19 +87,19 @@ export class PeriodicTasks {
   }
 
   start(): void {
-    const { config, space, storeFormat } = this.#context;
+    const { heartbeats, space, storeFormat } = this.#context;
     this.#lastTickMs = performance.now();
     this.#lastCpuMs = threadCpuMs();
     this.#disk.start();
     storeFormat.tick(this.#lastTickMs);
     this.#context.prefixLimits.tick();
-    this.#timers.push(setInterval(() => this.#tick(), config.heartbeatMs));
-    this.#timers.push(setInterval(() => this.#everySecond(), SECOND_MS));
+    heartbeats.start(() => this.#tick());
+    heartbeats.every(SECOND_MS, () => this.#everySecond());
     void space.sample();
   }
 
   stop(): void {
-    for (const timer of this.#timers) clearInterval(timer);
+    this.#context.heartbeats.stop();
     this.#disk.stop();
   }
 
@@ -117,7 +120,7 @@ export class PeriodicTasks {
     this.#lastCpuMs += cpuMs;
     this.#context.recorder.onHeartbeat(late, cpuMs);
     this.#context.admission.tick(now);
-    loop.tick();
+    loop.tick(late <= ON_TIME_MS);
     this.#context.health.tick(now, late, cpuMs);
     this.#context.states.tick(now, late);
     this.#context.detours.tick(now);

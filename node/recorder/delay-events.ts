@@ -86,8 +86,8 @@ export class DelayEvents {
   }
 
   /** Called once a second. */
-  tick(): void {
-    this.#isWithheldOld = true;
+  tick(looksAtGroup: boolean): void {
+    this.#isWithheldOld ||= looksAtGroup;
     const { delayMs, writes, writesMs, worstMs } = this.#second;
     this.#second = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
     this.#delays.push(delayMs);

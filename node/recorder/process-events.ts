@@ -26,7 +26,7 @@ export class ProcessEvents {
   }
 
   /** Called once a second. */
-  tick(): void {
+  tick(looksAtGroup: boolean = true): void {
     const elapsedMs = performance.now() - this.#lookedMs;
     const jumpMs = Date.now() - this.#lookedUnixMs - elapsedMs;
     this.#lookedMs += elapsedMs;
@@ -36,8 +36,11 @@ export class ProcessEvents {
       this.#record.add({ kind: "clockJump", cause, worstMs: Math.abs(jumpMs) });
     }
     if (!this.#group.isKnown) return;
-    this.#lookAtCpu(elapsedMs);
-    this.#lookAtMemory(elapsedMs);
+    if (looksAtGroup) {
+      this.#lookAtCpu(elapsedMs);
+      this.#lookAtMemory(elapsedMs);
+    } else for (const recent of [this.#periods, this.#throttledPeriods]) recent.push(0);
+    this.#compareWithLimit();
   }
 
   vitals(): ProcessVitals {
@@ -67,14 +70,17 @@ export class ProcessEvents {
     episode.percent = Math.max(episode.percent, percent);
   }
 
-  #lookAtMemory(elapsedMs: number): void {
-    const limitBytes = memoryLimitBytes() ?? 0;
-    this.#memoryLimitBytes = limitBytes;
+  #compareWithLimit(): void {
+    const limitBytes = this.#memoryLimitBytes;
     const bytes = limitBytes === 0 ? 0 : residentBytes();
     if (bytes > limitBytes * MEMORY_SHARE_MIN) {
       const episode = this.#record.episode({ kind: "memoryPressure", cause: "limit", limitBytes });
       episode.bytes = Math.max(episode.bytes, bytes);
     }
+  }
+
+  #lookAtMemory(elapsedMs: number): void {
+    this.#memoryLimitBytes = memoryLimitBytes() ?? 0;
     const before = this.#memoryWaitMs;
     const now = this.#group.memoryWaitMs();
     this.#memoryWaitMs = now;

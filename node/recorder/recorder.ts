@@ -33,6 +33,14 @@ export interface Serving extends Listeners {
   readonly clientOfWatcher: ClientOfWatcher;
 }
 
+/**
+ * Reading the control group takes a dozen files. A member whose heartbeats are cheap and on time lacks neither CPU time nor memory,
+ * so it reads those files only once in `REST_SECONDS`. Their counters are totals, so nothing is lost.
+ */
+const REST_SECONDS = 10;
+const REST_CPU_SHARE = 1 / 20;
+const REST_LATE_MS = 10;
+
 export class Recorder {
   readonly #context: RecorderContext;
   readonly #startedUnixMs = Date.now();
@@ -45,6 +53,7 @@ export class Recorder {
   /** Both are null until `attach`. */
   #serving: Serving | null = null;
   #calls: CallEvents | null = null;
+  #secondsToLook = 0;
 
   constructor(context: RecorderContext) {
     const group = new ControlGroup();
@@ -77,13 +86,17 @@ export class Recorder {
 
   onHeartbeat(lateMs: number, cpuMs: number): void {
     this.#delays.onHeartbeat(lateMs, cpuMs);
+    const isBusy = cpuMs > REST_CPU_SHARE * this.#context.config.heartbeatMs;
+    if (isBusy || lateMs > REST_LATE_MS) this.#secondsToLook = 0;
     this.#leader.tick();
   }
 
   onSecond(): void {
-    this.#delays.tick();
+    const looks = --this.#secondsToLook <= 0;
+    if (looks) this.#secondsToLook = REST_SECONDS;
+    this.#delays.tick(looks);
     this.#peers.tick();
-    this.#process.tick();
+    this.#process.tick(looks);
     this.#space.tick();
     this.#standing.tick(this.#serving);
     this.#calls?.tick();

@@ -15,10 +15,18 @@ import type { MembershipChange, StoredMember } from "../api/gen/command.ts";
 
 export type Member = Readonly<StoredMember>;
 
+export interface Roles {
+  readonly voters: readonly bigint[];
+  readonly learners: readonly bigint[];
+}
+
 export class Members {
   readonly #writer: BucketWriter;
   readonly #byId = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
+  /** A member asks for these at each heartbeat. They are null after a change. */
+  #list: readonly Member[] | null = null;
+  #roles: Roles | null = null;
 
   constructor(writer: BucketWriter) {
     this.#writer = writer;
@@ -31,7 +39,14 @@ export class Members {
 
   /** Returns the current members, sorted by id. */
   list(): readonly Member[] {
-    return [...this.#byId.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1));
+    return (this.#list ??= [...this.#byId.values()].toSorted((a, b) => (a.id < b.id ? -1 : 1)));
+  }
+
+  roles(): Roles {
+    return (this.#roles ??= {
+      voters: this.list().flatMap(({ id, isLearner }) => (isLearner ? [] : id)),
+      learners: this.list().flatMap(({ id, isLearner }) => (isLearner ? id : [])),
+    });
   }
 
   get(id: bigint): Member | null {
@@ -128,6 +143,8 @@ export class Members {
   }
 
   #index(member: Member): void {
+    this.#list = null;
+    this.#roles = null;
     if (member.removed) {
       this.#byId.delete(member.id);
       this.#removed.add(member.id);

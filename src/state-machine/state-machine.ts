@@ -34,7 +34,7 @@ import { Authorizer } from "./authorize.ts";
 import { readRequestId, type RequestId } from "./command.ts";
 import { applyRevision, differenceOf, missingLeaseOf } from "./followed-revision.ts";
 import { type ChangePoint, Following } from "./following.ts";
-import { Members, type Member } from "./members.ts";
+import { Members, type Member, type Roles } from "./members.ts";
 import type { LogEntry, StateMachineEvents, StateMachineOptions } from "./ports.ts";
 import { oldestRevision, type OpReply, type Reply } from "./reply.ts";
 import { RunningEntry } from "./running-entry.ts";
@@ -152,12 +152,8 @@ export class StateMachine {
     return this.buffer.term;
   }
 
-  membership(): { readonly voters: readonly bigint[]; readonly learners: readonly bigint[] } {
-    const members = this.members.list();
-    return {
-      voters: members.filter((member) => !member.isLearner).map((member) => member.id),
-      learners: members.filter((member) => member.isLearner).map((member) => member.id),
-    };
+  membership(): Roles {
+    return this.members.roles();
   }
 
   /** Sets the first members of a new cluster, as if the entry (`index`, `term`) had added them. */

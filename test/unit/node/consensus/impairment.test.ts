@@ -90,3 +90,20 @@ describe("the verdict", () => {
     assert.equal(untilChange(judge, pattern), null);
   });
 });
+
+it("a judge is at ease only without evidence, and with delays that no peer could make a cause", () => {
+  const none = { process: 0, disk: 0, network: 0, leaderLink: 0 };
+  for (const subject of ["health", "distance"]) {
+    const judge = new ImpairmentJudge(1000, subject);
+    for (const cause of Object.keys(none)) {
+      for (const ms of [100, 101, 250, 251]) {
+        const own = { ...none, [cause]: ms };
+        assert.equal(judge.isAtEase(own), judge.causeOf(own, [none, none], 2) === null);
+      }
+    }
+    judge.observe("network", 100);
+    assert.equal(judge.isAtEase(none), false);
+    judge.observe(null, 100);
+    assert.equal(judge.isAtEase(none), true);
+  }
+});

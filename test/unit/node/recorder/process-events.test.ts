@@ -76,6 +76,16 @@ describe("events of the process", () => {
     });
   }
 
+  it("tell throttling that happened while a member at rest did not read its control group", (t) => {
+    const [{ files, stat }] = GROUPS;
+    const { record, watch, second, time } = machine(t, { ...files, [stat]: "nr_periods 900" });
+    time.nowMs += 1000;
+    watch.tick(false);
+    second({ [stat]: "nr_periods 920\nnr_throttled 8\nthrottled_usec 400000" });
+    const [event] = record.list();
+    assert.deepEqual([event?.kind, event?.percent, event?.totalMs], ["cpuThrottled", 40, 400]);
+  });
+
   it("tell waits for memory", (t) => {
     const pressure = (micros: number): Files => ({
       "sys/fs/cgroup/memory.pressure": `some avg10=0.00 total=99000000\nfull avg10=0.00 total=${micros}`,

@@ -1,0 +1,52 @@
+/**
+ * Runs periodic tasks. A task shares the wake-up of a heartbeat if its period allows that, because waking the process costs a
+ * member at rest more than most tasks do. The messages that such tasks send also leave together.
+ */
+
+interface SharingTask {
+  readonly periodMs: number;
+  readonly run: () => void;
+  ranAtMs: number;
+}
+
+export class HeartbeatClock {
+  readonly #heartbeatMs: number;
+  readonly #sharing = new Set<SharingTask>();
+  readonly #timers = new Set<NodeJS.Timeout>();
+
+  constructor(heartbeatMs: number) {
+    this.#heartbeatMs = heartbeatMs;
+  }
+
+  /** At each heartbeat, `onHeartbeat` runs before the other tasks. */
+  start(onHeartbeat: () => void): void {
+    this.#setInterval(this.#heartbeatMs, () => {
+      onHeartbeat();
+      const nowMs = performance.now();
+      for (const task of this.#sharing) {
+        if (nowMs - task.ranAtMs < task.periodMs - this.#heartbeatMs / 2) continue;
+        task.ranAtMs = nowMs;
+        task.run();
+      }
+    });
+  }
+
+  /** Returns a function that ends the task. */
+  every(periodMs: number, run: () => void): () => void {
+    if (periodMs % this.#heartbeatMs !== 0) return this.#setInterval(periodMs, run);
+    const task = { periodMs, run, ranAtMs: performance.now() };
+    this.#sharing.add(task);
+    return () => void this.#sharing.delete(task);
+  }
+
+  stop(): void {
+    for (const timer of this.#timers) clearInterval(timer);
+    this.#sharing.clear();
+  }
+
+  #setInterval(periodMs: number, run: () => void): () => void {
+    const timer = setInterval(run, periodMs);
+    this.#timers.add(timer);
+    return () => clearInterval(timer);
+  }
+}
