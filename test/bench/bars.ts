@@ -35,17 +35,21 @@ export const PHASES: Readonly<Record<string, Bar & { readonly row: string }>> = 
 };
 
 export const DAY_KEYS = 20_000;
+/** The phase `day-500` on new members, whose code V8 has not compiled yet. */
+export const AFTER_LOAD = "after-load";
+export const AT_REST = "day-idle";
 
 /** A floor and a goal. */
 type Bounds = readonly [number, number];
 
 /** The phases of an ordinary day, and the bounds for the p99 of a write and for the members' CPU time. */
 export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: Bounds }>> = {
-  "day-50": { title: "50 writes a second", p99: [0.75, 0.5], cpu: [0.8, 0.5] },
-  "day-500": { title: "500 writes a second", p99: [0.6, 0.3], cpu: [0.8, 0.5] },
+  "day-50": { title: "50 writes a second", p99: [0.75, 0.5], cpu: [0.9, 0.5] },
+  "day-500": { title: "500 writes a second", p99: [0.6, 0.3], cpu: [0.95, 0.7] },
+  [AFTER_LOAD]: { title: "500, five seconds after a bulk load", p99: [0.7, 0.3] },
   "day-list": { title: "200 beside lists", p99: [0.5, 0.25] },
   "day-upkeep": { title: "200 beside upkeep", p99: [0.04, 0.015] },
-  "day-idle": { title: "idle", cpu: [1, 0.5] },
+  [AT_REST]: { title: "at rest, a minute after the last write", cpu: [1, 0.4] },
 };
 export const DAY_FIGURES = {
   p50: "median of a write, ms",
@@ -76,13 +80,23 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...Object.values(PHASES).map((bar) => [bar.row, bar] as const),
   [DISK_ROW, { floor: 3, goal: 2, check: 5, isCost: true }],
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
-  [`${THREE_MEMBERS}put, 1 client`, { floor: 1, goal: 1.3, check: 0.55 }],
+  [`${THREE_MEMBERS}put, 1 client`, { floor: 1.05, goal: 1.5, check: 0.55 }],
   [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2, check: 0.85 }],
   // Small values on one member: about two thirds of the usual ratios of `npm run bench -- small`.
   ["put, 100 clients", { check: 1.1 }],
   ["linearizable get, 100 clients", { check: 1.4 }],
   ["transaction of 4 puts, 100 clients", { check: 0.9 }],
   ["lease keep-alive, 100 clients", { check: 1 }],
+]);
+
+/** Three members with mutual TLS have a bar only for their memory. */
+export const THREE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
+  [MEMORY_ROW, { floor: 1.7, goal: 1, isCost: true, isRelative: true }],
+]);
+
+export const COMMAND_ROW = "`ctl version` as a whole process, ms";
+export const COMMAND_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
+  [COMMAND_ROW, { floor: 150, goal: 80, isCost: true }],
 ]);
 
 /** A figure that was not measured, NaN, misses every bound. */

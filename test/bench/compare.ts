@@ -1,17 +1,20 @@
 /** The subcommands of run.ts that compare Quorate with etcd, and print the Markdown tables of docs/performance.md. */
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { availableParallelism, tmpdir } from "node:os";
+import { availableParallelism, cpus, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { ownCommit } from "../../src/process/commit.ts";
 import { buildSlowDisk } from "../support/sickness.ts";
 import { Pki } from "../support/tls.ts";
-import { type Bar, BARS, DAY_BARS, KEYS, THREE_MEMBERS } from "./bars.ts";
+import { type Bar, BARS, COMMAND_BARS, DAY_BARS, KEYS, THREE_BARS, THREE_MEMBERS } from "./bars.ts";
 import { failures, measureChecked } from "./check.ts";
+import { compareCommand } from "./command.ts";
 import { Comparison, type Setting } from "./comparison.ts";
 import { compareDay } from "./day.ts";
 import { Figures } from "./figures.ts";
 import { durableWriteSeconds, EchoServer, watchSteal } from "./limits.ts";
 import { compareLoad } from "./load.ts";
+import { DEFAULT_TABLES, type Run, writePages } from "./pages.ts";
 import { compareSick } from "./sick.ts";
 import { compareSize } from "./size.ts";
 import { compareSmall, workloadsWithBars } from "./small-values.ts";
@@ -36,6 +39,7 @@ const { values, positionals } = parseArgs({
     list: { type: "boolean", default: false },
     logs: { type: "string" },
     json: { type: "string" },
+    write: { type: "boolean", default: false },
     check: { type: "boolean", default: false },
     a: { type: "string", default: "quorate" },
     b: { type: "string", default: "etcd" },
@@ -80,6 +84,7 @@ const TABLES: Readonly<Record<string, Table>> = {
   },
   three: {
     title: `Three members with mutual TLS, ${keys} keys`,
+    bars: THREE_BARS,
     measure: (figures) => load(figures, { members: 3, ...secure }),
   },
   slow: {
@@ -89,6 +94,7 @@ const TABLES: Readonly<Record<string, Table>> = {
       await load(figures, { members: 3, ...secure, wrapper });
     },
   },
+  command: { title: "The start of a command", bars: COMMAND_BARS, measure: compareCommand },
   small: {
     title: `Small values, ${values.nodes} member(s)`,
     measure(figures) {
@@ -122,6 +128,7 @@ async function printTables(names: readonly string[]): Promise<string[]> {
     all[name] = figures;
     if (values.json !== undefined) writeFileSync(values.json, JSON.stringify(all, null, 1));
   }
+  if (values.write) writePages(all as Run, source);
   return missed;
 }
 
@@ -137,12 +144,17 @@ const disk = (durableWriteSeconds() * 1000).toFixed(2);
 console.log(
   `${availableParallelism()} cores for servers and client, ${disk} ms for a durable write`,
 );
-const names =
-  positionals.length > 0 ? positionals : Object.keys(TABLES).filter((name) => name !== "small");
+const commit = ownCommit().replace(/(?<=^\w{8})\w+/, "");
+const source = `The next three sections are from one run with ${rounds} ${rounds === 1 ? "round" : "rounds"}, at commit ${commit}.
+The machine has ${availableParallelism()} cores (${cpus()[0]?.model}), and a durable write takes ${disk} ms.`;
+const names = positionals.length > 0 ? positionals : DEFAULT_TABLES;
 const options = { ...values, sides, rounds, tls: secure.tls, interrupted: interruption.signal };
 
 /** Returns the complaints. */
 function measure(): Promise<string[]> {
+  const isDefault = positionals.length === 0 && keys === KEYS && !values.check;
+  if (values.write && !(isDefault && sides.a === "quorate" && sides.b === "etcd"))
+    return Promise.resolve(["--write needs the default tables, keys, and products"]);
   if (values.check) return check();
   if (isSick) return compareSick(options);
   return positionals.join() === "size" ? compareSize(options) : printTables(names);

@@ -1,10 +1,15 @@
 /** An ordinary day: latency and CPU time far below saturation. */
-import { DAY, DAY_FIGURES, DAY_KEYS } from "./bars.ts";
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Cluster } from "../support/cluster.ts";
+import { AFTER_LOAD, AT_REST, DAY, DAY_FIGURES, DAY_KEYS } from "./bars.ts";
 import { type Setting, startCluster, targetOf } from "./comparison.ts";
 import { type Figures, type Side, SIDES, sidesInTurn } from "./figures.ts";
 import { type Phase, runPhases } from "./kubeload.ts";
 
-const IDLE = "day-idle";
+/** Each phase of `kubeload` pauses this long before it measures. */
+const PHASE_PAUSE_MS = 2_000;
+const AFTER_LOAD_MS = 5_000;
+const BEFORE_REST_MS = 60_000;
 
 /** Each phase lasts `seconds`. One cluster idles while the other is measured. */
 export async function compareDay(
@@ -13,23 +18,37 @@ export async function compareDay(
   rounds: number,
   seconds: number,
 ): Promise<void> {
-  await using a = await startCluster(figures.names.a, setting);
-  await using b = await startCluster(figures.names.b, setting);
-  const run = async (side: Side, phases: readonly string[]): Promise<Phase[]> => {
+  const run = async (side: Side, cluster: Cluster, phases: readonly string[]): Promise<Phase[]> => {
     console.error(`${figures.names[side]}: ${phases.join(", ")}`);
     const flags = [`--keys=${DAY_KEYS}`, `--phases=${phases.join()}`, `--interval=${seconds}s`];
-    return await Array.fromAsync(runPhases(targetOf({ a, b }[side]), flags));
+    return await Array.fromAsync(runPhases(targetOf(cluster), flags));
   };
-  const measure = async (side: Side, phases: readonly string[]): Promise<void> => {
-    for (const measured of await run(side, phases)) note(figures, side, measured);
+  for (let round = 0; round < rounds; round++) {
+    for (const side of sidesInTurn(round)) {
+      await using cluster = await startCluster(figures.names[side], setting);
+      await run(side, cluster, ["create"]);
+      await sleep(AFTER_LOAD_MS - PHASE_PAUSE_MS);
+      for (const measured of await run(side, cluster, ["day-500"]))
+        note(figures, side, { ...measured, phase: AFTER_LOAD });
+    }
+  }
+
+  await using a = await startCluster(figures.names.a, setting);
+  await using b = await startCluster(figures.names.b, setting);
+  const clusters = { a, b };
+  const measure = async (side: Side, phases: readonly string[], skipped = 0): Promise<void> => {
+    const all = await run(side, clusters[side], phases);
+    for (const measured of all.slice(skipped)) note(figures, side, measured);
   };
-  const busy = Object.keys(DAY).filter((phase) => phase !== IDLE);
+  const busy = Object.keys(DAY).filter((phase) => phase !== AT_REST && phase !== AFTER_LOAD);
   // On an ordinary day, V8 has compiled the code for each of these loads long ago.
-  for (const side of SIDES) await run(side, ["create", ...busy]);
+  for (const side of SIDES) await run(side, clusters[side], ["create", ...busy]);
   for (let round = 0; round < rounds; round++)
     for (const side of sidesInTurn(round)) await measure(side, busy);
-  const idle = Array.from({ length: rounds }, () => IDLE);
-  await Promise.all(SIDES.map((side) => measure(side, idle)));
+  // The client reads all keys when it starts, so the same client also waits for the minute to pass.
+  const waiting = Math.ceil(BEFORE_REST_MS / (seconds * 1000 + PHASE_PAUSE_MS));
+  const atRest = Array.from({ length: waiting + rounds }, () => AT_REST);
+  await Promise.all(SIDES.map((side) => measure(side, atRest, waiting)));
 }
 
 function note(figures: Figures, side: Side, measured: Phase): void {

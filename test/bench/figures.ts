@@ -54,6 +54,24 @@ export class Figures {
     add(this.#others, figure, side, value);
   }
 
+  /** The names of all rows that were measured. */
+  get rows(): string[] {
+    return [...this.#workloads.keys(), ...this.#others.keys()];
+  }
+
+  /** The medians of a and b. They are NaN if the row was not measured. */
+  mediansOf(row: string): number[] {
+    return sides(this.#valuesOf(row));
+  }
+
+  ratioOf(row: string): number {
+    return ratio(this.#valuesOf(row));
+  }
+
+  #valuesOf(row: string): Values | undefined {
+    return this.#workloads.get(row)?.get(PER_SECOND) ?? this.#others.get(row);
+  }
+
   /** What a bar judges: the ratio of a to b for a workload or a relative bar, else a's own figure. NaN if it was not measured. */
   figureOf(row: string): number {
     if (this.#bars?.get(row)?.isRelative) return ratio(this.#others.get(row));
@@ -63,7 +81,7 @@ export class Figures {
 
   /** The rows that were measured and miss their floor. */
   missedFloors(): string[] {
-    return [...this.#workloads.keys(), ...this.#others.keys()].filter((row) => {
+    return this.rows.filter((row) => {
       const bar = this.#bars?.get(row) ?? {};
       return misses(bar, this.figureOf(row), bar.floor);
     });
@@ -144,7 +162,7 @@ export function toLine(cells: readonly Cell[]): string {
   return `| ${cells.map((cell) => (typeof cell === "string" ? cell : shorten(cell))).join(" | ")} |`;
 }
 
-function shorten(value: number): string {
+export function shorten(value: number): string {
   if (Number.isNaN(value)) return "";
   if (value >= 100) return Math.round(value).toLocaleString("en");
   return value.toPrecision(3);

@@ -2,6 +2,7 @@
  * The benchmarks. docs/performance.md has their results, and explains the method.
  *
  *   npm run bench -- [TABLE…] [--rounds 3] [--keys 60000] [--json FILE] [--a quorate] [--b etcd]
+ *   npm run bench -- --write [--rounds 3]
  *   npm run bench -- day [--seconds 15]
  *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
  *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--jobs 1] [--b none] [--logs FOLDER] [--json FILE]
@@ -10,7 +11,8 @@
  *   npm run bench -- timings|soak|large|archive [OPTION…]
  *
  * The tables are in compare.ts; the default is all but `small`. The exit code is 1 if a floor is missed. `--b ../other` compares
- * with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
+ * with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first. `--write` also puts the
+ * figures into docs/performance.md and the README.
  *
  * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.
  * `--jobs` measures several rows at the same time; each needs about a third of a core.
