@@ -131,8 +131,9 @@ describe("the package quorate", () => {
     const links = [...readFileSync(join(installed, "README.md"), "utf8").matchAll(/\]\(([^)#]+)/g)];
     const missing = links.filter(([, path = ""]) => !existsSync(join(installed, path)));
     assert.deepEqual(
-      missing.map(([, path]) => path),
-      [],
+      new Set(missing.map(([, path]) => path)),
+      // These are for contributors, who have a checkout.
+      new Set(["CONTRIBUTING.md", "docs/architecture.md", "docs/development.md"]),
     );
     assert.deepEqual(globSync("dist/**/*.map", { cwd: installed }), []);
   });

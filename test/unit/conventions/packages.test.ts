@@ -23,17 +23,34 @@ it("quorate-client has the version, license, Node and @grpc/grpc-js of quorate, 
   assert.deepEqual(client.dependencies, { "@grpc/grpc-js": whole.dependencies["@grpc/grpc-js"] });
 });
 
-it("quorate has every page and manifest that its manual links to", () => {
+const FOR_CONTRIBUTORS = /^docs\/(architecture|development)\.md$/;
+
+function isPacked(path: string): boolean {
   const { files } = read(".");
-  const isPacked = (path: string): boolean =>
+  if (files.includes(`!${path}`)) return false;
+  return (
     path === "README.md" ||
-    files.some((entry) => path.startsWith(`${entry}/`) || matchesGlob(path, entry));
-  const targets = readTree(["docs"], /\.md$/).flatMap(({ path, text }) =>
+    files.some((entry) => path.startsWith(`${entry}/`) || matchesGlob(path, entry))
+  );
+}
+
+it("quorate has neither the design notes nor the two pages for contributors", () => {
+  const pages = readTree(["docs", "node", "operator", "src"], /\.md$/).map(({ path }) => path);
+  const internal = pages.filter(
+    (path) => path.endsWith("DESIGN.md") || FOR_CONTRIBUTORS.test(path),
+  );
+  assert.ok(internal.includes("node/DESIGN.md"));
+  assert.deepEqual(internal.filter(isPacked), []);
+});
+
+it("quorate has every page and manifest that its manual links to", () => {
+  const manual = readTree(["docs"], /\.md$/).filter(({ path }) => isPacked(path));
+  const targets = manual.flatMap(({ path, text }) =>
     [...text.matchAll(/\]\((?!https?:)([^)#\s]+)/g)].map(([, link = ""]) =>
       join(dirname(path), link),
     ),
   );
-  assert.ok(targets.includes("node/DESIGN.md"));
+  assert.ok(targets.includes("docs/guarantees.md"));
   assert.deepEqual(
     targets.filter((target) => /\.(md|yaml|json)$/.test(target) && !isPacked(target)),
     [],
@@ -44,7 +61,7 @@ it("only the two pages for contributors link to design notes", () => {
   const pages = readTree(["docs"], /\.md$/).filter(({ text }) => /DESIGN\.md[#)]/.test(text));
   const paths = pages.map(({ path }) => path);
   assert.deepEqual(
-    paths.filter((path) => !/^docs\/(architecture|development)\.md$/.test(path)),
+    paths.filter((path) => !FOR_CONTRIBUTORS.test(path)),
     [],
   );
 });
