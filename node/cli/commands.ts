@@ -39,7 +39,7 @@ export const COMMANDS: readonly Listed[] = [
   },
   {
     words: "snapshot usage",
-    help: "shows what fills a snapshot, by prefix or by Kubernetes resource",
+    help: "shows what uses the space in a snapshot, by prefix or by Kubernetes resource",
     load: () => import("./offline/snapshot-usage.ts"),
   },
   {
@@ -49,7 +49,7 @@ export const COMMANDS: readonly Listed[] = [
   },
   {
     words: "snapshot extract",
-    help: "prints keys with their values, which 'quorate ctl load' can write back",
+    help: "prints the keys and values of a snapshot, in the format that 'quorate ctl load' reads",
     load: () => import("./offline/snapshot-extract.ts"),
   },
   {
@@ -64,7 +64,7 @@ export const COMMANDS: readonly Listed[] = [
   },
   {
     words: "revert",
-    help: "turns the data directory of a stopped cluster of one into etcd's",
+    help: "converts the data directory of a stopped single-member cluster to etcd's format",
     load: () => import("./offline/revert.ts"),
   },
   {
@@ -79,17 +79,17 @@ export const COMMANDS: readonly Listed[] = [
   },
   {
     words: "version",
-    help: "prints the versions of this program",
+    help: "prints the versions of Quorate, the etcd API, and Node.js",
     load: () => import("./offline/version.ts"),
   },
   {
     words: "completion",
-    help: "prints the script with which a shell completes commands",
+    help: "prints a shell completion script",
     load: () => import("./completion.ts"),
   },
   {
     words: "ctl",
-    help: "talks to members, with the commands of etcdctl",
+    help: "runs etcdctl's commands against a cluster",
     load: () => import("./ctl/ctl.ts"),
   },
 ];

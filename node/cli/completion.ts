@@ -19,7 +19,7 @@ import { command, runOffline, usageError } from "./offline/command.ts";
 export const COMMAND = command({
   usage: "SHELL",
   about:
-    "Prints the script with which bash, zsh or fish completes commands and flags. Its first line says how to load it.",
+    "Prints a script that completes commands and flags in bash, zsh, or fish. A comment at the top of the script says how to load it.",
   run(_flags, io, [shell]) {
     const script = scriptOf(shell);
     if (script === null)

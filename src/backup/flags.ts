@@ -13,22 +13,29 @@ const DEADLINE_SECONDS = 86_400;
 const INTERVAL_MS_MIN = 1_000;
 
 export const STORE = {
-  "store-dir": flag.text(null, "the store is this existing directory", DIR),
+  "store-dir": flag.text(null, "use this existing directory as the store", DIR),
   store: flag.choice(
     ["s3", "gcs", "azure", "claim"],
     null,
-    "kind of any other store: s3 (the default), gcs, azure or claim",
+    "kind of store, unless --store-dir is set: s3, gcs, azure, or claim (default: s3)",
     ON_USE,
   ),
-  "claim-root": flag.text(null, "with --store=claim: where a Kubernetes volume is mounted", DIR),
+  "claim-root": flag.text(
+    null,
+    "directory at which the Kubernetes volume is mounted, if --store is claim",
+    DIR,
+  ),
   "s3-bucket": flag.text(
     null,
-    "the bucket. Credentials: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the machine's",
+    "name of the S3 bucket; uses AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY if they are set, otherwise the machine's credentials",
   ),
   "s3-region": flag.text(null, "region of the bucket"),
   "s3-endpoint": flag.text(null, "endpoint of an S3-compatible service other than Amazon S3"),
-  "s3-path-style": flag.boolean(false, "put the bucket into the URL's path instead of its host"),
-  "s3-ca-file": flag.text(null, "CA certificates of the service", FILE),
+  "s3-path-style": flag.boolean(
+    false,
+    "put the bucket's name in the path of the URL instead of the host name",
+  ),
+  "s3-ca-file": flag.text(null, "CA certificates of the S3 service", FILE),
   "s3-checksums": flag.choice(
     ["WhenRequired", "WhenSupported"],
     "WhenRequired",
@@ -43,37 +50,44 @@ export const STORE = {
     ON_USE,
   ),
   "s3-kms-key-id": flag.text(null, "KMS key for --s3-encryption"),
-  "s3-lock-days": flag.integer(0, "days for which Object Lock protects new objects; 0: no lock", {
-    min: 0,
-    ...ON_USE,
-  }),
+  "s3-lock-days": flag.integer(
+    0,
+    "number of days for which Object Lock protects new objects; 0 means no lock",
+    {
+      min: 0,
+      ...ON_USE,
+    },
+  ),
   "s3-lock-mode": flag.choice(
     ["Governance", "Compliance"],
     "Governance",
-    "mode of that lock: Governance or Compliance",
+    "Object Lock mode: Governance or Compliance",
     ON_USE,
   ),
-  "gcs-bucket": flag.text(null, "with --store=gcs: the bucket"),
-  "gcs-endpoint": flag.text(null, "URL of a service other than Google's"),
+  "gcs-bucket": flag.text(null, "name of the Google Cloud Storage bucket, if --store is gcs"),
+  "gcs-endpoint": flag.text(
+    null,
+    "URL of a compatible service to use instead of Google Cloud Storage",
+  ),
   "gcs-key-file": flag.text(
     null,
-    "key of a service account; without it, the machine's credentials",
+    "file with the key of a service account (default: the machine's credentials)",
     FILE,
   ),
   "gcs-identity-provider": flag.text(
     null,
-    "workload identity provider that accepts --gcs-token-file",
+    "workload identity provider that accepts the token in --gcs-token-file",
   ),
-  "gcs-token-file": flag.text(null, "token for that provider", FILE),
+  "gcs-token-file": flag.text(null, "file with the token for --gcs-identity-provider", FILE),
   "azure-account": flag.text(
     null,
-    "with --store=azure: the storage account. Credentials: AZURE_STORAGE_KEY, or a workload identity",
+    "name of the storage account, if --store is azure; uses AZURE_STORAGE_KEY if it is set, otherwise a workload identity",
   ),
-  "azure-container": flag.text(null, "container in that account"),
-  "azure-endpoint": flag.text(null, "URL of a service other than Azure's public cloud"),
+  "azure-container": flag.text(null, "name of the container in --azure-account"),
+  "azure-endpoint": flag.text(null, "URL of a service to use instead of Azure's public cloud"),
   "encryption-key-file": flag.text(
     null,
-    "one key per line, 32 bytes in base64: the first encrypts, all decrypt",
+    "file with one encryption key per line, each 32 bytes in base64; the first key encrypts, and every key can decrypt",
     FILE,
   ),
 };
@@ -81,12 +95,16 @@ export const STORE = {
 /** Where in the store the data of a cluster are. */
 export const PLACE = {
   cluster: flag.text(null, "name of the cluster", { placeholder: "NAME" }),
-  path: flag.text(null, "folder of all archives or backups in the store", DIR),
+  path: flag.text(null, "folder in the store that holds all archives or backups", DIR),
 };
 
 /** Of every command that ends by itself. */
 export const ONE_TIME = {
-  "deadline-seconds": flag.integer(DEADLINE_SECONDS, "fail after this time", { min: 0 }),
+  "deadline-seconds": flag.integer(
+    DEADLINE_SECONDS,
+    "fail if the command takes longer than this many seconds",
+    { min: 0 },
+  ),
   result: flag.text(null, "also write the result to this file", FILE),
 };
 
@@ -95,13 +113,17 @@ export const CONNECTION = {
   "tls-dir": flag.text(null, "folder with ca.crt, tls.crt and tls.key", DIR),
   "server-names": flag.list(
     "",
-    "accept these names in the members' certificates instead of their hosts",
+    "names to accept in the members' certificates, instead of the host names in --endpoints",
   ),
 };
 
 export const SOURCE = {
   ...CONNECTION,
-  "root-passwords": flag.text(null, 'the password of root, as a list in JSON: ["secret"]', FILE),
+  "root-passwords": flag.text(
+    null,
+    'file with a JSON list of passwords to try for the user root, such as ["secret"]',
+    FILE,
+  ),
   source: flag.choice(
     ["PreferFollower", "Leader", "Any"],
     "PreferFollower",
@@ -111,10 +133,14 @@ export const SOURCE = {
 
 export const CLUSTER_ID = {
   "cluster-id": flag.map(
-    flag.text(null, "only this cluster and those that it has replaced", {
-      placeholder: "ID",
-      ...ON_USE,
-    }),
+    flag.text(
+      null,
+      "use only the data of the cluster with this ID, and of the clusters that it has replaced",
+      {
+        placeholder: "ID",
+        ...ON_USE,
+      },
+    ),
     (text, { reject }) =>
       /^[0-9a-f]{1,16}$/i.test(text)
         ? BigInt(`0x${text}`).toString(16)
@@ -127,15 +153,19 @@ export const TARGET = {
   ...CLUSTER_ID,
   "to-time": flag.text(
     null,
-    "the state at this time, such as 2026-12-19T10:14:59Z, instead of the newest",
+    "use the data as of this time, such as 2026-12-19T10:14:59Z (default: the latest data)",
     { placeholder: "TIME" },
   ),
-  "to-revision": flag.integer(null, "the state at this revision", { min: 0, ...ON_USE }),
+  "to-revision": flag.integer(null, "use the data as of this revision", { min: 0, ...ON_USE }),
 };
 
 export const QUORATE = {
   quorate: flag.map(
-    flag.text("quorate", "the quorate program that the members run", { placeholder: "COMMAND" }),
+    flag.text(
+      "quorate",
+      "command that starts quorate, which should be the same program that the members run",
+      { placeholder: "COMMAND" },
+    ),
     (text) => text.split(" "),
   ),
 };
@@ -144,24 +174,28 @@ export const AGENT = {
   interval: flag.map(
     flag.duration(
       "5s",
-      "how often to store the log; changes since the last time can be lost",
+      "how often to upload the log to the store; changes since the last upload can be lost",
       POSITIVE,
     ),
     (ms, { reject }) => (ms < INTERVAL_MS_MIN ? reject("at least 1s") : ms),
   ),
   "base-every": flag.duration("6h", "time between two snapshots", POSITIVE),
   window: flag.duration("168h", "how far back a restore can go", POSITIVE),
-  port: flag.integer(8080, "port of /status, /metrics and /healthz; 0: none", { min: 0 }),
+  port: flag.integer(
+    8080,
+    "port that serves /status, /metrics, and /healthz; 0 turns these endpoints off",
+    { min: 0 },
+  ),
   host: flag.text(null, "listen only on this address", { placeholder: "ADDRESS" }),
 };
 
 export const WORK = { ...QUORATE, dir: flag.text(null, "folder for temporary files", DIR) };
-export const EXTRACT = { prefix: flag.text(null, "only the keys that begin with this") };
+export const EXTRACT = { prefix: flag.text(null, "print only the keys with this prefix") };
 
 /** Which backup owns the files. */
 export const OWNER = {
   "backup-name": flag.text(null, "name of the QuorateBackup"),
-  "backup-uid": flag.text(null, "its UID"),
+  "backup-uid": flag.text(null, "UID of the QuorateBackup"),
 };
 
 export const KEYS = {
@@ -170,19 +204,29 @@ export const KEYS = {
 
 export const BACKUP = {
   ...OWNER,
-  "backup-namespace": flag.text(null, "its namespace"),
-  "server-version": flag.text(null, "version of the members, for the manifest"),
-  compression: flag.choice(["Gzip", "None"], "Gzip", "Gzip or None"),
-  verify: flag.boolean(false, "read the stored snapshot again"),
+  "backup-namespace": flag.text(null, "namespace of the QuorateBackup"),
+  "server-version": flag.text(
+    null,
+    "version of the members, which is recorded in the backup's manifest",
+  ),
+  compression: flag.choice(["Gzip", "None"], "Gzip", "compression of the snapshot: Gzip or None"),
+  verify: flag.boolean(false, "read the stored snapshot back and verify it"),
 };
 
 export const SNAPSHOT = {
-  key: flag.text(null, "the snapshot in the store; without it, the archive of --cluster"),
+  key: flag.text(
+    null,
+    "key of the snapshot in the store; if not set, the command reads the archive of --cluster",
+  ),
   sha256: flag.text(null, "expected hash of the stored snapshot"),
 };
 
 export const RELAY_KEY = {
-  "relay-key-file": flag.text(null, "secret that a relay and its readers share", FILE),
+  "relay-key-file": flag.text(
+    null,
+    "file with the secret that a relay shares with its readers",
+    FILE,
+  ),
 };
 
 export const RELAYED = {
@@ -202,25 +246,31 @@ export const FOLLOW = {
   follow: flag.choice(
     ["etcd", "quorate"],
     null,
-    "copy and then follow the cluster at --endpoints: etcd or quorate",
+    "copy the cluster at --endpoints, and then follow it; the value is the kind of that cluster: etcd or quorate",
   ),
-  user: flag.text(null, "user in that cluster"),
-  "password-file": flag.text(null, "password of that user", FILE),
+  user: flag.text(null, "user to log in as in the followed cluster"),
+  "password-file": flag.text(null, "file with the password of --user", FILE),
 };
 
 /** The member that a restore creates. */
 export const MEMBER = {
   ...QUORATE,
   "data-dir": flag.text(null, "data directory of the member", DIR),
-  nonce: flag.text(null, "identifies this restore, so that a retry does not repeat it"),
+  nonce: flag.text(
+    null,
+    "unique ID of this restore, so that a retry does not restore the data twice",
+  ),
   "in-place": flag.boolean(false, "replace existing data"),
-  "build-only": flag.boolean(false, "leave existing data in place, until the command replace"),
+  "build-only": flag.boolean(
+    false,
+    "build the new data, but leave the existing data in place until 'replace' runs",
+  ),
   member: flag.text(null, "name of the member"),
   "initial-cluster": flag.text(null, "members of the restored cluster"),
   "initial-cluster-token": flag.text(null, "token of the restored cluster"),
   "peer-urls": flag.text(null, "peer URLs of the member", URLS),
-  "bump-revision": flag.integer(1_000_000_000, "added to the revision", { min: 0 }),
-  incarnation: flag.integer(1, "incarnation of the member", { min: 0 }),
+  "bump-revision": flag.integer(1_000_000_000, "number to add to the revision", { min: 0 }),
+  incarnation: flag.integer(1, "incarnation (recovery epoch) of the restored member", { min: 0 }),
 };
 
 /** A command accepts and ignores the flags of the others, so that a script can give them all the same. */

@@ -23,7 +23,7 @@ export type Operands<Usage extends string> = Usage extends "" | `${"[" | "-"}${s
   ? readonly string[]
   : readonly [string, ...Operands<Usage extends `${string} ${infer Rest}` ? Rest : "">];
 
-export const HELP_FLAG = { help: flag.boolean(false, "print this", { short: "h" }) };
+export const HELP_FLAG = { help: flag.boolean(false, "print this help", { short: "h" }) };
 
 const NAME_COLUMNS = 36;
 const PLACEHOLDERS = { text: "VALUE", integer: "N", duration: "DURATION", boolean: undefined };

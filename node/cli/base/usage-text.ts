@@ -24,13 +24,13 @@ export const USAGE_FLAGS = {
   by: flag.choice(
     ["prefix", "resource", "namespace"],
     null,
-    "prefix, or Kubernetes resource or namespace (default: resource if most keys are under /registry/)",
+    "how to group keys: by prefix, or by Kubernetes resource or namespace (default: resource if most keys are under /registry/, otherwise prefix)",
     { placeholder: "WHAT" },
   ),
-  depth: flag.integer(null, "segments of the key, after PREFIX, that make a row (default: 1)", {
+  depth: flag.integer(null, "number of key segments after PREFIX to group by (default: 1)", {
     min: 1,
   }),
-  limit: flag.integer(ROWS_DEFAULT, "number of rows", { min: 1, max: ROWS_MAX }),
+  limit: flag.integer(ROWS_DEFAULT, "maximum number of rows", { min: 1, max: ROWS_MAX }),
 };
 
 /** `prefix` may have the escapes that the rows show. */

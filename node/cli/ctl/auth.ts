@@ -9,7 +9,10 @@ import { FIELD_FORMATS, MESSAGE_FORMATS } from "./globals.ts";
 import { roleText } from "./role.ts";
 
 const INTERACTIVE = {
-  interactive: flag.boolean(true, "false: read the password from standard input without asking"),
+  interactive: flag.boolean(
+    true,
+    "prompt for the password; if false, read the password from standard input",
+  ),
 };
 
 async function newPassword(ctl: Context<typeof INTERACTIVE>, user: string): Promise<string> {
@@ -70,7 +73,10 @@ export const AUTH_COMMANDS = [
     flags: {
       ...INTERACTIVE,
       "new-user-password": flag.text("", "password of the new user"),
-      "no-password": flag.boolean(false, "the user can only log in with a client certificate"),
+      "no-password": flag.boolean(
+        false,
+        "create a user without a password, who can log in only with a client certificate",
+      ),
     },
     formats: FIELD_FORMATS,
     misuse: "user add command requires user name as its argument",

@@ -114,10 +114,16 @@ export const CHECK_PERF_COMMAND = command({
   words: "check perf",
   help: "writes at a fixed rate for a minute, and reports whether the cluster keeps up",
   flags: {
-    load: flag.text("s", "writes a second: s (150), m (1,000), l (8,000), or xl (15,000)"),
-    prefix: flag.text("/etcdctl-check-perf/", "prefix of the keys, which are deleted afterward"),
-    "auto-compact": flag.boolean(false, "afterward, compact the history of all keys"),
-    "auto-defrag": flag.boolean(false, "afterward, defragment each endpoint"),
+    load: flag.text(
+      "s",
+      "load in writes per second: s (150), m (1,000), l (8,000), or xl (15,000)",
+    ),
+    prefix: flag.text(
+      "/etcdctl-check-perf/",
+      "prefix of the test keys, which are deleted after the check",
+    ),
+    "auto-compact": flag.boolean(false, "compact the history of all keys after the check"),
+    "auto-defrag": flag.boolean(false, "defragment each endpoint after the check"),
   },
   atSignal: "cleansUp",
   async run(ctl) {

@@ -7,7 +7,7 @@ const SHELLS = Object.keys(SCRIPTS).join(", ");
 export const COMPLETION_COMMAND = command({
   words: "completion",
   usage: "SHELL",
-  help: "prints the script with which bash, zsh or fish completes commands",
+  help: "prints a completion script for bash, zsh, or fish",
   misuse: `completion needs the name of a shell: ${SHELLS}`,
   run(ctl, [shell]) {
     const script = scriptOf(shell);

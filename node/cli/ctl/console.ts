@@ -15,7 +15,10 @@ export const CONSOLE_COMMAND = command({
   help: "serves a read-only console for the browser, on this machine",
   misuse: "console takes no arguments: name the cluster with --endpoints",
   flags: {
-    port: flag.integer(0, "the port at 127.0.0.1; 0 is any free one", { min: 0, max: 65_535 }),
+    port: flag.integer(0, "port to listen on at 127.0.0.1; 0 means any free port", {
+      min: 0,
+      max: 65_535,
+    }),
     "show-secrets": flag.boolean(false, "show the contents of Kubernetes Secrets"),
   },
   atSignal: "completes",

@@ -14,16 +14,23 @@ import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 const INDENT = " ".repeat("PROBLEM  ".length);
 
 const FLAGS = {
-  since: momentFlag("since", "24h", "look back to this time"),
-  quick: flag.boolean(false, "do not compare the members' data, for which each reads its store"),
+  since: momentFlag("since", "24h", "examine the period since this time"),
+  quick: flag.boolean(
+    false,
+    "do not compare the members' data; the comparison makes each member read its store",
+  ),
   full: flag.boolean(
     false,
-    "also compare stores above 1 GiB, and scan an etcd that is nearly full",
+    "also compare stores larger than 1 GiB, and scan the keys of an etcd that is nearly full",
   ),
-  report: flag.text(null, "also write the findings and their evidence, without keys or values", {
-    placeholder: "FILE",
-  }),
-  disk: flag.text(null, "judge the disk of this directory instead of a cluster", {
+  report: flag.text(
+    null,
+    "also write the findings and their evidence to this file, without keys or values",
+    {
+      placeholder: "FILE",
+    },
+  ),
+  disk: flag.text(null, "test the disk that holds this directory, instead of examining a cluster", {
     placeholder: "DIR",
   }),
 };
@@ -32,7 +39,7 @@ type Findings = Report & { readonly findings: readonly Finding[] };
 
 export const DOCTOR_COMMAND: CtlCommand = command({
   words: "doctor",
-  help: "says what is wrong and what has happened, why, and what to do; exits with 1 on a problem",
+  help: "reports current and past problems, with their causes and remedies; exits with 1 if it finds a problem",
   flags: FLAGS,
   formats: REPORT_FORMATS,
   misuse: "doctor takes no arguments",

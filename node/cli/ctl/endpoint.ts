@@ -249,7 +249,7 @@ export const ENDPOINT_COMMANDS = [
     help: "prints the hash of the key history of each endpoint",
     flags: {
       ...CLUSTER_FLAG,
-      rev: flag.integer(0, "hash the history up to this revision; 0 is the newest"),
+      rev: flag.integer(0, "hash the history up to this revision; 0 means the latest revision"),
     },
     formats: ENDPOINT_FORMATS,
     async run(ctl) {

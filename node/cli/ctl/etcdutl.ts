@@ -15,7 +15,7 @@ const COMMANDS = [
   command({
     words: "defrag",
     usage: "--data-dir DIR",
-    help: "returns the space of a stopped member's deleted data to the file system",
+    help: "defragments a stopped member to return unused space to the file system",
     flags: DEFRAG_FLAGS,
     async run(ctl) {
       const { flags } = ctl;
@@ -34,7 +34,10 @@ const ETCDUTL: Tool = {
   abbreviated: COMMANDS,
   flags: {
     "write-out": GLOBAL_FLAGS["write-out"],
-    timeout: flag.duration("10s", "accepted; a directory that is in use is an error at once"),
+    timeout: flag.duration(
+      "10s",
+      "accepted without effect; a command fails at once if the directory is in use",
+    ),
   },
   flagsTitle: "Flags of all commands",
 };

@@ -11,8 +11,8 @@ export const EVENTS_COMMAND: CtlCommand = command({
   words: "events",
   help: "prints what has happened to the members: elections, slow disks, stalls, failed calls",
   flags: {
-    since: momentFlag("since", "24h", "leaves out the events that ended before"),
-    limit: flag.integer(200, "prints only so many of the newest; 0 is no limit", {
+    since: momentFlag("since", "24h", "omit the events that ended before this time"),
+    limit: flag.integer(200, "print at most this many of the newest events; 0 means no limit", {
       min: 0,
       max: 1_000_000,
     }),

@@ -52,7 +52,11 @@ export const HASHKV_COMMAND = command({
   words: "hashkv",
   usage: "FILE",
   help: "hashes the key history of a snapshot",
-  flags: { rev: flag.integer(0, "up to this revision; 0 is the last", { negative: 0 }) },
+  flags: {
+    rev: flag.integer(0, "hash the history up to this revision; 0 means the latest revision", {
+      negative: 0,
+    }),
+  },
   formats: FORMATS,
   async run(ctl, [path, ...more]) {
     if (path === undefined || more.length > 0)
@@ -65,9 +69,13 @@ export const HASHKV_COMMAND = command({
 
 export const DEFRAG_FLAGS = {
   "data-dir": flag.text(null, "data directory of a stopped member", { placeholder: "DIR" }),
-  "wal-dir": flag.text(null, "directory of its write-ahead log, if not below the data directory", {
-    placeholder: "DIR",
-  }),
+  "wal-dir": flag.text(
+    null,
+    "directory of the member's write-ahead log (default: below --data-dir)",
+    {
+      placeholder: "DIR",
+    },
+  ),
 };
 
 export async function defragDirectory(

@@ -81,14 +81,14 @@ function lossOf({ asOfUnixMs, revision, sourceRevision }: FollowPromoteResponse)
 export const FOLLOW_COMMANDS = [
   command({
     words: "follow check",
-    help: "checks whether another cluster can follow the one at --endpoints",
+    help: "checks whether another cluster can follow the cluster at --endpoints",
     formats: ["simple", "json"],
     misuse: "follow check command accepts no arguments",
     run: check,
   }),
   command({
     words: "follow status",
-    help: "prints which cluster this one follows, and how far it is behind",
+    help: "prints the cluster that this cluster follows, and the replication lag",
     formats: MESSAGE_FORMATS,
     misuse: "follow status command accepts no arguments",
     async run(ctl) {
@@ -99,7 +99,7 @@ export const FOLLOW_COMMANDS = [
   }),
   command({
     words: "follow switch",
-    help: "makes this cluster take writes instead of the one that it follows",
+    help: "makes this standby take over writes from the cluster that it follows",
     flags: {
       "max-freeze": flag.duration(
         "10s",
@@ -132,11 +132,11 @@ export const FOLLOW_COMMANDS = [
   }),
   command({
     words: "follow promote",
-    help: "makes this cluster take writes although the one that it follows cannot be reached",
+    help: "makes this standby accept writes when the cluster that it follows is unreachable",
     flags: {
       "acknowledge-data-loss": flag.boolean(
         false,
-        "the last writes of the other cluster may be lost",
+        "confirm that the last writes of the followed cluster may be lost",
       ),
     },
     formats: MESSAGE_FORMATS,
@@ -163,7 +163,7 @@ export const FOLLOW_COMMANDS = [
   }),
   command({
     words: "follow begin",
-    help: "makes this cluster follow the one that has taken over from it by a switch",
+    help: "after a switch, makes this former primary follow the cluster that has taken over",
     formats: MESSAGE_FORMATS,
     misuse: "follow begin command accepts no arguments",
     async run(ctl) {

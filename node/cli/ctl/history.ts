@@ -15,18 +15,21 @@ import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 
 const ARCHIVE_FLAGS = {
   ...PLACE,
-  cluster: { ...PLACE.cluster, help: "also read the archive of this name, in the store below" },
+  cluster: {
+    ...PLACE.cluster,
+    help: "also read the archive with this name, from the store that the flags below describe",
+  },
   since: momentFlag("since", "24h", "read the archive back to this time"),
   "cluster-id": {
     ...CLUSTER_ID["cluster-id"],
-    help: "read the archive of this cluster instead, such as the one before a restore",
+    help: "read the archive of the cluster with this ID, such as the cluster that a restore has replaced",
   },
-  "no-archive": flag.boolean(false, "do not read the archive, even if flags name one"),
+  "no-archive": flag.boolean(false, "do not read an archive, even if other flags name one"),
   ...STORE,
 };
 
 const FLAGS = {
-  at: momentFlag("at", null, "print only the version of this time"),
+  at: momentFlag("at", null, "print only the version that the key had at this time"),
   revision: flag.integer(null, "print only the version that the key had at this revision", {
     min: 1,
     max: Number.MAX_SAFE_INTEGER - 1,
@@ -34,19 +37,19 @@ const FLAGS = {
   ...LITERAL_FLAG,
   raw: flag.boolean(
     false,
-    "print that version's stored bytes, even if KEY names a Kubernetes object",
+    "with --at or --revision, print the stored bytes, even if KEY names a Kubernetes object",
   ),
   manifest: flag.boolean(
     false,
-    "print that version as a manifest for kubectl apply, even if KEY is a plain key",
+    "with --at or --revision, print a manifest for kubectl apply, even if KEY is a plain key",
   ),
-  limit: flag.integer(20, "most versions to list", { min: 1, max: 1_000 }),
-  "before-revision": flag.integer(null, "list only versions below this revision", {
+  limit: flag.integer(20, "maximum number of versions to list", { min: 1, max: 1_000 }),
+  "before-revision": flag.integer(null, "list only the versions before this revision", {
     min: 1,
     max: Number.MAX_SAFE_INTEGER,
   }),
-  "no-diff": flag.boolean(false, "list one line for each version"),
-  "show-secrets": flag.boolean(false, "show the content of Kubernetes Secrets"),
+  "no-diff": flag.boolean(false, "list each version on one line, without its diff"),
+  "show-secrets": flag.boolean(false, "show the contents of Kubernetes Secrets"),
   ...ARCHIVE_FLAGS,
 };
 
@@ -59,7 +62,7 @@ const INDENT = "    ";
 export const HISTORY_COMMAND = command({
   words: "history",
   usage: "KEY",
-  help: "lists the versions of a key with time, user and diff, or prints one of them",
+  help: "lists the versions of a key, each with its time, user, and diff, or prints one version",
   misuse: "history needs one argument: a key, or a Kubernetes object as deployments/NAMESPACE/NAME",
   flags: FLAGS,
   formats: REPORT_FORMATS,

@@ -21,7 +21,7 @@ const NONE = "-";
 const LISTED_MAX = 5_000;
 
 function limitFlag(initial: number, max: number, what: string): flag.Flag<number> {
-  return flag.integer(initial, `list at most so many ${what}`, { min: 1, max });
+  return flag.integer(initial, `maximum number of ${what}`, { min: 1, max });
 }
 
 /** `lease list --holders`. */
@@ -46,7 +46,7 @@ export async function listHolders(ctl: Context, limit: number): Promise<void> {
 
 export const HOLDERS_FLAGS = {
   holders: flag.boolean(false, "print each lease's client, times and keys"),
-  limit: limitFlag(500, LISTED_MAX, "leases, with --holders"),
+  limit: limitFlag(500, LISTED_MAX, "leases to list with --holders"),
 };
 
 export const HOLDERS_COMMANDS = [
@@ -54,15 +54,19 @@ export const HOLDERS_COMMANDS = [
     words: "lease history",
     // Not a flag: --key is the client's private key.
     usage: "[KEY]",
-    help: "lists the leases that have ended, and why: all, or those of a key, a lock, or a prefix",
+    help: "lists ended leases and why they ended; KEY selects the leases of a key, a lock, or a prefix",
     flags: {
-      prefix: flag.boolean(false, "take KEY as a prefix, even if it does not end with a slash"),
-      id: flag.text(null, "only this lease", { placeholder: "LEASE" }),
-      since: momentFlag("since", null, "only leases that have ended since then"),
-      reason: flag.text(null, `only for this reason: ${END_REASONS.join(", ")}`, {
-        placeholder: "REASON",
-      }),
-      limit: limitFlag(50, LISTED_MAX, "leases, the newest"),
+      prefix: flag.boolean(false, "treat KEY as a prefix, even if it does not end with a slash"),
+      id: flag.text(null, "list only the lease with this ID", { placeholder: "LEASE" }),
+      since: momentFlag("since", null, "list only the leases that ended since this time"),
+      reason: flag.text(
+        null,
+        `list only the leases that ended for this reason: ${END_REASONS.join(", ")}`,
+        {
+          placeholder: "REASON",
+        },
+      ),
+      limit: limitFlag(50, LISTED_MAX, "leases to list; older leases are omitted"),
     },
     formats: REPORT_FORMATS,
     misuse: "lease history takes at most one argument, a key, the name of a lock, or a prefix",
@@ -114,8 +118,8 @@ export const HOLDERS_COMMANDS = [
   }),
   command({
     words: "watchers",
-    help: "lists the watchers of all members, those that lag first",
-    flags: { limit: limitFlag(500, LISTED_MAX, "watchers") },
+    help: "lists the watchers of all members, starting with the watchers that lag behind",
+    flags: { limit: limitFlag(500, LISTED_MAX, "watchers to list") },
     formats: REPORT_FORMATS,
     misuse: "watchers takes no arguments",
     async run(ctl) {

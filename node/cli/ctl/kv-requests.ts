@@ -17,28 +17,37 @@ import type { Line } from "./flags.ts";
 import { bytesOfWord, parseInt64 } from "./go-text.ts";
 
 export const RANGE_FLAGS = {
-  prefix: flag.boolean(false, "all keys with this prefix"),
-  "from-key": flag.boolean(false, "all keys from this one on"),
+  prefix: flag.boolean(false, "select all keys that have KEY as their prefix"),
+  "from-key": flag.boolean(false, "select all keys that are greater than or equal to KEY"),
 };
 export const CONSISTENCY = {
-  consistency: flag.text("l", "l: linearizable; s: serializable, from this member alone"),
+  consistency: flag.text(
+    "l",
+    "consistency of the read: l (linearizable) or s (serializable, which one member answers alone)",
+  ),
 };
 
 export const GET_FLAGS = {
   ...CONSISTENCY,
-  order: flag.text("", "ASCEND or DESCEND"),
-  "sort-by": flag.text("", "CREATE, KEY, MODIFY, VALUE or VERSION"),
-  limit: flag.integer(0, "largest number of keys; 0 is no limit"),
+  order: flag.text("", "sort order: ASCEND or DESCEND"),
+  "sort-by": flag.text("", "field to sort by: CREATE, KEY, MODIFY, VALUE, or VERSION"),
+  limit: flag.integer(0, "maximum number of keys; 0 means no limit"),
   ...RANGE_FLAGS,
-  rev: flag.integer(0, "read at this revision; 0 is the newest"),
+  rev: flag.integer(0, "read at this revision; 0 means the latest revision"),
   "keys-only": flag.boolean(false, "print keys without values"),
   "count-only": flag.boolean(false, "print the number of keys only"),
-  "print-value-only": flag.boolean(false, 'print values only, in the format "simple"'),
-  stream: flag.boolean(false, "read with RangeStream; fails if the member does not know it"),
-  "min-create-rev": flag.integer(0, "only keys created at this revision or later"),
-  "max-create-rev": flag.integer(0, "only keys created at this revision or earlier"),
-  "min-mod-rev": flag.integer(0, "only keys changed at this revision or later"),
-  "max-mod-rev": flag.integer(0, "only keys changed at this revision or earlier"),
+  "print-value-only": flag.boolean(
+    false,
+    'print only the values; applies to the output format "simple"',
+  ),
+  stream: flag.boolean(
+    false,
+    "read with the RangeStream call; fails if the member does not support that call",
+  ),
+  "min-create-rev": flag.integer(0, "return only keys created at this revision or later"),
+  "max-create-rev": flag.integer(0, "return only keys created at this revision or earlier"),
+  "min-mod-rev": flag.integer(0, "return only keys last changed at this revision or later"),
+  "max-mod-rev": flag.integer(0, "return only keys last changed at this revision or earlier"),
 };
 
 export const PUT_FLAGS = {

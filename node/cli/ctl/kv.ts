@@ -100,8 +100,11 @@ export const KV_COMMANDS = [
     help: "reads a key or a range",
     flags: {
       ...GET_FLAGS,
-      decode: flag.boolean(false, "print values readably, those of Kubernetes as YAML"),
-      "show-secrets": flag.boolean(false, "with --decode: show the contents of Kubernetes Secrets"),
+      decode: flag.boolean(
+        false,
+        "print values in a readable form, and Kubernetes objects as YAML",
+      ),
+      "show-secrets": flag.boolean(false, "with --decode, show the contents of Kubernetes Secrets"),
     },
     formats(line) {
       // Three flags allow only one format each.

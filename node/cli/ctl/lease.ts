@@ -165,7 +165,7 @@ export const LEASE_COMMANDS = [
     words: "lease keep-alive",
     usage: "LEASE",
     help: "renews a lease until the command is stopped",
-    flags: { once: flag.boolean(false, "renew it once") },
+    flags: { once: flag.boolean(false, "renew the lease once and exit") },
     formats: FIELD_FORMATS,
     misuse: "lease keep-alive command needs lease ID as argument",
     async run(ctl, [text]) {

@@ -96,7 +96,7 @@ function failureText(
 export const LOAD_COMMAND = command({
   words: "load",
   usage: "FILE",
-  help: "writes the keys that 'snapshot extract' or 'archive extract' has printed; - is standard input",
+  help: "writes keys from the output of 'snapshot extract' or 'archive extract'; if FILE is -, reads standard input",
   misuse: "load needs one argument, the file with the keys, or - for standard input",
   async run(ctl, [path]) {
     const where = descriptorOf(path) === 0 ? "standard input" : path;

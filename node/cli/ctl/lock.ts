@@ -111,7 +111,10 @@ export const LOCK_COMMANDS = [
     usage: "NAME [-- PROGRAM ARGUMENTS]",
     help: "holds a lock until Ctrl-C, or while a program runs",
     flags: {
-      ttl: flag.integer(10, "seconds after which a holder that is gone loses the lock"),
+      ttl: flag.integer(
+        10,
+        "seconds until the lock is released if its holder stops renewing the lease",
+      ),
     },
     atSignal: "completes",
     formats: ({ args }) => (args.length > 1 ? undefined : FIELD_FORMATS),
@@ -140,9 +143,9 @@ export const LOCK_COMMANDS = [
   command({
     words: "elect",
     usage: "NAME [PROPOSAL]",
-    help: "takes part in an election, or with --listen prints the leaders",
+    help: "campaigns in an election; with --listen, only prints the leaders",
     flags: {
-      listen: flag.boolean(false, "print the leaders without taking part", { short: "l" }),
+      listen: flag.boolean(false, "print the leaders without campaigning", { short: "l" }),
     },
     atSignal: "completes",
     formats: FIELD_FORMATS,

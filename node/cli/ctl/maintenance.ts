@@ -115,7 +115,7 @@ export const MAINTENANCE_COMMANDS = [
   }),
   command({
     words: "defrag",
-    help: "returns the space of deleted data to the file system",
+    help: "defragments members to return unused space to the file system",
     flags: { ...CLUSTER_FLAG, ...DEFRAG_FLAGS },
     async run(ctl) {
       const { "data-dir": dataDir, "wal-dir": walDir } = ctl.flags;

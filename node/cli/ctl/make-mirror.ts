@@ -13,9 +13,15 @@ import { openClient } from "./globals.ts";
 
 const MIRROR_FLAGS = {
   prefix: flag.text("", "mirror only the keys with this prefix"),
-  rev: flag.integer(0, "copy only the changes from this revision on"),
-  "max-txn-ops": flag.integer(128, "the most changes in one transaction; 0 is no limit"),
-  "dest-prefix": flag.text("", "replaces --prefix in the destination's keys"),
+  rev: flag.integer(
+    0,
+    "if greater than 1, skip the existing keys and copy only the changes from this revision on",
+  ),
+  "max-txn-ops": flag.integer(
+    128,
+    "maximum number of changes in one transaction; 0 means no limit",
+  ),
+  "dest-prefix": flag.text("", "prefix that replaces --prefix in the destination's keys"),
   "no-dest-prefix": flag.boolean(false, "remove --prefix from the destination's keys"),
   "dest-cacert": flag.text("", "like --cacert, for the destination"),
   "dest-cert": flag.text("", "like --cert, for the destination"),
@@ -131,7 +137,7 @@ class Mirror {
 export const MAKE_MIRROR_COMMAND = command({
   words: "make-mirror",
   usage: "DESTINATION",
-  help: "copies keys to another cluster, and then every change",
+  help: "copies keys to another cluster, and then keeps copying their changes",
   flags: MIRROR_FLAGS,
   misuse: "make-mirror takes one destination argument",
   async run(ctl, [endpoint]) {

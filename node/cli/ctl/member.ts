@@ -104,7 +104,7 @@ export const MEMBER_COMMANDS = [
     help: "adds a member; start its process afterwards",
     flags: {
       ...PEER_URLS,
-      learner: flag.boolean(false, "add it as a learner, which has no vote"),
+      learner: flag.boolean(false, "add the member as a learner, which does not vote"),
     },
     formats: MESSAGE_FORMATS,
     async run(ctl) {

@@ -8,7 +8,7 @@ import { badArgs } from "./exit.ts";
 export const LITERAL_FLAG = {
   literal: flag.boolean(
     false,
-    "take KEY as it is, even if it looks like a Kubernetes object or has \\xNN",
+    "treat KEY literally, even if it looks like the name of a Kubernetes object or contains \\xNN escapes",
   ),
 };
 

@@ -14,9 +14,13 @@ export function momentFlag<Default extends string | null>(
   initial: Default,
   help: string,
 ): flag.Flag<number | flag.OrNull<flag.OrNull<Default>>> {
-  const text = flag.text(initial, `${help}: 90m or 7d ago, 03:12, or a time of RFC 3339`, {
-    placeholder: "TIME",
-  });
+  const text = flag.text(
+    initial,
+    `${help}; TIME is an age (90m, 7d), a time of day (03:12), or an RFC 3339 timestamp`,
+    {
+      placeholder: "TIME",
+    },
+  );
   return flag.map(text, (given) => parseMoment(`--${name}`, given, Date.now()));
 }
 

@@ -39,11 +39,12 @@ export function ctlWith(commands: readonly CtlCommand[], abbreviated: readonly C
   return {
     name: asCalled("quorate ctl"),
     about:
-      "Talks to members, of Quorate or of etcd, with etcdctl's arguments. This program is part of Quorate.",
+      "A client for Quorate and etcd clusters that takes etcdctl's arguments. This program is part of Quorate.",
     commands,
     abbreviated,
     flags: GLOBAL_FLAGS,
-    flagsTitle: "Flags of all commands, also as QUORATECTL_NAME or ETCDCTL_NAME in the environment",
+    flagsTitle:
+      "Flags of all commands, which can also be set as QUORATECTL_NAME or ETCDCTL_NAME in the environment",
   };
 }
 

@@ -148,7 +148,13 @@ function targetOf(
 export const TXN_COMMAND = command({
   words: "txn",
   help: "runs one transaction, read from standard input",
-  flags: { interactive: flag.boolean(false, "print a prompt for each part", { short: "i" }) },
+  flags: {
+    interactive: flag.boolean(
+      false,
+      "prompt for the comparisons, the success requests, and the failure requests",
+      { short: "i" },
+    ),
+  },
   formats: FIELD_FORMATS,
   misuse: "txn command does not accept argument",
   async run(ctl) {

@@ -12,13 +12,16 @@ import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 export const USAGE_COMMAND: CtlCommand = command({
   words: "usage",
   usage: "[PREFIX]",
-  help: "shows what fills the store, what grows, and which clients write most",
+  help: "shows which keys use the store's space, how they grow, and which clients write the most",
   misuse: "usage takes at most one prefix",
   formats: REPORT_FORMATS,
   flags: {
     ...USAGE_FLAGS,
-    since: momentFlag("since", "24h", "measures the growth from this time"),
-    wait: flag.boolean(false, "waits for a long count, instead of showing an earlier one"),
+    since: momentFlag("since", "24h", "measure growth since this time"),
+    wait: flag.boolean(
+      false,
+      "wait for the current count even if it takes long, instead of showing an earlier count",
+    ),
   },
   async run(ctl, [prefix]) {
     const { since: sinceUnixMs, wait } = ctl.flags;

@@ -17,8 +17,8 @@ import { runProgram } from "./lock.ts";
 
 const WATCH_FLAGS = {
   interactive: flag.boolean(false, "read watch commands from standard input", { short: "i" }),
-  prefix: flag.boolean(false, "all keys with this prefix"),
-  rev: flag.integer(0, "start at this revision; 0 is now"),
+  prefix: flag.boolean(false, "watch all keys that have KEY as their prefix"),
+  rev: flag.integer(0, "start at this revision; 0 means only new changes"),
   "prev-kv": flag.boolean(false, "print previous values too"),
   "progress-notify": flag.boolean(false, "print the revision of the server from time to time"),
 };

@@ -15,18 +15,20 @@ import { SnapshotFile } from "./snapshot-file.ts";
 export const COMMAND = command({
   usage: "[FILE] [--data-dir DIR]",
   about:
-    "Prints the hash of all keys and their history up to a revision, of a snapshot of Quorate or etcd, or of a stopped member.\nIt equals that of 'etcdctl endpoint hashkv' at the same revision and compact revision if the data is the same.",
+    "Prints the hash of all keys and their history up to a revision. Reads a snapshot of Quorate or etcd, or a stopped member's data.\nFor the same data, revision, and compact revision, 'etcdctl endpoint hashkv' prints the same hash.",
   flags: {
     "data-dir": flag.text(null, "data directory of a stopped member", { placeholder: "DIR" }),
     "wal-dir": flag.text(
       null,
-      "directory of its write-ahead log, if not below the data directory",
+      "directory of the member's write-ahead log (default: below --data-dir)",
       { placeholder: "DIR" },
     ),
-    rev: flag.integer(0, "up to this revision; 0 is the last", { min: 0 }),
+    rev: flag.integer(0, "hash the history up to this revision; 0 means the latest revision", {
+      min: 0,
+    }),
     "compact-revision": flag.integer(
       0,
-      "hash as after a compaction at this revision, to compare with a member that has compacted more",
+      "hash as if the history were compacted at this revision, to compare with a member that has compacted further",
       { min: 0 },
     ),
     ...FORMAT_FLAGS,

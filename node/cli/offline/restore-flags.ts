@@ -25,18 +25,18 @@ export const MEMBER_FLAGS = {
 export const SOURCE_FLAGS = {
   log: flag.text(
     null,
-    "folder with the archived log (*.qlog): also restore what was written after the snapshot",
+    "also restore the writes after the snapshot, from the archived log (*.qlog) in this folder",
     { placeholder: "DIR" },
   ),
   "to-time": flag.text(
     null,
-    "with --log, restore the data of this time, such as 2026-12-19T10:14:59Z",
+    "with --log, restore the data as of this time, such as 2026-12-19T10:14:59Z",
     { placeholder: "TIME" },
   ),
-  "to-revision": flag.integer(null, "with --log, restore the data of this revision", { min: 0 }),
+  "to-revision": flag.integer(null, "with --log, restore the data as of this revision", { min: 0 }),
   "skip-hash-check": flag.boolean(
     false,
-    "accept a file without checksum, such as the database in etcd's data directory",
+    "accept a file without a checksum, such as the database in etcd's data directory",
   ),
 };
 
@@ -45,16 +45,24 @@ export const RESTORE_FLAGS = {
   ...SOURCE_FLAGS,
   "bump-revision": flag.integer(
     null,
-    "add N to the revision, so that clients never see it go back",
+    "add N to the revision, so that clients never see the revision decrease",
     { min: 0 },
   ),
-  incarnation: flag.integer(1, "recovery epoch of the cluster, for operators", { min: 0 }),
+  incarnation: flag.integer(
+    1,
+    "recovery epoch of the new cluster; the operator fences members that have an older epoch",
+    { min: 0 },
+  ),
   "mark-compacted": flag.boolean(
     false,
-    "mark older revisions as compacted, so that watches start again; with --bump-revision",
+    "mark older revisions as compacted, so that clients restart their watches; must be used together with --bump-revision",
   ),
-  follow: flag.text(null, "follow the running cluster that FILE comes from, an etcd or a quorate", {
-    placeholder: "KIND",
-  }),
-  "initial-memory-map-size": flag.integer(null, "accepted, without effect", { min: 0 }),
+  follow: flag.text(
+    null,
+    "make the new cluster follow the running cluster that FILE was taken from; KIND is etcd or quorate",
+    {
+      placeholder: "KIND",
+    },
+  ),
+  "initial-memory-map-size": flag.integer(null, "accepted without effect", { min: 0 }),
 };

@@ -9,12 +9,12 @@ import { command, usageError } from "./command.ts";
 export const COMMAND = command({
   usage: "--data-dir DIR",
   about:
-    "Turns the data directory of a stopped single-member cluster into an etcd data directory, with the current data and the\nsame IDs. Quorate's files are kept in it. If the command is interrupted, run it again.",
+    "Turns the data directory of a stopped single-member cluster into an etcd data directory, with the current data and the\nsame IDs. Quorate's files stay in the directory. If the command is interrupted, run it again.",
   flags: {
     "data-dir": flag.text(null, "data directory of the member", { placeholder: "DIR" }),
     "wal-dir": flag.text(
       null,
-      "directory of its write-ahead log, if not below the data directory",
+      "directory of the member's write-ahead log (default: below --data-dir)",
       { placeholder: "DIR" },
     ),
   },

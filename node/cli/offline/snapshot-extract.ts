@@ -28,9 +28,9 @@ const ROWS = 500;
 export const COMMAND = command({
   usage: "FILE",
   about:
-    "Prints the keys of a snapshot with their values, each as a line of JSON. 'quorate ctl load' writes such lines to a cluster.\nLeases are left out. FILE and --log are as for 'snapshot restore'. The data is unpacked in the folder for temporary files\n(TMPDIR).",
+    "Prints the keys of a snapshot with their values, each as a line of JSON. 'quorate ctl load' writes such lines to a cluster.\nLeases are omitted. FILE and --log mean the same as in 'snapshot restore'. The command unpacks the data in the folder for\ntemporary files (TMPDIR).",
   flags: {
-    prefix: flag.text("", "only keys that begin with this (default: all)", {
+    prefix: flag.text("", "print only the keys with this prefix (default: all keys)", {
       placeholder: "PREFIX",
     }),
     ...SOURCE_FLAGS,

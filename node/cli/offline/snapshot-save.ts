@@ -24,7 +24,9 @@ const REMOTE_FLAGS = {
   cacert: flag.text(null, "certificate authorities of the member (PEM)", { placeholder: "FILE" }),
   cert: flag.text(null, "client certificate (PEM)", { placeholder: "FILE" }),
   key: flag.text(null, "key of --cert (PEM)", { placeholder: "FILE" }),
-  user: flag.text(null, "user, if authentication is enabled", { placeholder: "NAME:PASSWORD" }),
+  user: flag.text(null, "user to log in as, if authentication is enabled", {
+    placeholder: "NAME:PASSWORD",
+  }),
   password: flag.text(null, "password, if not given with --user"),
 };
 
@@ -36,7 +38,7 @@ const TIMEOUTS = { timeoutMs: 5_000, attemptTimeoutMs: 15_000 };
 export const COMMAND = command({
   usage: "FILE",
   about:
-    "Writes the whole state of one member to FILE, with its checksum. FILE appears once it is complete. The variables of quorate ctl, such as ETCDCTL_ENDPOINTS, apply too.",
+    "Saves a snapshot of one member to FILE, with a checksum. FILE appears only when the snapshot is complete. The command also\nreads the environment variables of quorate ctl, such as ETCDCTL_ENDPOINTS.",
   flags: { ...REMOTE_FLAGS, ...FORMAT_FLAGS },
   variables: Object.keys(REMOTE_FLAGS),
   async run(flags, io, [path], isOnLine) {

@@ -18,7 +18,7 @@ import { SnapshotFile } from "./snapshot-file.ts";
 export const COMMAND = command({
   usage: "FILE [PREFIX]",
   about:
-    "Shows the keys, live and history bytes, and largest values in a snapshot of Quorate or etcd, as 'quorate ctl usage' does.",
+    "Shows what uses the space in a snapshot of Quorate or etcd: the number of keys, the size of the live data and of the history,\nand the largest values. 'quorate ctl usage' shows the same for a running cluster.",
   flags: {
     ...USAGE_FLAGS,
     "write-out": flag.choice(["simple", "json"], "simple", "output format: simple or json", {

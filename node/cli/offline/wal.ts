@@ -13,12 +13,12 @@ import { FORMAT_FLAGS, formatOf, printResult } from "./output.ts";
 export const COMMAND = command({
   usage: "--data-dir DIR",
   about:
-    "Checks the write-ahead log of a stopped member: every checksum, and that no entry is missing. Changes nothing. If the log\nis damaged, prints file and offset and exits with 1. An incomplete entry at the end, as a crash leaves it, is not damage.",
+    "Verifies every checksum in the write-ahead log of a stopped member, and checks that no entry is missing. The command changes\nnothing. If the log is damaged, the command prints the file and the offset, and exits with 1. An incomplete last entry, which\na crash can leave behind, does not count as damage.",
   flags: {
     "data-dir": flag.text(null, "data directory of the member", { placeholder: "DIR" }),
     "wal-dir": flag.text(
       null,
-      "directory of its write-ahead log, if not below the data directory",
+      "directory of the member's write-ahead log (default: below --data-dir)",
       { placeholder: "DIR" },
     ),
     ...FORMAT_FLAGS,

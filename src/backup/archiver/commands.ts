@@ -58,7 +58,11 @@ const ABORTS = {
 };
 
 const runAgent = command(
-  { words: "run", help: "archives the log of a cluster until it is stopped", flags: SERVE_FLAGS },
+  {
+    words: "run",
+    help: "archives the log of a cluster until you stop the command",
+    flags: SERVE_FLAGS,
+  },
   (options, { signal }) => serve(options, signal).then(() => null),
 );
 
@@ -94,8 +98,12 @@ const verify = command(
 const fetch = command(
   {
     words: "fetch",
-    help: "copies what a restore needs to --dir, for 'quorate snapshot restore'",
-    flags: { dir: { ...WORK.dir, help: "an empty or new folder" }, ...TARGET, ...COMMON },
+    help: "copies the snapshot and the log that 'quorate snapshot restore' needs into --dir",
+    flags: {
+      dir: { ...WORK.dir, help: "folder to copy the files to; it must be absent or empty" },
+      ...TARGET,
+      ...COMMON,
+    },
   },
   async (options, io): Promise<Outcome> => {
     using store = await openStore(options);
@@ -113,7 +121,7 @@ const fetch = command(
 const extract = command(
   {
     words: "extract",
-    help: "prints the keys that begin with --prefix, for 'quorate ctl load'",
+    help: "prints the keys that begin with --prefix, in the format that 'quorate ctl load' reads",
     flags: { ...EXTRACT, ...TARGET, ...WORK, ...COMMON },
   },
   async (options, io) => {
@@ -143,7 +151,7 @@ const extract = command(
 const prove = command(
   {
     words: "prove",
-    help: "restores the archive and compares it with the cluster",
+    help: "restores the archive to a temporary folder, and compares the result with the running cluster",
     flags: { ...SOURCE, ...WORK, ...COMMON },
   },
   async (options, io) => {

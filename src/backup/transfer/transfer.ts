@@ -123,7 +123,7 @@ const restore = command(
 const verify = command(
   {
     words: "verify",
-    help: "reads and checks what a restore would read",
+    help: "reads and checks the files that a restore would use",
     flags: { ...STORED, ...CHECK },
   },
   async (options, io): Promise<TransferResult> => {
@@ -182,7 +182,7 @@ const restoreCopy = command(
 const replace = command(
   {
     words: "replace",
-    help: "replaces a member's data with what restore --build-only has built",
+    help: "replaces a member's data with the data that 'restore --build-only' has built",
     flags: { "data-dir": MEMBER["data-dir"], nonce: MEMBER.nonce, ...ONE_TIME },
   },
   (options, { log }) =>
@@ -192,7 +192,7 @@ const replace = command(
 const relay = command(
   {
     words: "relay",
-    help: "serves a volume to restores on other machines, until it is stopped",
+    help: "serves the files on a volume to restores that run on other machines, until the command is stopped",
     flags: {
       port: { ...AGENT.port, help: "port to listen on" },
       host: AGENT.host,

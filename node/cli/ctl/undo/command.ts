@@ -6,10 +6,10 @@ import { keyOf, LITERAL_FLAG, pointOf } from "../past.ts";
 import { momentFlag, REPORT_FORMATS } from "../report.ts";
 
 const FLAGS = {
-  prefix: flag.boolean(false, "all keys with this prefix"),
+  prefix: flag.boolean(false, "select all keys that have KEY as their prefix"),
   revision: flag.integer(
     null,
-    "go back to this revision, instead of the one before the latest deletion",
+    "go back to this revision (default: the revision before the latest deletion)",
     { min: 1, max: Number.MAX_SAFE_INTEGER - 1 },
   ),
   deletion: flag.integer(null, "bring back only the keys that were deleted at this revision", {
@@ -17,11 +17,14 @@ const FLAGS = {
     max: Number.MAX_SAFE_INTEGER - 1,
   }),
   at: momentFlag("at", null, "go back to this time"),
-  overwrite: flag.boolean(false, "also overwrite keys that were changed or recreated since then"),
-  "delete-new": flag.boolean(false, "also delete keys that were created since then"),
+  overwrite: flag.boolean(
+    false,
+    "also overwrite keys that were changed or recreated after the target revision",
+  ),
+  "delete-new": flag.boolean(false, "also delete keys that were created after the target revision"),
   "drop-leases": flag.boolean(
     false,
-    "also bring back keys whose lease has ended; they then never expire",
+    "also bring back keys whose lease has ended; these keys get no lease and never expire",
   ),
   "retake-locks": flag.boolean(
     false,
@@ -29,7 +32,9 @@ const FLAGS = {
   ),
   "dry-run": flag.boolean(false, "print the plan, and write nothing"),
   yes: flag.boolean(false, "write without asking", { short: "y" }),
-  "show-keys": flag.integer(10, "most keys to name in each part of the plan", { min: 0 }),
+  "show-keys": flag.integer(10, "maximum number of keys to list in each part of the plan", {
+    min: 0,
+  }),
   ...LITERAL_FLAG,
 };
 
