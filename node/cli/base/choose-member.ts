@@ -3,7 +3,10 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import type { Client } from "../../../src/client/client.ts";
 import type { CommandIo } from "./command-io.ts";
 
-/** Returns the member that has applied the most entries, since another member may be cut off. Closes its clients. */
+/**
+ * Returns the endpoint of the voting member that has applied the most entries, because another member may be cut off and have old
+ * data. Closes the clients that it gets from `clientOf`.
+ */
 export async function chooseMember(
   listed: readonly string[],
   clientOf: (endpoint: string) => Client | Promise<Client>,
@@ -24,7 +27,7 @@ export async function chooseMember(
       "configuration",
       `the endpoints ${listed.join(", ")} belong to different clusters: name one with --endpoints`,
     );
-  // If no member answers, the attempt with the first one tells why.
+  // If no member answers, use the first endpoint. The download then fails with an error that says why.
   const { endpoint = first } =
     voters.toSorted((a, b) => b.raftAppliedIndex - a.raftAppliedIndex)[0] ?? {};
   io.stderr.write(`taking the snapshot from ${endpoint}\n`);

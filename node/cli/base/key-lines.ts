@@ -11,18 +11,18 @@ export interface KeyLine {
 
 const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** With the newline. */
+/** Formats a key and its value as one line of JSON, including the newline. */
 export function toKeyLine(key: Uint8Array, value: Uint8Array): string {
   return `${JSON.stringify({ ...field("key", key), ...field("value", value) })}\n`;
 }
 
-/** Throws "configuration", naming `where` and the number of the line. */
+/** Parses one line. For an invalid line, throws a "configuration" error that names the source (`where`) and the line number. */
 export function parseKeyLine(text: string, where: string, number: number): KeyLine {
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
   } catch {
-    // See below.
+    // A line that is not JSON has no fields, so it is rejected below.
   }
   const fields = typeof parsed === "object" && parsed !== null ? { ...parsed } : {};
   if (mayBeOfEtcd(fields))
@@ -39,7 +39,10 @@ export function parseKeyLine(text: string, where: string, number: number): KeyLi
   );
 }
 
-/** In etcd's JSON, "key" and "value" are base64, and a missing value may be empty or left out by --keys-only. */
+/**
+ * Returns whether a line looks like output of `etcdctl get -w json`, which must not be loaded. There, "key" and "value" are
+ * base64, and a missing value can mean either an empty value or that --keys-only omitted the value.
+ */
 function mayBeOfEtcd(fields: Readonly<Record<string, unknown>>): boolean {
   const { key, value = "" } = fields;
   if (key === undefined) return "kvs" in fields;
@@ -60,7 +63,7 @@ function field(name: string, bytes: Uint8Array): Readonly<Record<string, string>
 
 function bytesOf(name: string, fields: Readonly<Record<string, unknown>>): Buffer | null {
   const [text, base64] = [fields[name], fields[`${name}Base64`]];
-  // Buffer.from would replace half of a surrogate pair, and drop a letter of base64 that is no whole byte.
+  // Reject text that Buffer.from would silently change: a lone surrogate, or a last base64 character that completes no byte.
   if (typeof text === "string" && base64 === undefined)
     return text.isWellFormed() ? Buffer.from(text) : null;
   const isBase64 =

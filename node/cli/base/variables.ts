@@ -1,13 +1,16 @@
-/** The environment variables from which commands take their endpoints and credentials. A flag wins over its variable. */
+/** Reads the environment variables that give commands their endpoints and credentials. A flag overrides its variable. */
 import type { CommandIo } from "./command-io.ts";
 
-/** `QUORATECTL_<NAME>`, even if it is empty, or else `ETCDCTL_<NAME>`. Empty means not set. */
+/**
+ * Returns `QUORATECTL_<NAME>` if that variable exists, even if it is empty, and otherwise `ETCDCTL_<NAME>`. An empty result means
+ * that the flag is not set.
+ */
 export function variableOf(environment: CommandIo["environment"], name: string): string {
   const suffix = name.toUpperCase().replaceAll("-", "_");
   return environment[`QUORATECTL_${suffix}`] ?? environment[`ETCDCTL_${suffix}`] ?? "";
 }
 
-/** The text of each of these flags whose variable is set. */
+/** Returns the name and the value of each flag in `names` that an environment variable sets. */
 export function variablesOf(
   environment: CommandIo["environment"],
   names: readonly string[],

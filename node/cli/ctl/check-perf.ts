@@ -1,4 +1,4 @@
-/** The command check perf: writes at a fixed rate for a minute, and judges the result by etcdctl's thresholds. */
+/** Implements `quorate ctl check perf`, which writes at a fixed rate for a minute and applies etcdctl's thresholds. */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "../../../src/client/client.ts";
@@ -26,7 +26,7 @@ const VALUE: Buffer = Buffer.alloc(1_024);
 const THROUGHPUT_SHARE_MIN = 0.9;
 const SLOWEST_SECONDS_MAX = 0.5;
 const DEVIATION_SECONDS_MAX = 0.1;
-/** For deleting the keys, compacting, and defragmenting. */
+/** Options of the calls that delete the keys, compact, and defragment. */
 const CLEANUP = { timeoutMs: 30_000 };
 
 export interface Measured {
@@ -37,7 +37,7 @@ export interface Measured {
   readonly errors: ReadonlyMap<string, number>;
 }
 
-/** The lines are those of etcdctl. The last one is PASS or FAIL. */
+/** Returns the same result lines as etcdctl prints. The last line is PASS or FAIL. */
 export function judge(measured: Measured, writesPerSecond: number): string[] {
   const { elapsedSeconds, writeSeconds, errors } = measured;
   const mean = (values: readonly number[]): number =>
@@ -62,7 +62,7 @@ export function judge(measured: Measured, writesPerSecond: number): string[] {
   return [...lines, lines.every((line) => line.startsWith("PASS")) ? "PASS" : "FAIL"];
 }
 
-/** Each client connects and logs in now, so that this time does not count as that of a write. */
+/** Creates the clients, and makes each one connect and log in, so that the measured writes do not include that time. */
 async function connect(ctl: Context, count: number, prefix: string): Promise<Client[]> {
   const clients: Client[] = [];
   while (clients.length < count) {
@@ -73,7 +73,10 @@ async function connect(ctl: Context, count: number, prefix: string): Promise<Cli
   return clients;
 }
 
-/** After a signal, it still waits for the writes that it has sent. Otherwise, a key could appear after the cleanup. */
+/**
+ * Writes at the rate of the load, and times each write. After a signal, still waits for the writes that were already sent.
+ * Otherwise, a key could appear after the cleanup.
+ */
 async function measure(
   clients: readonly Client[],
   { writesPerSecond }: Load,
@@ -86,7 +89,7 @@ async function measure(
   let nextMs = beganMs;
   const write = async (client: Client): Promise<void> => {
     for (;;) {
-      // Time that was lost to slow writes is not made up for.
+      // After slow writes, continue at the normal rate instead of catching up.
       const dueMs = Math.max(nextMs, performance.now());
       nextMs = dueMs + 1_000 / writesPerSecond;
       if (dueMs >= beganMs + DURATION_MS) return;

@@ -1,4 +1,4 @@
-/** `quorate ctl` has the commands, arguments, output and exit codes of etcdctl, so that an image needs no second tool. */
+/** Runs `quorate ctl`, which has etcdctl's commands, arguments, output, and exit codes, so that an image needs no second tool. */
 import { ClientError } from "../../../src/client/error.ts";
 import { fitsUsage, HELP_FLAG } from "../../../src/process/command.ts";
 import type { FlagTable } from "../../../src/process/flag.ts";
@@ -10,7 +10,10 @@ import { parseLine, takeWord } from "./flags.ts";
 import { GLOBAL_FLAGS } from "./globals.ts";
 import { ctlWith, findCommand, type Found } from "./tool.ts";
 
-/** Flags, each with another setting that would replace it. A flag on the command line wins over the variable of that setting. */
+/**
+ * Pairs of a flag and another flag that takes precedence over it. If the first flag is on the command line, the environment
+ * variable of the second flag is ignored, so that the command line wins.
+ */
 const OVERRULING = [
   ["endpoints", "discovery-srv"],
   ["user", "auth-jwt-token"],
@@ -38,7 +41,10 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
   return await runTool(GLOBAL_FLAGS, io, () => loadCommand(args));
 }
 
-/** `globals` are the flags of all commands. Resolves with the exit code of etcd's tools, or with ENDED_BY_SIGNAL. */
+/**
+ * Runs the command that `find` returns, or prints the help text that `find` returns. `globals` are the flags that every command
+ * takes. Resolves with the exit code that etcd's tools would use, or with ENDED_BY_SIGNAL.
+ */
 export async function runTool(
   globals: FlagTable,
   io: CommandIo,

@@ -1,4 +1,4 @@
-/** The command make-mirror: copies keys and their values to another cluster, and then every change. */
+/** Implements `quorate ctl make-mirror`, which copies keys to another cluster and then keeps copying their changes. */
 import {
   type Client,
   ClientError,
@@ -33,11 +33,11 @@ const MIRROR_FLAGS = {
 
 type MirrorContext = Context<typeof MIRROR_FLAGS>;
 
-/** Puts at the same time, while the existing keys are copied. */
+/** The number of concurrent puts while the existing keys are copied. */
 const PARALLEL = 32;
 const REPORT_MS = 30_000;
 
-/** The destination gets none of the source's credentials. */
+/** Opens a client for the destination with the --dest-* flags. The source's credentials are never sent to the destination. */
 function openDestination({ flags, input }: MirrorContext, endpoint: string): Promise<Client> {
   const fileOf = (path: string): string | null => (path === "" ? null : path);
   const own = {
@@ -60,7 +60,7 @@ function* chunksOf<T>(items: readonly T[], size: number): Generator<readonly T[]
 }
 
 class Mirror {
-  /** The keys and changes that were written to the destination. */
+  /** The number of keys and changes that were written to the destination. */
   written = 0;
   readonly #ctl: MirrorContext;
   readonly #source: Client;
@@ -75,7 +75,7 @@ class Mirror {
     this.#destinationPrefix = Buffer.from(given !== "" || isRemoved ? given : prefix);
   }
 
-  /** Returns the revision at which the keys were read. */
+  /** Copies the existing keys, and returns the revision at which they were read. */
   async copyKeys(): Promise<number> {
     const { flags, unlimited } = this.#ctl;
     let revision = 0;
@@ -90,7 +90,10 @@ class Mirror {
     return revision;
   }
 
-  /** A write with an unknown outcome ends the mirror. If it were repeated, the first attempt could overwrite a later change. */
+  /**
+   * Watches the source, and writes each change to the destination. A write with an unknown outcome ends the mirror and is not
+   * retried, because the first attempt could still arrive and overwrite a later change.
+   */
   async copyChanges(fromRevision: number): Promise<void> {
     const { flags, io } = this.#ctl;
     const watch = this.#source.watch({ prefix: flags.prefix }, { fromRevision, signal: io.signal });
@@ -147,7 +150,7 @@ export const MAKE_MIRROR_COMMAND = command({
         "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
       );
     await using destination = await openDestination(ctl, endpoint);
-    // Later writes wait for as long as the destination is away, so a wrong address must show now.
+    // Read from the destination now, to detect a wrong address. Later writes have no timeout, and would wait forever.
     await destination.kv.count("make-mirror", { serializable: true }).catch((thrown: unknown) => {
       if (!(thrown instanceof ClientError && thrown.is("permissionDenied"))) throw thrown;
     });

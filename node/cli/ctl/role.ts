@@ -1,4 +1,4 @@
-/** The commands of the group role. */
+/** Implements the `quorate ctl role` commands, which manage roles and their permissions. */
 import type {
   AuthRoleGetResponse,
   AuthRoleRevokePermissionResponse,
@@ -17,7 +17,7 @@ import { bytesOf, latin } from "./kv-text.ts";
 const TYPE_NAMES = ["READ", "WRITE", "READWRITE"];
 const ROOT = "root";
 
-/** A role and its permissions. */
+/** Formats a role and its permissions. */
 export function roleText(role: string, answer: AuthRoleGetResponse, isHex: boolean): Shown {
   return {
     message: ["AuthRoleGetResponse", answer],
@@ -55,7 +55,7 @@ function rangeText({ key, rangeEnd }: Permission): string {
   return isPrefix ? `${range} (prefix ${from})` : range;
 }
 
-/** `args` are the key and, if there is one, the range end. */
+/** Returns the key range of a permission. `args` holds the key and an optional range end. */
 function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string[]): WireRange {
   const [key = "", end] = args;
   const [isPrefix, isFrom] = [ctl.flags.prefix, ctl.flags["from-key"]];
@@ -180,7 +180,8 @@ export const ROLE_COMMANDS = [
       const client = await ctl.client();
       const revoke = (which: WireRange): Promise<AuthRoleRevokePermissionResponse> =>
         client.call(Auth.roleRevokePermission, { role, ...which }, "write");
-      // Release 0.2.0 has imported permissions whose key is really empty. No other command can name them.
+      // An empty KEY is sent as a zero byte. If the role has no such permission, retry with a key that is really empty. Release
+      // 0.2.0 imported permissions with such a key, and no other command can revoke them.
       const rangeEnd = more[0] === undefined ? range.rangeEnd : Buffer.from(more[0]);
       const answer = await revoke(range).catch((thrown: unknown) => {
         const isAbsent = thrown instanceof ClientError && thrown.is("permissionNotGranted");

@@ -17,12 +17,12 @@ import { GLOBAL_FLAGS } from "./globals.ts";
 import { quote } from "./go-text.ts";
 
 export interface Tool {
-  /** As the user has called it. */
+  /** The name by which the user started the program. */
   readonly name: string;
   readonly about: string;
-  /** In the order of --help. */
+  /** The commands, in the order in which --help lists them. */
   readonly commands: readonly CtlCommand[];
-  /** The commands that a prefix of their names selects. */
+  /** The commands whose names can be abbreviated to a prefix. */
   readonly abbreviated: readonly CtlCommand[];
   /** The flags of all commands. */
   readonly flags: FlagTable;
@@ -48,7 +48,7 @@ export function ctlWith(commands: readonly CtlCommand[], abbreviated: readonly C
   };
 }
 
-/** Returns a help text if the arguments ask for one. */
+/** Returns the command that the arguments name, or a help text if the arguments ask for help. */
 export function findCommand(tool: Tool, args: readonly string[]): Found | string {
   const { word, rest } = takeNextWord(tool, "", args);
   if (word === "help") {
@@ -69,7 +69,10 @@ ${tool.flagsTitle}:
 ${flagLines(tool.flags)}`;
 }
 
-/** The flags of a command may precede its words, as in `--data-dir DIR snapshot restore FILE`. */
+/**
+ * Takes the next word of a command's name from the arguments. The command's flags may come before its name, as in `--data-dir DIR
+ * snapshot restore FILE`.
+ */
 function takeNextWord(
   { commands, flags }: Tool,
   group: string,
@@ -79,13 +82,13 @@ function takeNextWord(
   return takeWord({ ...Object.fromEntries(own), ...flags }, args);
 }
 
-/** `word` follows the words of `group`. It may be an unambiguous prefix. */
+/** Finds the command or subgroup that `word` names within `group`. `word` may be an unambiguous prefix of the name. */
 function descend(tool: Tool, group: string, word: string, args: readonly string[]): Found | string {
   const names = nextWords(tool.commands, group);
   const abbreviated = nextWords(tool.abbreviated, group).filter((one) => one.startsWith(word));
   const [name, other] = names.includes(word) ? [word] : abbreviated;
   if (name === undefined || other !== undefined) {
-    // In a group, etcdctl prints the help and exits with 0, which a script takes for a success.
+    // Fail even within a group. There, etcdctl prints the help and exits with 0, which a script mistakes for success.
     const parent = `${tool.name} ${group}`.trim();
     const guess = meantBy(`${group} ${word}`.trim()) ?? similar(word, names);
     throw new CtlError(

@@ -1,4 +1,7 @@
-/** The command txn. Reads comparisons, success requests and failure requests; an empty line ends each list. */
+/**
+ * Implements `quorate ctl txn`, which reads comparisons, success requests, and failure requests from standard input. An empty
+ * line ends each of the three lists.
+ */
 import {
   type Compare,
   CompareResult,
@@ -31,13 +34,13 @@ const RESULTS: Readonly<Record<string, number>> = {
   "<": CompareResult.less,
 };
 
-/** Scripts get only the first word, as from etcdctl. */
+/** The error on a terminal if the input ends early. Scripts get only "EOF", which is what etcdctl prints. */
 const CUT_OFF =
   "EOF: standard input needs compares, success requests and failure requests, and an empty line after each of the three";
 
 const SHOWN_CHARACTERS_MAX = 500;
 
-/** A line may hold a value of several megabytes. */
+/** Shortens text for an error message, because a line may hold a value of several megabytes. */
 function shown(text: string): string {
   return text.length > SHOWN_CHARACTERS_MAX ? `${text.slice(0, SHOWN_CHARACTERS_MAX)}…` : text;
 }
@@ -88,7 +91,7 @@ async function parseOp(line: string): Promise<RequestOp> {
   }
 }
 
-/** A quoted key, `)`, an operator, and the rest. */
+/** Matches what follows the `(` of a comparison: a quoted key, `)`, an operator, and the rest of the line. */
 const KEY = /^("(?:[^"\\]|\\.)*"|`[^`]*`)\)\s+(\S+)\s+(.*)$/s;
 const VALUE = /^("(?:[^"\\]|\\.)*"|`[^`]*`)/;
 
@@ -137,7 +140,7 @@ function targetOf(
     case "val":
     case "value":
       return { wire: CompareTarget.value, union: { kind: "value", value } };
-    // In hexadecimal, like all lease ids on the command line. etcdctl panics here.
+    // The lease ID is hexadecimal, like every lease ID on the command line. etcdctl panics on this comparison.
     case "lease":
       return { wire: CompareTarget.lease, union: { kind: "lease", value: integer(16) } };
     default:

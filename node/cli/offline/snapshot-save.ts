@@ -18,7 +18,7 @@ import { FORMAT_FLAGS, formatOf, printResult, Progress } from "./output.ts";
 
 const DEFAULT_ENDPOINT = "127.0.0.1:2379";
 
-/** The names that etcd's tools use. */
+/** The flags for the connection, with the same names as in etcd's tools. */
 const REMOTE_FLAGS = {
   endpoints: flag.text(DEFAULT_ENDPOINT, "address of the member", { placeholder: "HOST:PORT" }),
   cacert: flag.text(null, "certificate authorities of the member (PEM)", { placeholder: "FILE" }),
@@ -32,7 +32,10 @@ const REMOTE_FLAGS = {
 
 type RemoteFlags = flag.FlagValues<typeof REMOTE_FLAGS>;
 
-/** The time to connect or to log in, and the silence after which the client checks that the member is alive. */
+/**
+ * `timeoutMs` limits the time to connect or to log in. After `attemptTimeoutMs` without data, the client checks that the member
+ * is alive.
+ */
 const TIMEOUTS = { timeoutMs: 5_000, attemptTimeoutMs: 15_000 };
 
 export const COMMAND = command({
@@ -63,7 +66,10 @@ export const COMMAND = command({
   },
 });
 
-/** Leaves out the variables that contradict the command line, and a user without a password. */
+/**
+ * Returns the connection flags, without the values of environment variables that contradict the command line. Also ignores a user
+ * from the environment if that user has no password.
+ */
 function remoteOf(flags: RemoteFlags, isOnLine: (name: string) => boolean): RemoteFlags {
   const { endpoints, user, password, cacert, cert, key } = flags;
   const hasOwnPassword = isOnLine("user") && user?.includes(":") === true && !isOnLine("password");
@@ -98,7 +104,7 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
       throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
     if (!(error instanceof ClientError)) throw explainFile(error, path);
     const { code, endpoint, message, cause } = error;
-    // The cause names the member, and says why there was no connection until the deadline.
+    // Report the cause, which names the member and says why no connection was made before the deadline.
     if (code === "deadlineExceeded" && endpoint === null && cause instanceof ClientError)
       throw new QuorateError("unavailable", cause.message, error);
     // The client cancels the stream of a member that has gone silent.
@@ -108,7 +114,7 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
   }
 }
 
-/** Names what the user can look at, since the draft no longer exists. */
+/** Rewrites a file system error to name the target file or its folder, because the temporary file no longer exists. */
 function explainFile(error: unknown, path: string): unknown {
   if (!(error instanceof Error && "syscall" in error)) return error;
   const code = codeOf(error);
@@ -122,7 +128,7 @@ function explainFile(error: unknown, path: string): unknown {
     : explained;
 }
 
-/** The endpoint as messages name it. Throws unless `text` is exactly one endpoint. */
+/** Describes an endpoint for use in messages. Throws unless `text` is exactly one endpoint. */
 function describeEndpoint(text: string): string {
   if (text.includes(","))
     throw usageError(

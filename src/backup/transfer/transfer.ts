@@ -1,4 +1,7 @@
-/** `quorate-operator transfer`: the program that runs in Jobs. The builders in `operator/backup/jobs` write its command line. */
+/**
+ * Implements `quorate-operator transfer`, the program that runs in backup and restore Jobs. The builders in
+ * `operator/backup/jobs` write its command line.
+ */
 import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import type { FlagValues } from "../../process/flag.ts";
@@ -61,7 +64,7 @@ import { type TransferResult, encodeResult, exitCodeOf, toFailure } from "./resu
 import { RunningCluster } from "./running.ts";
 import { verifySnapshot, retryIfDamaged } from "./verify.ts";
 
-/** A snapshot, or a state of an archive. */
+/** The flags that name the data to restore or verify: a snapshot, or a point in an archive. */
 const STORED = { ...SNAPSHOT, ...PLACE, ...TARGET, ...ONE_TIME, ...STORE, ...RELAYED };
 type Stored = FlagValues<typeof STORED>;
 
@@ -203,7 +206,7 @@ const relay = command(
   },
   async (options, { signal, log }) => {
     const { port, host } = options;
-    // Encrypted files stay as they are: only the reader has their keys.
+    // Serve encrypted files without decrypting them, because only the reader has the encryption keys.
     const store = new ClaimStore(required(options, "claim-root"));
     using server = await startRelay(
       store,
@@ -226,13 +229,13 @@ export const SUBCOMMANDS: readonly Runnable<TransferResult>[] = [
   relay,
 ];
 
-/** `args`: the arguments after "transfer". */
+/** Runs the program with the arguments that follow "transfer", and resolves with the exit code. */
 export async function run(args: readonly string[], io: ProcessIo): Promise<number> {
   if (maybeHelp("quorate-operator transfer", SUBCOMMANDS, args, io)) return 0;
   return await runTransfer(args, transferIo(io));
 }
 
-/** Resolves with the exit code: 0, 1, or 2 if a retry cannot help. */
+/** Runs one command, and resolves with the exit code: 0 for success, 1 for a failure, or 2 if a retry cannot help. */
 export async function runTransfer(
   [name = "", ...args]: readonly string[],
   io: TransferIo,
@@ -266,7 +269,7 @@ async function checkSnapshot(options: Stored, store: ObjectStore, { signal, log 
   return { ...read, uri: store.uri(key) };
 }
 
-/** The restored cluster follows the one that it is copied from. */
+/** Restores a member from a running cluster. The restored cluster then follows the running cluster. */
 async function copyRunning(
   options: FlagValues<typeof FOLLOW & typeof MEMBER>,
   follow: "etcd" | "quorate",
@@ -313,7 +316,7 @@ function targetOf(
   };
 }
 
-/** The expected hashes and size, from the flags and, if there is one, from the manifest. */
+/** Returns the expected hashes and size of a snapshot, from the flags and from the snapshot's manifest, if it has one. */
 async function snapshotInfoOf(
   { sha256 }: Stored,
   store: ObjectStore,

@@ -1,4 +1,4 @@
-/** Declares the command undo, which brings a key or a prefix back to a past revision. */
+/** Declares `quorate ctl undo`, which brings a key or a prefix back to a past revision. */
 import * as flag from "../../../../src/process/flag.ts";
 import { type Context, command } from "../context.ts";
 import { badArgs } from "../exit.ts";
@@ -48,13 +48,13 @@ export const UNDO_COMMAND = command({
     "undo needs one argument: a key, a prefix with --prefix, or a Kubernetes object as deployments/NAMESPACE/NAME",
   flags: FLAGS,
   formats: REPORT_FORMATS,
-  // It tells how far it has come, and saves the remaining values.
+  // After a signal, the command reports its progress and saves the unwritten values to a file.
   atSignal: "cleansUp",
   async run(ctl, [name]) {
     const point = pointOf(ctl.flags);
     if (ctl.flags.deletion !== null && point !== null)
       throw badArgs("--deletion names its own revision: remove --revision or --at");
-    // Otherwise a second run would undo the deletions of the first.
+    // Require a fixed target. The default target is the latest deletion, so a second run would undo the first run's deletions.
     if (ctl.flags["delete-new"] && point === null)
       throw badArgs("--delete-new needs --revision or --at. --dry-run alone finds the revision");
     const { key } = await keyOf(ctl, name, ctl.flags.prefix);

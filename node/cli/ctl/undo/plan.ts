@@ -16,7 +16,7 @@ export interface Choices {
   readonly deletion: number | null;
 }
 
-/** A write, which must happen only if the key is still at `modRevision`. That is 0 for a key that does not exist. */
+/** A planned write. It may happen only if the key is still at `modRevision`, which is 0 for a key that does not exist. */
 export interface Step {
   readonly action: "recreate" | "overwrite" | "delete";
   readonly key: Uint8Array;
@@ -35,14 +35,17 @@ export interface Skip {
 
 export type Decision = Step | Skip;
 
-/** One key in the past and in the present. It existed in at least one of them. */
+/** The past row and the present row of one key. At least one of the two rows exists. */
 interface Pair {
   readonly key: Uint8Array;
   readonly past: KeyValue | undefined;
   readonly present: KeyValue | undefined;
 }
 
-/** A read has no limit in bytes, so the number of values in it follows the largest one of the read before. */
+/**
+ * The target size of one read. The API cannot limit a read in bytes, so the planner chooses the number of keys from the largest
+ * value in the previous read.
+ */
 const READ_BYTES = 4 * 1024 * 1024;
 const READ_KEYS_FIRST = 4;
 const READ_KEYS_MAX = 64;
@@ -59,7 +62,7 @@ export class Planner {
   readonly #leases = new Map<bigint, Promise<boolean>>();
   #readKeys = READ_KEYS_FIRST;
   #lastKey: Uint8Array | null = null;
-  /** If a compaction has overtaken the plan: the last key that it covers. */
+  /** The last key that the plan covers, if a compaction interrupted the planning. Otherwise null. */
   cutAfter: Uint8Array | null = null;
 
   constructor(scope: Scope, revision: number, choices: Choices) {
@@ -68,7 +71,10 @@ export class Planner {
     this.#choices = choices;
   }
 
-  /** In the order of the keys. What was read before a compaction is still planned, since it may be the last copy. */
+  /**
+   * Yields a decision for each key, in key order. If a compaction interrupts the reads, the decisions so far remain valid,
+   * because they may hold the last copy of their values.
+   */
   async *decisions(): AsyncGenerator<Decision, void, undefined> {
     try {
       let group: Pair[] = [];
@@ -84,7 +90,7 @@ export class Planner {
     }
   }
 
-  /** Without values. */
+  /** Yields the past row and the present row of each key, in key order and without values. */
   async *#pairs(): AsyncGenerator<Pair, void, undefined> {
     const { client, range, revision, signal } = this.#scope;
     const rowsAt = (at: number): AsyncGenerator<KeyValue, void, undefined> =>
@@ -116,7 +122,7 @@ export class Planner {
       this.#read(differing, this.#revision),
       this.#read(replaced, this.#scope.revision),
     ]);
-    // A row without its value must never be written.
+    // The pairs have no values, so a key that this read missed would be written with an empty value.
     assert(
       differing.every(({ key }) => past.has(toKey(key))),
       "two reads at one revision have the same keys",
@@ -139,13 +145,13 @@ export class Planner {
     return decisions;
   }
 
-  /** The whole rows from the first of these keys to the last. */
+  /** Reads the rows of these keys, with their values. The result may also have other rows between the first and the last key. */
   async #read(pairs: readonly Pair[], revision: number): Promise<ReadonlyMap<string, KeyValue>> {
     const [first, last] = [pairs[0], pairs.at(-1)];
     if (first === undefined || last === undefined) return new Map();
     const { client, signal } = this.#scope;
     const range = first === last ? first.key : { from: first.key, end: keyAfter(last.key) };
-    // Between the keys of one deletion, there may be any number of others.
+    // For a single deletion, read each key separately, because any number of unrelated keys may lie between the deleted keys.
     const ranges = this.#choices.deletion === null ? [range] : pairs.map(({ key }) => key);
     const reads = await Promise.all(
       ranges.map((each) => client.kv.range(each, { revision, signal })),
@@ -182,7 +188,10 @@ export class Planner {
     return { action, key, value: past.value, lease, modRevision, pastRevision: past.modRevision };
   }
 
-  /** If the user names a key that was written only once since the revision, that write is what they want undone. */
+  /**
+   * Returns whether the user named a single key that was written exactly once since the target revision. That write must be the
+   * one to undo, so the key is overwritten even without --overwrite.
+   */
   #isTheMistake(past: KeyValue, present: KeyValue): boolean {
     const isNext =
       present.createRevision === past.createRevision && present.version === past.version + 1;
@@ -200,12 +209,12 @@ export class Planner {
   }
 }
 
-/** etcd's locks and elections end their keys with the ID of the lease. */
+/** Recognizes the key of an etcd lock or election, which ends with the ID of its lease. */
 function isLock({ key, lease }: KeyValue): boolean {
   return lease !== 0n && toKey(key).endsWith(`/${lease.toString(16)}`);
 }
 
-/** The rows whose keys `others` lacks. Both are in the order of their keys. */
+/** Yields the rows whose keys are not in `others`. Both inputs must be in key order. */
 async function* without(
   rows: AsyncGenerator<KeyValue, void, undefined>,
   others: AsyncGenerator<KeyValue, void, undefined>,

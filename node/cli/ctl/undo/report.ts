@@ -6,7 +6,7 @@ import type { Outcome } from "./write.ts";
 
 export interface KeyGroup {
   readonly count: number;
-  /** The first ones. */
+  /** The first keys of the group, up to --show-keys. */
   readonly keys: readonly ShownKey[];
 }
 
@@ -15,13 +15,13 @@ type Groups<Name extends string> = Readonly<Partial<Record<Name, KeyGroup>>>;
 export interface ShownDeletion {
   readonly revision: number;
   readonly count: number;
-  /** It was made by this time; null if unknown. */
+  /** The deletion happened at or before this time; null if unknown. */
   readonly unixMs: number | null;
-  /** User and cause, as in `history`; null if unknown. */
+  /** The user and the cause of the deletion, as `history` shows them; null if unknown. */
   readonly by: string | null;
 }
 
-/** The deletions under a prefix before the one that is undone. */
+/** The deletions under a prefix that happened before the deletion that is undone. */
 export interface EarlierDeletions {
   readonly count: number;
   readonly keys: number;
@@ -30,9 +30,9 @@ export interface EarlierDeletions {
 
 export interface MarkedObjects {
   readonly count: number;
-  /** The one that was written first. */
+  /** The key of the marked object that was written first. */
   readonly key: ShownKey;
-  /** The last revision before that one was marked; null if it could not be read. */
+  /** The last revision before that object was marked for deletion; null if the revision could not be read. */
   readonly unmarkedRevision: number | null;
 }
 
@@ -43,19 +43,21 @@ export interface UndoPlan {
   readonly revision: number;
   /** The deletion that is undone; null if the user has named a revision or a time. */
   readonly deletion: ShownDeletion | null;
-  /** With `--deletion`: the revision whose deleted keys alone come back. */
+  /** The value of `--deletion`. Only the keys that were deleted at this revision come back. */
   readonly onlyDeletion: number | null;
-  /** The deletions to choose from, the latest first: the last ten and the largest. Empty unless there are several. */
+  /**
+   * The last ten deletions and the largest deletion, latest first, for the user to choose from. Empty unless there are several.
+   */
   readonly deletions: readonly ShownDeletion[];
   /** An earlier deletion of more keys, which the user may have meant. */
   readonly largerDeletion: ShownDeletion | null;
   readonly earlierDeletions: EarlierDeletions | null;
-  /** If the store may have older deletions under the prefix: the first revision that was searched. */
+  /** The first revision that was searched, if the store may have older deletions under the prefix. Otherwise null. */
   readonly searchedFrom: number | null;
   readonly plan: Groups<Decision["action"]>;
   /** The Kubernetes objects to be written that were already marked for deletion. */
   readonly marked: MarkedObjects | null;
-  /** If the revision was compacted while it was read: the last key that the plan covers. */
+  /** The last key that the plan covers, if the revision was compacted while it was read. Otherwise null. */
   readonly cutAfter: ShownKey | null;
 }
 
@@ -63,11 +65,11 @@ export interface UndoResult {
   readonly outcomes: Groups<Outcome>;
   /** Going back to this revision undoes the undo. */
   readonly revisionBefore: number;
-  /** Has the values that could not be written, for `load`; null if there are none. */
+  /** The file with the values that could not be written, in the format that `load` reads; null if there is no such file. */
   readonly savedFile: string | null;
 }
 
-/** Counts keys by a name, and keeps the first ones. */
+/** Counts keys in named groups, and keeps the first `keysMax` keys of each group. */
 export class Tally<Name extends string> {
   readonly groups: Partial<Record<Name, { count: number; keys: ShownKey[] }>> = {};
   readonly #keysMax: number;
@@ -90,7 +92,7 @@ export function keysText(count: number): string {
   return `${count} ${count === 1 ? "key" : "keys"}`;
 }
 
-/** `#` stands for the number of keys. */
+/** The title of each group. `#` stands for the number of keys. */
 type Titles<Name extends string> = readonly (readonly [Name, string])[];
 
 const PLAN_TITLES: Titles<Decision["action"]> = [
@@ -182,7 +184,7 @@ function markedText({ count, key, unmarkedRevision }: MarkedObjects): string {
 }
 
 function deletionText({ revision, count, unixMs, by }: ShownDeletion): string {
-  // Rounded up, as in history.
+  // Round up to a whole second, as `history` does.
   const time = unixMs === null ? "" : ` at ${timeText(unixMs + 999)}`;
   return `revision ${revision}${time}: ${keysText(count)}${by === null ? "" : ` (${by})`}`;
 }

@@ -1,4 +1,4 @@
-/** A run of `undo`: finds the revision, makes the plan, asks, and writes. */
+/** Runs `quorate ctl undo`: finds the target revision, makes the plan, asks for confirmation, and writes the keys. */
 import { columnsOf } from "../../../../src/base/terminal-text.ts";
 import { ClientError, CompactedError } from "../../../../src/client/client.ts";
 import { isStreamRetryable } from "../../../../src/client/retry.ts";
@@ -53,7 +53,7 @@ const NO_OTHERS = {
   searchedFrom: null,
 };
 
-/** Keys between two updates of the progress line. */
+/** The number of keys between two updates of the progress line. */
 const PROGRESS_KEYS = 500;
 
 /** Resolves with the exit code. */
@@ -112,7 +112,7 @@ async function findTarget(
     onlyDeletion: null,
     deletions: await Promise.all(choices.map((each) => showDeletion(scope, each))),
     searchedFrom,
-    // One command of kubectl deletes its objects one by one.
+    // Report the earlier deletions too, because one kubectl command deletes each of its objects at a separate revision.
     earlierDeletions:
       count === 1
         ? null
@@ -189,7 +189,7 @@ async function makePlan(
   };
 }
 
-/** Rejects unless the user agrees. */
+/** Asks the user to confirm the plan, unless --yes is set. Rejects if the plan is not confirmed. */
 async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise<void> {
   const { flags, io } = ctl;
   const { deletion, deletions } = plan;
@@ -211,7 +211,7 @@ async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise
     throw new CtlError(Exit.interrupted, "canceled: nothing was written");
 }
 
-/** Tells the result even if it rejects. */
+/** Writes the planned steps. Prints the result and passes it to `onResult` even if a write fails and this function rejects. */
 async function write(
   ctl: UndoContext,
   { client, range, signal, revision }: Scope,
@@ -268,7 +268,7 @@ function adviceAfter(failure: unknown, plan: UndoPlan): string {
   return `${isUnsure ? "The last transaction may have been applied too. " : ""}To continue, ${repeat}`;
 }
 
-/** Under a prefix, new keys do not keep the old ones from being back. */
+/** Returns whether the undo has brought everything back. Under a prefix, new keys that were kept do not make it incomplete. */
 function isComplete(
   { plan, isPrefix, cutAfter, deletion, onlyDeletion }: UndoPlan,
   result: UndoResult | null,
@@ -276,7 +276,7 @@ function isComplete(
   const kept =
     countOf(plan, "keepChanged", "leaseEnded") + (isPrefix ? 0 : countOf(plan, "keepNew"));
   const isAllDone = Object.keys(result?.outcomes ?? {}).every((outcome) => outcome === "done");
-  // If the deletion has only released locks, the user has meant another one.
+  // If the deletion only released locks, the user must have meant a different deletion.
   const isMistaken =
     plan.lock !== undefined && result === null && (deletion ?? onlyDeletion) !== null;
   return kept === 0 && isAllDone && cutAfter === null && !isMistaken;
