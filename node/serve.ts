@@ -51,7 +51,9 @@ import { HANDSHAKE_MS_MAX } from "./tls/handshake.ts";
 
 /** One message of the peer protocol carries everything that a turn has for the peer. */
 const PEER_MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
-/** A peer that has lost its power closes no connection. A silent one gets a PING, and 20 seconds to answer. */
+/**
+ * A peer that has lost power closes no connection. So a peer that is silent for this long gets a PING, and 20 seconds to answer.
+ */
 const PEER_PING_MS = 10_000;
 const REQUEST_OVERHEAD_BYTES = 512 * 1024;
 const DRAIN_MS = 2_000;
@@ -75,7 +77,9 @@ export interface ServeOptions {
   readonly onFatal: (error: unknown) => void;
 }
 
-/** What a member reads from the files that its settings name. It does so before it changes a directory, since it may fail. */
+/**
+ * What a member reads from the files that its settings name. Reading them may fail, so it happens before any directory changes.
+ */
 interface Prepared {
   readonly tls: MemberTls;
   readonly authenticator: Authenticator;
@@ -115,7 +119,7 @@ async function start(options: ServeOptions, { tls, authenticator }: Prepared): P
   const status = new BootStatus(config.name, tls);
   const probes = new ProbeServer(config, status, clientLimits(config), errorHandler(options));
   await probes.listen(config, tls.client);
-  // The clients of a followed cluster share their lookups too, even in a member without peers.
+  // A member that follows another cluster needs grpc-js even without peers, so grpc-js is loaded before the member serves.
   if (config.follow.endpoints.length > 0) grpcJs();
   const locate = peerLocator(config, options.logger);
   const dial = peerDialer(tls.peer, locate);

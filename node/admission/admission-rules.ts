@@ -2,7 +2,7 @@
  * Decides whether this member takes part in Raft: a pure function from a state and an input to the next state and its effects.
  * `admission.ts` collects the inputs and carries out the effects. `DESIGN.md` explains the rules.
  *
- * A suspension is no state here, because a member in any of these states can be suspended as well.
+ * A suspension is not one of the states, because a member can be suspended in any of them.
  */
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
 import type { Contradiction } from "../../src/raft/contradiction.ts";
@@ -11,21 +11,25 @@ import { hasForgotten } from "./forgotten.ts";
 import { hasReplaced, type Kinship } from "./history.ts";
 
 export type AdmissionState =
-  /** A peer that knows nothing must not form a quorum with this member before one that knows better has answered. */
+  /**
+   * The member waits for its peers. Otherwise it could form a quorum with a peer that does not know about its lost data, before a
+   * peer that does know has answered.
+   */
   | { readonly kind: "meetingPeers" }
   | { readonly kind: "admitted" }
   | {
       readonly kind: "keptOut";
       /**
-       * With "minority", too many voters have another history, and the state ends when they no longer do. With
-       * "conflictingEntry", a leader has sent an entry that differs from a committed one here, which lasts until the process
-       * ends.
+       * "minority": too many voters have another history. The state ends when enough voters share this member's history again.
+       *
+       * "conflictingEntry": a leader has sent an entry that differs from one that this member has committed. The state lasts
+       * until the process ends.
        */
       readonly reason: "minority" | "conflictingEntry";
       readonly hasMetPeers: boolean;
     };
 
-/** Nothing waits for the peers any longer: each has answered or could not be reached, or an election timeout has passed. */
+/** The wait for the peers is over: each peer has answered or could not be reached, or an election timeout has passed. */
 interface PeersMet {
   readonly kind: "peersMet";
 }
@@ -40,11 +44,11 @@ interface Accusation {
   readonly self: bigint;
   /** This process has been part of a quorum that commits. */
   readonly hasServed: boolean;
-  /** The peer had recorded this run before, so its sighting is newer than this disk. */
+  /** The peer has already recorded the current run, so its sighting of another run is newer than this disk. */
   readonly knowsThisRun: boolean;
 }
 
-/** The peers with another history have changed, or may have. */
+/** The set of peers with another history may have changed. */
 interface Histories {
   readonly kind: "histories";
   readonly own: Standing;
@@ -57,15 +61,17 @@ export type AdmissionInput =
   | PeersMet
   | Accusation
   | Histories
-  /** Raft has dropped a message. It finds what the handshakes were too early or too vague to show. */
+  /**
+   * Raft has dropped a message that contradicts the log. This reveals what the handshakes were too early or too vague to show.
+   */
   | { readonly kind: "contradiction"; readonly found: Exclude<Contradiction, "impossible"> };
 
 export type AdmissionEffect =
   | { readonly kind: "announce" }
   | { readonly kind: "reportKeptOut" }
-  /** `seen` is the evidence, if a peer's sighting is. */
+  /** `seen` is the peer's sighting that caused the suspension, or null if the cause was something else. */
   | { readonly kind: "suspend"; readonly seen: Sighting | null }
-  /** Sightings of that run no longer count. */
+  /** Sightings of the run `runId` no longer count against this member. */
   | { readonly kind: "settle"; readonly runId: bigint };
 
 export interface AdmissionStep {
@@ -107,8 +113,9 @@ function isFinal(state: AdmissionState): boolean {
 }
 
 /**
- * Once the member has served, a suspension would only cost the quorum, unless the peer has entries that can still be saved. A
- * sole voter has no other voter to catch up with.
+ * Returns the effect of an accusation: a suspension, unless that would gain nothing. Once the member has served, a suspension
+ * would only cost the quorum, unless the peer has entries that can still be saved. A sole voter has no other voter to catch up
+ * with.
  */
 function answerAccusation(accusation: Accusation): AdmissionEffect {
   const { own, theirs, seen, kinship, self, hasServed, knowsThisRun } = accusation;
@@ -125,7 +132,7 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
   const side = own.voters.filter((id) => !apart.some(({ from }) => from === id));
   const isUsurper = apart.some((theirs) => mustYield(histories, theirs, side));
   const hasMajority = own.voters.length === 0 || side.length >= majority(own.voters.length);
-  // Its own quorum would go on, also after a restart.
+  // The member is suspended as well, because its side has a quorum and would otherwise keep serving, even after a restart.
   const effects = isUsurper && hasMajority ? [SUSPEND] : [];
   if (isFinal(state)) return { state, effects };
   if (!isUsurper && hasMajority)
@@ -137,7 +144,11 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
   };
 }
 
-/** An older disk also has an older membership, whose majority may be a minority of the real cluster. */
+/**
+ * Whether this member must yield to the peer: it has lost data that the peer has seen, and its side is not a majority of the
+ * peer's voters. The peer's voters count because an older disk has an older membership, whose majority may be a minority of the
+ * real cluster.
+ */
 function mustYield(
   { own, isRemoved }: Histories,
   theirs: Handshake,
@@ -146,14 +157,15 @@ function mustYield(
   const { from, standing, sighting } = theirs;
   if (standing === null || sighting === null || isRemoved(from)) return false;
   if (!hasForgotten(own, sighting) && !hasReplaced(own, standing, sighting)) return false;
-  // The peer still lists the voters that this side has removed. They may be alive on its side, but then it gets a leader.
+  // The peer still lists the voters that this side has removed. They count for this side unless the peer has a leader, which it
+  // would have if they were running on its side.
   const isOnSide = (id: bigint): boolean =>
     side.includes(id) || (isRemoved(id) && !standing.hasLeader);
   const voters = votersOf(theirs, own);
   return voters.filter(isOnSide).length < majority(voters.length);
 }
 
-/** An earlier release does not report its voters, but is one of them. */
+/** Returns the peer's voters. A peer of an earlier release reports none, so it is assumed to vote with this member's voters. */
 function votersOf({ from, standing }: Handshake, own: Standing): readonly bigint[] {
   const voters = standing?.voters ?? [];
   return voters.length > 0 ? voters : [...new Set([...own.voters, from])];

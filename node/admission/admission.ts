@@ -1,7 +1,7 @@
 /**
- * Keeps track of the peers with which this member exchanges Raft messages, and of whose vote is suspended. Each handshake has the
- * sender's standing, and what the sender has seen of the receiver, so both sides reach the same verdict. `admission-rules.ts`
- * decides what follows for this member.
+ * Tracks which peers this member exchanges Raft messages with, and which members' votes are suspended. Each handshake carries the
+ * sender's standing and what the sender has seen of the receiver, so both sides reach the same verdict. `admission-rules.ts`
+ * decides what the verdict means for this member.
  */
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
@@ -22,7 +22,9 @@ import { KnownPeer, RUNNING_MS } from "./known-peer.ts";
 import { OwnStanding, type StandingContext } from "./own-standing.ts";
 import { type Recalled, Recollection, type RecollectionContext } from "./recollection.ts";
 
-/** A member ends if a peer hears another process with its id for so long. Late packets of an earlier run do not last. */
+/**
+ * A member exits if a peer hears another process with the member's ID for this long. Late packets of an earlier run stop sooner.
+ */
 const CONTESTED_MS_MAX = 10_000;
 const DESCRIBE_MS = 2_000;
 
@@ -78,7 +80,7 @@ export class Admission {
     return this.#peer(id).apart !== null;
   }
 
-  /** The fields of a handshake for the peer `id`. */
+  /** Returns the admission fields of a handshake for the peer `id`. */
   evidenceFor(id: MemberId): Evidence {
     const { isRunning, runId, suspension } = this.#peer(id);
     const sighting = this.#recollection.sightingOf(id);
@@ -91,7 +93,7 @@ export class Admission {
     };
   }
 
-  /** Called with each handshake of a member of this cluster, on its own stream or as an answer. */
+  /** Called with each handshake from a member of this cluster, whether it arrives on the peer's stream or as an answer. */
   onHandshake(theirs: Handshake): void {
     const { from, standing, sighting, reinstatement, peerUrls } = theirs;
     const peer = this.#peer(from);
@@ -99,7 +101,7 @@ export class Admission {
     const verdict = this.#judge(theirs);
     if (verdict?.isAccused === true && sighting !== null)
       this.#onAccusation(theirs, sighting, verdict);
-    // The answer to an accusation is part of the verdict.
+    // Handling an accusation changes this member's standing, so the handshake is judged again.
     this.#setApart(theirs, verdict?.isAccused === true ? this.#judge(theirs) : verdict);
     if (verdict?.kinship === "different") return;
     if (sighting === null)
@@ -109,7 +111,9 @@ export class Admission {
     this.#checkContested(peer, theirs);
   }
 
-  /** Called with the answer to a handshake. One from another cluster is a refusal without a standing. */
+  /**
+   * Called with the answer to a handshake. An answer from another cluster is a rejection without a standing, and is not judged.
+   */
   onAnswer(id: MemberId, answer: Handshake): void {
     if (answer.refusal === "" || answer.standing !== null) this.onHandshake(answer);
     this.onTried(id);
@@ -121,14 +125,14 @@ export class Admission {
     this.#maybeAdmit();
   }
 
-  /** Why this member rejects the peer that sent `theirs` on `stream`; empty if it accepts it. */
+  /** Returns why this member rejects the peer that sent `theirs` on `stream`, or an empty string if it accepts the peer. */
   meet(theirs: Handshake, stream: object): string {
     const refusal = this.#refusalOf(theirs);
     if (refusal === "" && theirs.standing?.admitted !== false) this.#hear(theirs, stream);
     return refusal;
   }
 
-  /** Whether Raft may have the messages that follow `theirs` on `stream`. */
+  /** Whether the messages that follow the handshake `theirs` on `stream` may be passed to Raft. */
   hears(theirs: Handshake, stream: object): boolean {
     if (!this.accepts(theirs)) return false;
     if (this.#peer(theirs.from).heard === theirs) return true;
@@ -209,7 +213,7 @@ export class Admission {
     return this.#own.describe(this.#state.kind === "admitted");
   }
 
-  /** Null for a peer of a release that reports no standing. */
+  /** Returns the verdict on a handshake, or null if the peer's release reports no standing. */
   #judge({ from, standing, sighting }: Handshake): Verdict | null {
     if (standing === null) return null;
     const seen = this.#recollection.sightingOf(from);
@@ -284,7 +288,10 @@ export class Admission {
       : "";
   }
 
-  /** The sighting of a suspended peer stays as it was, so that the peer can still return with the disk that it used last. */
+  /**
+   * Starts to hear the peer on `stream`, and records a sighting of it. The sighting of a suspended peer is not updated, so that
+   * the peer can still return with the disk that it used last.
+   */
   #hear(theirs: Handshake, stream: object): void {
     const { loop } = this.#context;
     const from = theirs.from as MemberId;
@@ -294,7 +301,8 @@ export class Admission {
     peer.stream = stream;
     peer.heardAtMs = performance.now();
     if (peer.suspension !== before.suspension) {
-      // A suspension makes the leader forget how far the peer was. Another run may have another disk, and needs that too.
+      // A suspension makes the leader forget the peer's progress. A new run may have another disk, so the leader must forget the
+      // progress then too.
       if (peer.suspension !== 0n || peer.runId !== before.runId) loop.setSuspended(from, true);
       if (peer.suspension === 0n) loop.setSuspended(from, false);
     }
@@ -317,7 +325,10 @@ export class Admission {
     this.#step({ kind: "peersMet" });
   }
 
-  /** A peer of an earlier release has no sightings, but its member list has the client URLs of each member that has run. */
+  /**
+   * Asks a peer for its member list, to learn whether this blank member has run before. A peer of an earlier release has no
+   * sightings, but its list has the client URLs of each member that has run.
+   */
   #maybeAsk(peer: KnownPeer, [url]: readonly string[]): void {
     if (!this.#isBlank || peer.asked !== "no" || url === undefined) return;
     const { memberId } = this.#context.identity;

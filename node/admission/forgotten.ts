@@ -28,7 +28,7 @@ export function runIdOf({ runIds }: Standing): bigint {
 /** One of two members that meet. */
 export interface Party {
   readonly standing: Standing;
-  /** What the other one has seen of it. */
+  /** What the other member has seen of this one. */
   readonly seen: Sighting | null;
 }
 
@@ -39,9 +39,9 @@ export function isAccused({ standing, seen }: Party): boolean {
 
 export interface Verdict {
   readonly kinship: Kinship;
-  /** The two must exchange no Raft messages, because the same term and index could mean different entries to them. */
+  /** The two members must exchange no Raft messages, because the same term and index could mean different entries to them. */
   readonly areApart: boolean;
-  /** The peer's sighting counts against this member. One from another history says nothing about this one. */
+  /** The peer's sighting counts against this member. A sighting by a peer with another history does not count. */
   readonly isAccused: boolean;
 }
 
@@ -56,13 +56,16 @@ export function judge(own: Party, peer: Party): Verdict {
   };
 }
 
-/** A disk that lacks only the end of the run that was seen is an earlier state of it. Any other may have its own history. */
+/**
+ * Whether the party's disk may have a history of its own. A disk that lacks only the end of the sighted run is merely an earlier
+ * state of the sighted disk. Any other disk that has forgotten may have branched.
+ */
 function mayHaveBranched(party: Party): boolean {
   const { standing, seen } = party;
   return lacksRun(standing, seen) || (hasForgotten(standing, seen) && !isAccused(party));
 }
 
-/** The text begins as etcd's does. */
+/** Returns the error for a disk that lacks data of its member. The message begins like etcd's. */
 export function forgotten(member: bigint): QuorateError {
   return new QuorateError(
     "configuration",

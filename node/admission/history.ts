@@ -20,8 +20,8 @@ export interface LogTerms {
 }
 
 /**
- * The history of a log. The log itself tells where its terms begin. Their IDs, and the terms that it has released, come from
- * `sources`: histories that agree with this log wherever they have the same term.
+ * Returns the history of a log. The log itself shows where each term begins. The IDs of the leaderships, and the terms of entries
+ * that the log has released, come from `sources`. Those histories must agree with this log wherever they have the same term.
  */
 export function buildHistory(log: LogTerms, sources: readonly History[]): History {
   const known = sources.flat();
@@ -38,7 +38,7 @@ export function buildHistory(log: LogTerms, sources: readonly History[]): Histor
   return history;
 }
 
-/** The first entry of `term` that the log has, by bisection. `index` has that term. */
+/** Returns the index of the log's first entry of `term`, found by bisection. The entry `index` must have that term. */
 function startOf(log: LogTerms, index: number, term: number): number {
   let [low, high] = [1, index];
   while (low < high) {
@@ -57,7 +57,7 @@ function termBefore(sources: readonly History[], term: number): number | null {
   return null;
 }
 
-/** Fills in IDs that a member has missed. Two histories that share a leadership also share all before it. */
+/** Returns `own` with missing IDs filled in from `other`. Two histories that share a leadership also share all earlier ones. */
 export function completeHistory(own: History, other: History): History {
   const idOf = (term: number): bigint => other.find((its) => its.term === term)?.id ?? 0n;
   const shared = own.findLastIndex(({ term, id }) => id !== 0n && id === idOf(term));
@@ -72,7 +72,10 @@ type Described = Pick<Standing, "history" | "followed" | "lastIndex" | "commit">
 /** "unknown" if the leaderships in question are too old, or if a release without IDs wrote them. */
 export type Kinship = "shared" | "different" | "unknown";
 
-/** Whether two logs can belong to one cluster in which no majority has forgotten. The order of the arguments does not matter. */
+/**
+ * Returns whether two logs can belong to one cluster in which no majority has forgotten data. The order of the arguments does not
+ * matter.
+ */
 export function compareHistories(one: Described, other: Described): Kinship {
   if (reuseTerm(one.history, other.history) || overrules(one, other) || overrules(other, one))
     return "different";
@@ -86,11 +89,14 @@ export function compareHistories(one: Described, other: Described): Kinship {
   return haveSameLeaders(one.followed, other.followed) ? "shared" : "unknown";
 }
 
-/** Whether `own` has another entry where `witness` has seen it apply one. Only this reveals an older copy that has grown. */
+/**
+ * Whether `own` has replaced an entry that `witness` saw it apply. Only this check reveals an older copy whose log has since
+ * grown past the sighting.
+ */
 export function hasReplaced(own: Described, witness: Described, seen: Sighting): boolean {
   const index = Math.min(seen.index, witness.commit);
   const [now, then] = [leadershipAt(own, index), leadershipAt(witness, index)];
-  // An entry of a later term is not the one that was seen: the witness has a branch of its own there.
+  // If the witness's entry has a later term than the sighting, it is not the entry that was seen: the witness has branched there.
   if (now === undefined || then === undefined || then.term > seen.term) return false;
   return now.term !== then.term || reuseTerm([now], [then]);
 }
@@ -103,7 +109,7 @@ function reuseTerm(one: History, other: History): boolean {
   );
 }
 
-/** Whether both have one leadership, and the IDs of all later ones, so that a branch would show. */
+/** Whether both histories share a leadership and know the IDs of all later leaderships, so that a branch would be visible. */
 function haveSameLeaders(one: History, other: History): boolean {
   const identified = (history: History): History =>
     history.slice(history.findLastIndex(({ id }) => id === 0n) + 1);
@@ -112,8 +118,8 @@ function haveSameLeaders(one: History, other: History): boolean {
 }
 
 /**
- * Whether `other` has a different entry where `one` has committed, and would not give it up: it has committed that entry too, or
- * its log could win the vote of `one`.
+ * Whether `other` has a different entry at an index that `one` has committed, and would keep that entry. `other` keeps the entry
+ * if it has committed it too, or if its log could win the vote of `one`.
  */
 function overrules(other: Described, one: Described): boolean {
   const couldWin = lastTermOf(other) >= lastTermOf(one);

@@ -2,7 +2,7 @@
 import type { Handshake, Standing } from "../../src/api/gen/peer.ts";
 import { runIdOf } from "./forgotten.ts";
 
-/** A process sends a handshake each second. After so long without one, it may have ended. */
+/** A running peer sends a handshake each second. After this long without a handshake, its process may have ended. */
 export const RUNNING_MS = 3_000;
 
 export class KnownPeer {
@@ -15,13 +15,13 @@ export class KnownPeer {
   apart: Handshake | null = null;
   /** The peer has answered this member's handshake, or could not be reached. */
   isTried = false;
-  /** Whether its member list was requested while this member was blank. */
+  /** Whether this member, while it was blank, has asked the peer for its member list. */
   asked: "no" | "pending" | "done" = "no";
-  /** The peer has recorded this run, so what it has seen of another run since then is newer than this disk. */
+  /** The peer has recorded this member's current run, so any later sighting of another run is newer than this disk. */
   knowsThisRun = false;
   /** When the peer first and last reported that it hears another process with this member's id. */
   contested: { readonly firstMs: number; readonly lastMs: number } | null = null;
-  /** The peer's last suspension whose end this member has announced as the leader. */
+  /** The ID of the peer's last suspension that this member, as the leader, has announced to be over. */
   reinstated = 0n;
 
   get isRunning(): boolean {
@@ -42,7 +42,10 @@ export class KnownPeer {
     return isRunning && standing !== null && runId !== null && runId !== runIdOf(standing);
   }
 
-  /** Whether `standing` arrives late, from before the peer's suspension. The end of a suspension raises the number of the run. */
+  /**
+   * Whether `standing` was sent before the peer's suspension and has arrived late. A standing from after the suspension would
+   * have a higher run number.
+   */
   isSuspendedSince(standing: Standing): boolean {
     const isSameRun =
       standing.run === this.heard?.standing?.run && runIdOf(standing) === this.runId;

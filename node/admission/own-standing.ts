@@ -28,7 +28,7 @@ export class OwnStanding {
   /** The leader at the last update. Its entries may have arrived after that. */
   #lastLeader: bigint = NO_MEMBER;
   #durableTerm: number;
-  /** Identifies the suspension, so that a leader's word about an earlier one is ignored; 0 without one. */
+  /** A random ID of the current suspension, or 0 without one. It lets the member ignore reports about an earlier suspension. */
   #suspension = 0n;
   /** The runs in which peers have seen what this member has forgotten. */
   readonly #forgottenRuns = new Set<bigint>();
@@ -53,7 +53,10 @@ export class OwnStanding {
     return this.#hasServed && !this.isSuspended;
   }
 
-  /** Without fsync the member promises nothing new: after a power cut, all members would accuse each other. */
+  /**
+   * Returns this member's standing. Without fsync, it has only the term at startup and no applied index. Otherwise all members
+   * would accuse each other after a power cut.
+   */
   describe(admitted: boolean): Standing {
     const { config, identity, loop } = this.#context;
     const { lastIndex, commit, membership, leader } = this.#context.raftStatus();
@@ -76,7 +79,7 @@ export class OwnStanding {
     };
   }
 
-  /** Takes note of what Raft has done. `told` has the last history of each peer. */
+  /** Updates the standing from Raft's status. `told` returns the last history that a peer has sent. */
   update(told: (peer: bigint) => History): void {
     const status = this.#context.raftStatus();
     const { role, leader, term, commit, membership } = status;
@@ -116,7 +119,7 @@ export class OwnStanding {
     this.#history = completeHistory(this.#history, history);
   }
 
-  /** `seen` is the evidence, if a peer's sighting is. Returns whether the suspension is new. */
+  /** Suspends this member, and returns whether the suspension is new. `seen` is the peer's sighting that caused it, if any. */
   suspend(seen: Sighting | null): boolean {
     const { identity, logger, loop } = this.#context;
     this.#recollection.suspend(seen?.run ?? 0);

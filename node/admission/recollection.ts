@@ -8,9 +8,9 @@ import { type Runs, saveSeen, type Seen, skipRuns } from "./runs.ts";
 import { hasForgotten } from "./forgotten.ts";
 import type { History } from "./history.ts";
 
-/** How often the peers' applied indexes are saved, and a failed save is repeated. All else is saved at once. */
+/** How often the peers' applied indexes are saved, and a failed save is retried. All other changes are saved at once. */
 const SAVE_MS = 5_000;
-/** More runs than a peer can have seen beyond those that the other peers report. */
+/** How many run numbers a suspension skips. No peer can have seen this many runs beyond those that the other peers report. */
 const SKIPPED_RUNS = 2 ** 16;
 const SETTLED_MAX = 16;
 
@@ -64,8 +64,8 @@ export class Recollection {
   }
 
   /**
-   * A member that began to catch up before this is false could crash. It would then pass for one that has forgotten nothing, or
-   * could not show where its new entries came from.
+   * While this is true, the member must not begin to catch up. After a crash, it would look like a member that has forgotten
+   * nothing, or it could not show where its new entries came from.
    */
   get isSuspensionUnsaved(): boolean {
     return this.isSuspended && !this.#isSuspensionSaved;
@@ -87,7 +87,10 @@ export class Recollection {
     else if (before.index !== index && this.#due === "never") this.#due = "later";
   }
 
-  /** Records a sighting of this member itself, far beyond run `seenRun`. Only `reinstate` makes the disk match it. */
+  /**
+   * Records a suspension as a sighting of this member itself, with a run number far beyond `seenRun`. The disk matches that
+   * sighting only after `reinstate`.
+   */
   suspend(seenRun: number): void {
     const before = this.#suspension;
     if (before?.runId === 0n && before.run > Math.max(seenRun, this.#runs.count)) return;
@@ -96,7 +99,10 @@ export class Recollection {
     this.note(this.#context.identity.memberId, { run, runId: 0n, term: 0, index: 0 });
   }
 
-  /** Skips all runs that the member has had on other disks, which then are older copies. False if the disk is full. */
+  /**
+   * Ends the suspension by skipping all run numbers that the member has used on other disks, which makes those disks older
+   * copies. Returns whether that was saved, which fails on a full disk.
+   */
   reinstate(): boolean {
     const { dataDir, identity } = this.#context;
     const runs = skipRuns(dataDir, this.#runs, (this.#suspension?.run ?? this.#runs.count) + 1);
@@ -137,7 +143,7 @@ export class Recollection {
     this.#save();
   }
 
-  /** If the file cannot be written, the member goes on: it only knows less after a restart. */
+  /** Saves `SEEN` if it has changed. If the write fails, the member keeps running, and only knows less after a restart. */
   #save(): void {
     if (this.#saving !== null || this.#due === "never") return;
     const { dataDir, identity, logger, machine } = this.#context;

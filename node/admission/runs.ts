@@ -11,7 +11,7 @@ import { randomId } from "../runtime/random.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
 import { isDiskFull } from "../storage/disk-error.ts";
 
-/** A peer that has missed more runs than this can only compare their numbers. */
+/** How many run IDs are kept. A peer that has missed more runs than this can compare only the run numbers. */
 const IDS_MAX = 64;
 
 export interface Runs {
@@ -23,35 +23,41 @@ export interface Runs {
 
 /** The content of `SEEN`. */
 export interface Seen {
-  /** By member id. While its disk fails to match the sighting of the member itself, the member is suspended. */
+  /** By member ID. A sighting of the member itself marks a suspension, which lasts until the disk matches that sighting. */
   readonly sightings: Map<bigint, Sighting>;
-  /** See `Standing` in peer.proto. Both follow the cluster id in the first line, where earlier releases ignore them. */
+  /**
+   * See `Standing` in peer.proto. This field and `history` follow the cluster ID in the file's first line, where earlier releases
+   * ignore them.
+   */
   readonly settled: readonly bigint[];
   /** `followed` in `Standing`. */
   readonly history: readonly Leadership[];
 }
 
-/** No runs if the file does not exist, as in a directory of an earlier release. */
+/** Returns the runs in `RUNS`, or no runs if the file does not exist, as in a directory of an earlier release. */
 export function readRuns(dataDir: DataDir): Runs {
   const text = dataDir.readText("RUNS");
   if (text === null) return { count: 0, ids: [] };
   const [count, ...ids] = decode(text)?.[0] ?? [];
-  // Damage must not lock the member out. The time is far above any number that a peer has seen.
+  // A damaged file must not lock the member out. The current time is far above any run number that a peer has seen.
   return count === undefined ? { count: Date.now(), ids: [] } : { count: Number(count), ids };
 }
 
-/** Adds a run, durably. A member must be able to start on a full disk, so it continues its last run there. */
+/** Adds a run durably, and returns the new runs. On a full disk it returns `before`, so that the member can still start. */
 export function beginRun(dataDir: DataDir, before: Runs): Runs {
   const ids = [...before.ids, randomId()].slice(-IDS_MAX);
   return writeRuns(dataDir, before, { count: before.count + 1, ids });
 }
 
-/** Gives the current run the number `count`, durably. Sightings of all lower numbers then match. */
+/**
+ * Gives the current run the number `count` durably, so that sightings of all lower numbers match. Returns the new runs, or
+ * `before` if the disk is full.
+ */
 export function skipRuns(dataDir: DataDir, before: Runs, count: number): Runs {
   return writeRuns(dataDir, before, { count, ids: before.ids.slice(-1) });
 }
 
-/** Returns `before` if the disk is full. */
+/** Returns `runs` once they are written, or `before` if the disk is full. */
 function writeRuns(dataDir: DataDir, before: Runs, runs: Runs): Runs {
   try {
     dataDir.writeText("RUNS", encode([[BigInt(runs.count), ...runs.ids]]));
@@ -62,7 +68,10 @@ function writeRuns(dataDir: DataDir, before: Runs, runs: Runs): Runs {
   }
 }
 
-/** Empty if the file is missing, damaged, or from before this member became a new cluster. */
+/**
+ * Returns the content of `SEEN`. The result is empty if the file is missing, is damaged, or was written before this member became
+ * a new cluster.
+ */
 export function readSeen(dataDir: DataDir, { clusterId }: Identity): Seen {
   const [head, ...rows] = decode(dataDir.readText("SEEN") ?? "") ?? [];
   const sightings = new Map<bigint, Sighting>();
@@ -101,7 +110,7 @@ function encode(rows: readonly (readonly bigint[])[]): string {
   return `${text}\n${crc32(text).toString(16)}`;
 }
 
-/** Null if the text is damaged. */
+/** Returns the rows that `encode` wrote, or null if the text is damaged. */
 function decode(text: string): readonly (readonly bigint[])[] | null {
   const lines = text.trimEnd().split("\n");
   const checksum = lines.pop();

@@ -1,14 +1,14 @@
 /**
- * Turns etcd's data directory into that of a member, in place. Everything happens below `member` and in the directory of the WAL:
- * the data directory may be a mount point, and kubeadm rolls an upgrade back by replacing `member`.
+ * Converts etcd's data directory into a member's data directory, in place. Only `member` and the WAL directory change, because
+ * the data directory may be a mount point, and because kubeadm rolls an upgrade back by replacing `member`.
  *
- * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that it lacks, then a log and the identity. etcd
- * passes over these files. It may serve again after an interruption, so each attempt begins anew.
+ * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that the database lacks. Then create a log and the
+ *    identity. etcd ignores these files and may serve again after an interruption, so each attempt starts over.
  *
  * 2. Raise the fence, and rename `snap` to the name in `ADOPTING`. From then on, each start completes step 3.
  *
  * 3. Put a file in the place of `snap`, exchange the files of the two logs, and delete the fence and `ADOPTING`. Each part can be
- * repeated, and etcd fails to start after each.
+ *    repeated, and etcd fails to start after each part.
  */
 import { createHash } from "node:crypto";
 import { existsSync, renameSync, rmSync, statSync } from "node:fs";
@@ -57,9 +57,15 @@ import {
 } from "./open-member.ts";
 import { quietOptions } from "./quiet-options.ts";
 
-/** Below the directory of the WAL. Opening a log deletes files that end like some of etcd's, so it is created apart from them. */
+/**
+ * The subfolder of the WAL directory in which the new log is created. Opening a log deletes files with certain endings, which
+ * some of etcd's files have too.
+ */
 const NEW_LOG = "adopting";
-/** Entries are applied by its rules, which are etcd's own. Earlier cluster versions select those of Quorate's first releases. */
+/**
+ * Pending entries are applied by the rules of this cluster version, which are etcd's own. An earlier cluster version would select
+ * the rules of Quorate's first releases.
+ */
 const RULES_VERSION = "3.7.0";
 /** The values of --v2-deprecation with which etcd deletes the keys of the v2 API. */
 const DROPPING_V2: readonly string[] = ["write-only-drop-data", "gone"];
@@ -68,8 +74,8 @@ To go back to etcd with the current data, stop Quorate and run: quorate revert -
 `;
 
 /**
- * Resolves with the result of `check`, which is called before anything changes, and rejects if the member could not start anyway.
- * After a rejection in step 1 or 2, the directory is as it was.
+ * Adopts etcd's data directory, and resolves with the result of `check`. `check` runs before anything changes, and should reject
+ * if the member could not start anyway. If step 1 or 2 fails, the directory is left as it was.
  */
 export async function adopt<T>(
   config: Config,
@@ -162,8 +168,9 @@ async function build(
 }
 
 /**
- * The incarnation is the same for all members that were restored from one snapshot. Members with other data have another one, and
- * never connect to these, although etcd gives them the same ids if their URLs are the same.
+ * Copies etcd's database into the store at `path`, and returns the incarnation and the cluster version. The incarnation is a hash
+ * of the data, so all members that were restored from one snapshot share it. Members with other data never connect to them, even
+ * though etcd gives members with the same URLs the same IDs.
  */
 async function copyDatabase(
   etcd: StoppedEtcd,
@@ -196,7 +203,10 @@ async function copyDatabase(
   }
 }
 
-/** Clients have seen etcd's last term. Restored members have the same, whether or not an etcd has sought votes there. */
+/**
+ * Returns the term to continue with: etcd's last term, because clients have seen it. Freshly restored members all get the same
+ * term, even if etcd has sought votes on some of them.
+ */
 function termOf({ log }: StoppedEtcd): number {
   return isFreshlyRestored(log) ? BOOTSTRAP_TERM : Math.max(log.term, BOOTSTRAP_TERM);
 }
@@ -243,7 +253,8 @@ async function finish(dataDir: DataDir, kept: string): Promise<void> {
   const database = databaseOf(dataDir);
   if (existsSync(database) && (await isUsedDatabase(database).catch(() => true)))
     throw twoStores(dataDir);
-  // An etcd that has failed at the fence has left an empty database. The note stays, since the fence may be gone.
+  // An etcd that failed at the fence has left an empty database, which is deleted. An existing note is never deleted, because the
+  // fence may already be gone.
   if (statSync(snapOf(dataDir), { throwIfNoEntry: false })?.isDirectory() === true)
     rmSync(snapOf(dataDir), { recursive: true });
   replaceFileNow(snapOf(dataDir), NOTE);
@@ -269,7 +280,7 @@ function explained(thrown: unknown, root: string): QuorateError {
   const head = `cannot adopt etcd's data in ${root}, and nothing was changed`;
   if (error instanceof DiskError)
     return new DiskError(error.code, `${head}: ${error.message}`, thrown);
-  // Not "corruption", for which the member would ask to be replaced.
+  // The code is not "corruption", because that code would make the member ask to be replaced.
   const remedy = error.code === "configuration" ? "" : `. If etcd still starts, ${BY_SNAPSHOT}`;
   return new QuorateError("configuration", `${head}: ${error.message}${remedy}`);
 }

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { BuildOptions, Metafile } from "esbuild";
 import { ownCommit } from "../../src/process/commit.ts";
 
-/** The member's entry point and the scripts of its threads, by their name in a build. The paths lack the ending. */
+/** The member's entry point and the scripts of its threads, by their name in a build. The paths have no file extension. */
 export const MEMBER_SCRIPTS: Readonly<Record<string, string>> = {
   quorate: "node/main",
   "password-worker": "node/auth/password-worker",
@@ -27,7 +27,7 @@ export const MODULES = {
   banner: {
     js: 'const require = process.getBuiltinModule("module").createRequire(import.meta.url);',
   },
-  // The build of an image has no .git, so it is told the commit.
+  // An image is built without .git, so its commit comes from the environment.
   define: { BUNDLED_COMMIT: JSON.stringify(process.env["QUORATE_REVISION"] || ownCommit()) },
   metafile: true,
   logLevel: "warning",

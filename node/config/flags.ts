@@ -30,9 +30,9 @@ const KIB = 1024;
 const MIB = 1024 * KIB;
 const ON_USE = { checkedOnUse: true };
 
-/** Null if the flag is not set, or empty. */
+/** Declares a flag for a directory. Its value is null if the flag is unset or empty. */
 const directory = (help: string) => map(text(null, help), (path) => path || null);
-/** Without a default, and null for an empty value too. */
+/** Returns the flag without its default. Its value is null if the flag is unset or empty. */
 const unset = <Value>(flag: Flag<Value>): Flag<Value | null> => ({
   ...flag,
   default: null,
@@ -176,7 +176,7 @@ const LIMITS = {
     integer(5000, "number of log entries to keep so that a slow follower can catch up", {
       min: 0,
       zero: "default",
-      // The second is the spelling in configuration files of etcd 3.5 and 3.6.
+      // The second name is the spelling in configuration files of etcd 3.5 and 3.6.
       formerNames: ["experimental-snapshot-catchup-entries", "experimental-snapshot-catch-up-entries"],
     }),
     "snapshotCatchUpEntries",
@@ -207,7 +207,7 @@ const LIMITS = {
       "history to keep: a duration or a number of hours in periodic mode, or a number of revisions; 0 turns compaction off",
     ),
   ),
-  // With 0, etcd cannot publish itself, and never serves.
+  // 0 is rejected. With 0, etcd cannot publish its own member attributes, and never serves.
   "max-request-bytes": free(integer(1.5 * MIB, "maximum size of a request", { min: 1 }), "maxRequestBytes"),
   "max-txn-ops": free(integer(128, "maximum number of operations in a transaction", { min: 0 }), "maxTxnOps"),
   "max-concurrent-streams": free(
@@ -215,7 +215,7 @@ const LIMITS = {
     "maxConcurrentStreams",
   ),
   // Unlike in etcd, 0 means no limit: deployments rely on that, and a limit would disconnect their clients. A negative value
-  // stands for what gRPC enforces if etcd passes it no limit.
+  // means five minutes, which gRPC enforces if etcd passes it no limit.
   "grpc-keepalive-min-time": free(
     duration("5s", "minimum time between a client's pings", { negative: 5 * 60_000 }),
     "keepaliveMinTimeMs",
@@ -308,7 +308,7 @@ const INTEGRITY = {
   ),
 };
 
-/** These have no effect in a cluster that follows no other. */
+/** These flags have an effect only in a cluster that follows another cluster. */
 const FOLLOW = {
   "follow-endpoints": owned(plain(urls("", "client URLs of the source cluster that this cluster follows"))),
   "follow-trusted-ca-file": owned(text("", "certificate authorities of the source cluster (PEM)")),
@@ -353,7 +353,7 @@ const OBSERVE = {
   "config-file": owned(text("", "YAML file with these names as keys; other flags and the environment are then ignored")),
 };
 
-/** Null if the flag is not set. */
+/** Declares a boolean flag whose value is null if the flag is unset. */
 const optIn = (help: string, options: FlagOptions = {}): Flag<boolean | null> => ({
   ...boolean(false, help, options),
   default: null,
@@ -430,10 +430,10 @@ export type FlagName = keyof Table;
 export type FlagOf<Value> = { [Name in FlagName]: Values[Name] extends Value ? Name : never }[FlagName];
 /** The value of each flag, by its name. */
 export type MemberFlags = Values & Pick<Flags<Table>, "isSet">;
-/** The part of `Config` that the rows name. */
+/** The fields of `Config` that come directly from a flag, because the flag's declaration names the field. */
 export type FlagFields = { readonly [Name in FlagName as NonNullable<Table[Name]["field"]>]: Values[Name] };
 
-/** With the flags that only etcd's users write. */
+/** All flags that a member accepts, including those that exist only for compatibility with etcd. */
 export const ACCEPTED_FLAGS: FlagTable = { ...FLAGS, ...GATE_FLAGS, ...UNUSED_FLAGS };
 /** The accepted flags by their current and their former names. */
 export const FLAG_NAMES = namesOf(ACCEPTED_FLAGS);

@@ -7,25 +7,25 @@ export interface PrefixLimit {
   readonly limitBytes: number;
 }
 
-/** Each write is compared with every prefix. */
+/** The number of limits is bounded because each write is compared with every prefix. */
 const LIMITS_MAX = 64;
 /** A smaller number before a separator is probably part of a prefix, as in `/q/shard=5;eu/=1GiB`. */
 const PLAUSIBLE_BYTES = 1_000;
 /** A prefix may contain `=`. The units are spelled as in Kubernetes (Mi, M) or as `usage` prints them (MiB). */
 const LIMIT = /^(?<prefix>.+?)\s*=\s*(?<number>\d+(?:\.\d+)?)\s*(?<unit>[kKMGT]i?)?B?$/s;
 
-/** A line end, a space, or a semicolon after a size, unless only the unit of that size follows. */
+/** Matches line ends, spaces, or semicolons after a size. It does not match the space between a number and its unit. */
 const SEPARATOR =
   /(?<==\s*\d+(?:\.\d+)?(?:\s*(?:[kKMGT]i?B?|B))?)[\s;]+(?![\s;]|(?:[kKMGT]i?B?|B)(?:[\s;]|$))/;
 
-/** `items` are separated by commas. */
+/** Returns the limits in `items`, which are the comma-separated parts of the flag's value. */
 export function prefixLimits(items: readonly string[]): readonly PrefixLimit[] {
   const separated = items.flatMap((item) => item.split(SEPARATOR)).filter((item) => item !== "");
   try {
     const limits = readLimits([...new Set(separated)]);
     if (limits.every(({ limitBytes }) => limitBytes >= PLAUSIBLE_BYTES)) return limits;
   } catch {
-    // The other reading reports the error, if it has one too.
+    // The reading by commas alone, below, throws if it finds an error too.
   }
   // Release 0.2.0 knew only commas, and the settings of its members keep their meaning.
   return readLimits(items);

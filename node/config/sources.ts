@@ -19,7 +19,7 @@ import {
   unreadVariable,
 } from "./unread-security.ts";
 
-/** That of Go's flag package, which etcd uses. */
+/** The flag syntax of Go's flag package, which etcd uses. */
 export const DIALECT: Dialect = {
   ...PLAIN,
   takesDashedValues: true,
@@ -53,7 +53,7 @@ export interface SettingsSource {
 /** Set by the process itself when it restarts with options of the runtime. */
 const RUNTIME_VARIABLE = "QUORATE_RUNTIME";
 
-/** Throws "configuration" with one line that says what to change. */
+/** Returns the given settings. Throws a "configuration" error with one line that says what to change. */
 export function readSettings(source: SettingsSource): Settings {
   const words = source.args.filter((word) => !/^--?version=(0|f|false)$/i.test(word));
   const args = scanFlags(ACCEPTED_FLAGS, words, DIALECT).given;
@@ -79,13 +79,17 @@ export function readSettings(source: SettingsSource): Settings {
       unreadVariable(name, text, settings.values, file === "" ? null : file),
     ),
   ]);
-  // Under its own name a member has always started with them. Under etcd's, it may replace an image that honored them.
+  // Started as `quorate`, a member only warns of unread settings, because it has always started with them. Started as `etcd`, it
+  // fails, because it may replace an image that honored those settings.
   if (problems.length > 0 && (source.program ?? programOf()) === "etcd")
     throw new QuorateError("configuration", problems.join("; "));
   return { ...settings, warnings: [...settings.warnings, ...problems] };
 }
 
-/** `unread` has what `unreadSetting` says about the settings that the file hides, or has under an outdated key. */
+/**
+ * Returns the settings in a YAML file. `unread` has the results of `unreadSetting` for the command-line flags that the file
+ * hides, and for the file's outdated keys.
+ */
 function fromFile(
   path: string,
   text: string,
@@ -96,11 +100,11 @@ function fromFile(
   const hidden = [...args.keys()].filter((name) => name !== "config-file");
   const notes = hidden.map((name) => `--${name} is ignored: ${path} is the only source of flags`);
   if (values.has("listen-client-urls") && !values.has("advertise-client-urls")) {
-    // An error on the command line, but not in a file, as in etcd.
+    // As in etcd, leaving this flag out is an error on the command line, but not in a file.
     values.set("advertise-client-urls", DEFAULT_CLIENT_URL);
     notes.push(`${path} has no advertise-client-urls: advertising ${DEFAULT_CLIENT_URL}`);
   }
-  // In a file, but not on the command line, etcd takes 0 for the default.
+  // In a file, but not on the command line, etcd reads 0 as the default.
   if (values.get("self-signed-cert-validity") === "0") values.delete("self-signed-cert-validity");
   const unread = [
     ...[...args].map(([flag, value]) => unreadSetting(`--${flag}`, flag, value, values, path)),
@@ -116,7 +120,7 @@ function* warnOfLostText(
   // As in etcd, the last value of a repeated flag counts. For most flags, that is what the user wants.
   if (words.filter((word) => /^--?prefix-limits(=|$)/.test(word)).length > 1)
     yield "--prefix-limits is repeated, and only the last one counts: separate the limits with commas";
-  // Removing it would give a member that has started like this another name or data directory.
+  // The carriage return is kept. Removing it would change the name or data directory of a member that has already run with it.
   for (const [name, text] of environment)
     if (text.endsWith("\r"))
       yield `the environment variable for --${name} ends with a carriage return, which counts as a part of its value`;

@@ -8,7 +8,7 @@ export function fail(call: ServerCall, error: ApiError): void {
   call.end(GRPC_STATUS[error.code] as Status, error.text);
 }
 
-/** Ends the call with what was thrown: a known error as it is, anything else as INTERNAL with its message. */
+/** Ends the call with a thrown value. A known error keeps its code, and anything else becomes INTERNAL with its message. */
 export function failWith(call: ServerCall, thrown: unknown): void {
   if (thrown instanceof DecodeError) {
     // As in etcd: each level of a transaction counts as one of its operations.

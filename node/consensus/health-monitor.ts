@@ -22,13 +22,16 @@ import { LinkLoad } from "./link-load.ts";
 import type { Replica } from "./replica.ts";
 
 const REPORTS_PER_ELECTION = 5;
-/** Until the next echo arrives, the last one ages by up to an interval on each side. One more allows for late reports. */
+/**
+ * How many report intervals an echo may age before it is overdue. Until the next echo arrives, the last one ages by up to an
+ * interval on each side. The third interval allows for late reports.
+ */
 const ECHO_INTERVALS = 3;
-/** An event loop that has used more of the elapsed time was late because of its own work. */
+/** An event loop that has used more than this share of the elapsed time was late because of its own work. */
 const BUSY_CPU_SHARE = 1 / 4;
-/** Stands for a peer that was never heard, or a leader that is unknown. */
+/** The delay that is assumed for a peer that was never heard, or for an unknown leader. */
 const ENDLESS_MS = 1_000_000;
-/** In election timeouts. The leader accepts no writes during an attempt. */
+/** The pause between leadership transfers, in election timeouts. The leader accepts no writes during an attempt. */
 const TRANSFER_PAUSE_ELECTIONS = 3;
 const NEVER = Number.NEGATIVE_INFINITY;
 const NO_DELAYS: Delays = { process: 0, disk: 0, network: 0, leaderLink: 0 };
@@ -40,13 +43,13 @@ interface HealthContext extends Replica {
   readonly wal: Wal;
 }
 
-/** What this member compares itself with. */
+/** The figures of a peer, with which this member compares its own. */
 interface PeerHealth {
   readonly delays: Delays;
   readonly isImpaired: boolean;
 }
 
-/** A leader that this member does not hear, but a peer does. */
+/** The figures assumed for a leader that a peer hears, but this member does not. */
 const UNHEARD_LEADER: PeerHealth = {
   delays: { process: ENDLESS_MS, disk: ENDLESS_MS, network: ENDLESS_MS, leaderLink: 0 },
   isImpaired: false,
@@ -55,7 +58,9 @@ const UNHEARD_LEADER: PeerHealth = {
 interface Heard extends PeerHealth {
   readonly report: HealthReport;
   readonly atMs: number;
-  /** When a report last echoed a newer one of this member. However late the link is, that happens while it works both ways. */
+  /**
+   * When the peer last echoed a new report of this member. Echoes keep coming while the link works both ways, however slow it is.
+   */
   readonly answeredAtMs: number;
 }
 
@@ -69,7 +74,7 @@ export class HealthMonitor {
   /** The interval, less a margin for timers that fire early or late. */
   readonly #dueMs: number;
   readonly #heard = new Map<MemberId, Heard>();
-  /** This member's delays during the last election timeout. Peers get the longest, so that equal faults look equal. */
+  /** This member's delays during the last election timeout. Peers are sent the longest ones, so that equal faults look equal. */
   #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
   #impairment: Impairment | null = null;
   #isCutOff = false;
@@ -95,7 +100,7 @@ export class HealthMonitor {
     this.#reads.close();
   }
 
-  /** Why clients should avoid this member. Null if it is healthy, or if the healthy members are no quorum without it. */
+  /** Why clients should avoid this member. Null if the member is healthy, or if the healthy members have no quorum without it. */
   get impairment(): Impairment | null {
     return this.#impairment;
   }
@@ -129,7 +134,10 @@ export class HealthMonitor {
     return performance.now() - answeredAtMs < this.#context.config.electionMs;
   }
 
-  /** The state in the peer's report; null if it has sent none lately. 0.2.0 reports only whether it is impaired. */
+  /**
+   * Returns the state in the peer's last report, or null if the peer has sent no report lately. A peer of 0.2.0 reports only
+   * whether it is impaired, so its state is inferred.
+   */
   stateOf(peer: MemberId): MemberState | null {
     const heard = this.#heard.get(peer);
     if (heard === undefined || performance.now() - heard.atMs > this.#context.config.electionMs)
@@ -143,7 +151,7 @@ export class HealthMonitor {
     return (this.#heard.get(peer)?.report.state ?? "") !== "";
   }
 
-  /** How long a call takes to the peer and on to its leader, and back. */
+  /** Returns the round-trip time of a call that goes to the peer, and from there to the peer's leader. */
   detourMs(peer: MemberId): number {
     const heard = this.#heard.get(peer);
     return heard === undefined ? ENDLESS_MS : lastRoundTripOf(heard) + heard.delays.leaderLink;
@@ -172,12 +180,12 @@ export class HealthMonitor {
     this.#heard.set(peer, { report, delays, isImpaired: report.isImpaired, atMs, answeredAtMs });
   }
 
-  /** The report for a peer, if one is due. The caller sends it at once. */
+  /** Returns the report for a peer, or null if none is due. The caller must send the report at once. */
   reportFor(peer: MemberId): HealthReport | null {
     return this.#takeReport(peer, performance.now(), this.#dueMs);
   }
 
-  /** Called at each heartbeat, which came `lateMs` late. The event loop has used `cpuMs` since the last one. */
+  /** Called at each heartbeat. This heartbeat came `lateMs` late, and the event loop has used `cpuMs` since the previous one. */
   tick(nowMs: number, lateMs: number, cpuMs: number): void {
     const { config, identity, links, machine } = this.#context;
     const all = links.all();
@@ -203,7 +211,8 @@ export class HealthMonitor {
     this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(others, quorum, nowMs);
 
     this.#measureTraffic(all, nowMs);
-    // After a pause, a Raft message may just have taken the figures from before it.
+    // Report at once after a change or a pause. After a pause, a Raft message may just have carried the figures from before the
+    // pause.
     const state = this.#context.states.own;
     if (
       lateMs > this.#judge.harmlessMs ||
@@ -216,7 +225,9 @@ export class HealthMonitor {
     if (this.#wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
   }
 
-  /** Whether a comparison with the peers could change nothing. That is the case at nearly every heartbeat. */
+  /**
+   * Whether the comparison with the peers can be skipped, because it would change nothing. That is so at nearly every heartbeat.
+   */
   #isAtEase(own: Delays, voters: readonly Link[]): boolean {
     if (this.#wantsSuccessor || !this.#judge.isAtEase(own) || !this.#distance.isAtEase(own))
       return false;
@@ -243,8 +254,8 @@ export class HealthMonitor {
   }
 
   /**
-   * A verdict takes effect only if the peers are a quorum without this member. Impaired peers count too if they are certainly the
-   * better choice: their disks are faster, or this member is stalled.
+   * Puts the judges' verdicts into effect, but only if the peers form a quorum without this member. Impaired peers count too if
+   * they are certainly the better choice: their disks are faster, or this member is stalled.
    */
   #conclude(own: Delays, peers: readonly PeerHealth[], quorum: number): void {
     const { avoidImpaired, electionMs } = this.#context.config;
@@ -259,8 +270,8 @@ export class HealthMonitor {
   }
 
   /**
-   * Whether this leader's log write has taken an election timeout, while a quorum of its peers has written the same entries.
-   * Their disks must be fast enough for an election, which equally slow members could never finish.
+   * Whether this leader's log write has taken an election timeout, while a quorum of its peers has written the same entries. The
+   * peers' disks must be fast enough for an election, because peers as slow as this member could never finish one.
    */
   #isOutrunBy(voters: readonly Link[], quorum: number, nowMs: number): boolean {
     const { config, wal } = this.#context;
@@ -271,9 +282,9 @@ export class HealthMonitor {
     return commit > persisted && this.#standIns(voters).filter(isFast).length >= quorum;
   }
 
-  /** `needed` of the `voters` make a quorum together with this member. */
+  /** Returns this member's current delays. `needed` is how many of the `voters` form a quorum together with this member. */
   #measure(nowMs: number, lateMs: number, voters: readonly Link[], needed: number): Delays {
-    // The other figures are outdated, because the event loop has yet to see what has happened meanwhile.
+    // After a late heartbeat, the other figures are outdated, because the event loop has not yet handled what happened meanwhile.
     if (lateMs > this.#judge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
     const roundTrips = voters.map((link) => this.#roundTripOf(link, nowMs));
     const leaderAt = voters.findIndex(({ peer }) => peer === this.#context.leader());
@@ -290,7 +301,10 @@ export class HealthMonitor {
     return Math.max(stats.slowLogWrites.lastMs, nowMs - (wal.writeBeganMs ?? nowMs));
   }
 
-  /** Work would follow leadership and clients to the next member, so the delays that it causes do not count. */
+  /**
+   * Returns `delays` without the part that the member's own load causes. That load would follow the leadership and the clients to
+   * the next member.
+   */
   #withoutOwnWork(delays: Delays, nowMs: number, isBusy: boolean): Delays {
     const areLinksBusy =
       this.#load.isBusy(nowMs) || (this.#context.isLeader() && this.#load.isInherited(nowMs));
@@ -313,7 +327,7 @@ export class HealthMonitor {
     if (isSlow) this.#load.onSlowLeader(isLeader, nowMs);
   }
 
-  /** It grows without bound while the link fails in either direction. */
+  /** Returns the round-trip time of the link. The time grows without bound while the link fails in either direction. */
   #roundTripOf(link: Link, nowMs: number): number {
     const heard = this.#heard.get(link.peer);
     if (heard === undefined || heard.report.echoMs === 0) return ENDLESS_MS;
@@ -322,8 +336,8 @@ export class HealthMonitor {
   }
 
   /**
-   * Leaves out the peers that have fallen silent while others have not. If all fell silent at once, this member is probably the
-   * one that is cut off, and their last reports still count.
+   * Returns the figures of the `voters`, except for peers that have fallen silent while others have not. If all peers fell silent
+   * at once, this member is probably the one that is cut off, so their last reports still count.
    */
   #healthOf(voters: readonly Link[]): PeerHealth[] {
     const newestMs = Math.max(...voters.map(({ peer }) => this.#heard.get(peer)?.atMs ?? 0));
@@ -338,7 +352,10 @@ export class HealthMonitor {
     return voters.flatMap(({ peer }) => current(peer) ?? (isLeader(peer) ? UNHEARD_LEADER : []));
   }
 
-  /** The voters that could go on without this member. One that is behind votes, and may be behind because of this member. */
+  /**
+   * Returns the voters that could keep the cluster running without this member. A voter that is behind is included, because it
+   * still votes, and this member may be the reason why it is behind.
+   */
   #standIns(voters: readonly Link[]): Link[] {
     const { machine, states } = this.#context;
     return voters.filter(
@@ -347,7 +364,7 @@ export class HealthMonitor {
     );
   }
 
-  /** In an idle cluster, one slow write would otherwise stand for the disk until the next one. */
+  /** Times the disk with an empty write. Otherwise an idle member would judge its disk by one slow write until the next write. */
   #probeDisk(): void {
     const { wal } = this.#context;
     if (wal.writeBeganMs === null && wal.queued === 0 && !wal.full) wal.append([], null, () => {});
@@ -373,7 +390,10 @@ export class HealthMonitor {
     this.#load.onTraffic(new Map(links.map(bytesOf)), nowMs);
   }
 
-  /** A message of its own costs both sides a wake-up, so a report to or from the leader first waits for a Raft message. */
+  /**
+   * Sends the reports that are due. A separate message costs both sides a wake-up, so a report to or from the leader first waits
+   * for a Raft message that can carry it.
+   */
   #sendReports(links: readonly Link[], nowMs: number): void {
     const context = this.#context;
     for (const link of links) {
@@ -384,7 +404,10 @@ export class HealthMonitor {
     }
   }
 
-  /** Null if the peer got one less than `afterMs` ago, or if nothing was measured yet. */
+  /**
+   * Returns a report for the peer, and notes it as sent. Returns null if the peer got a report less than `afterMs` ago, or if
+   * nothing has been measured yet.
+   */
   #takeReport(peer: MemberId, nowMs: number, afterMs: number): HealthReport | null {
     const current = this.#recent.at(-1)?.delays;
     if (current === undefined || nowMs - (this.#reportedAtMs.get(peer) ?? NEVER) < afterMs)
@@ -422,8 +445,9 @@ export class HealthMonitor {
   }
 
   /**
-   * A thin link can take many seconds to deliver the entries that are queued on it, so the target campaigns without them. The
-   * followers propose theirs again. If another voter has received more, the target loses, and an ordinary election follows.
+   * Asks the target of an unfinished leadership transfer to campaign without the entries that it lacks, because a slow link can
+   * take many seconds to deliver them. The followers propose their own entries again. If another voter has received more entries,
+   * the target loses, and an ordinary election follows.
    */
   #maybeForceTransfer(): void {
     const { identity, logger, peers } = this.#context;

@@ -7,17 +7,20 @@ import type { Impairment } from "../../src/api/impairments.ts";
 /** For each possible cause of an impairment, how long it makes a request wait, in milliseconds. */
 export type Delays = Readonly<Record<Impairment, number>>;
 
-/** Shorter delays are harmless. etcd's guide to tuning also expects a round trip within a tenth of the election timeout. */
+/** Delays below this share of the election timeout are harmless. etcd's tuning guide also expects a round trip within a tenth. */
 const HARMLESS_ELECTIONS = 1 / 10;
 const HARMLESS_MS_MIN = 100;
-/** A round trip of up to this share, or this many milliseconds, is that of a healthy member in another region. */
+/**
+ * A healthy member in another region may need this share of the election timeout for a round trip, or `DISTANT_MS_MIN` if that is
+ * longer.
+ */
 const DISTANT_ELECTIONS = 1 / 4;
 const DISTANT_MS_MIN = 250;
 /** A member is clearly slower than another one if its delay is more than this many times as long. */
 const CLEARLY = 4;
-/** The following are in election timeouts. A member is impaired once it has been slower for so long. */
+/** A member is impaired once it has been slower for this long. This constant and the next two are in election timeouts. */
 const IMPAIRED_AFTER = 1;
-/** A single pause says nothing about the time after it, however long it was. Two in a row do. */
+/** The most evidence that one sample adds. One pause, however long, says nothing about the time after it, but two in a row do. */
 const SAMPLE_MAX = 0.5;
 /** With `RECOVERY_RATE`, this keeps a member impaired for up to six election timeouts, in case its fault comes back. */
 const EVIDENCE_MAX = 3;
@@ -29,11 +32,11 @@ export class ImpairmentJudge {
   readonly #harmless: Delays;
   /** Grows while the member is slower than its peers, and shrinks otherwise. */
   #evidenceMs = 0;
-  /** For how long the member has been slower only for other causes than that of the verdict. */
+  /** How long the member has been slower only for causes other than the one in the verdict. */
   #otherCauseMs = 0;
   #impairment: Impairment | null = null;
 
-  /** With the subject "distance", only links count, and they count from a shorter delay on. */
+  /** With the subject "distance", only the delays of links count, and the threshold for them is lower. */
   constructor(electionMs: number, subject: "health" | "distance" = "health") {
     this.#electionMs = electionMs;
     this.harmlessMs = Math.max(HARMLESS_MS_MIN, HARMLESS_ELECTIONS * electionMs);
@@ -59,7 +62,7 @@ export class ImpairmentJudge {
     );
   }
 
-  /** The first cause for which `own` is clearly worse than the delays of `quorum` of the `peers`; null if there is none. */
+  /** Returns the first cause for which `own` is clearly worse than the delays of `quorum` of the `peers`, or null if none is. */
   causeOf(own: Delays, peers: readonly Delays[], quorum: number): Impairment | null {
     const causes = Object.keys(own) as Impairment[];
     const isWorse = (cause: Impairment): boolean =>
@@ -74,7 +77,7 @@ export class ImpairmentJudge {
     this.#impairment = null;
   }
 
-  /** Takes the result of `causeOf` for the last `elapsedMs`. */
+  /** Updates the evidence and the verdict. `cause` is the result of `causeOf` for the last `elapsedMs`. */
   observe(cause: Impairment | null, elapsedMs: number): void {
     const electionMs = this.#electionMs;
     const weightMs = Math.min(elapsedMs, SAMPLE_MAX * electionMs);

@@ -29,7 +29,7 @@ export interface States {
   readonly own: MemberState;
   /** Why this member is not ready, for people; empty if it is ready. */
   readonly reason: string;
-  /** What this member does with calls now. It steers them if its state says "forward", but no peer can take them. */
+  /** What this member does with calls now. This is "steer" if the state says "forward" but no peer can take the calls. */
   readonly calls: CallHandling;
   /** The peer to which calls go; null unless they are forwarded. */
   readonly standIn: MemberId | null;

@@ -1,6 +1,6 @@
 /**
- * The strict reconfiguration check rejects a membership change that would cost the cluster its quorum, before it is
- * proposed. As in etcd, the member that received the request decides by its own connections, also if it is a follower.
+ * The strict reconfiguration check rejects a membership change that would cost the cluster its quorum, before the change is
+ * proposed. As in etcd, the member that received the request decides by its own connections, even if it is a follower.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { MEMBER_STATES, type MemberState } from "../../src/api/member-states.ts";
@@ -24,7 +24,10 @@ export interface ObservedMembership {
 /** etcd's HealthInterval: after a disconnection, a member counts towards the quorum again only after this time. */
 const STABLE_MS = 5_000;
 
-/** Why the membership change is rejected; null if it is allowed. `id` is the member to promote or remove. */
+/**
+ * Returns the error that rejects the membership change, or null if the change is allowed. `id` is the member to promote or
+ * remove.
+ */
 export function reconfigurationError(
   change: Reconfiguration,
   id: MemberId,
@@ -40,7 +43,7 @@ export function reconfigurationError(
   }
 }
 
-/** A member counts as soon as it is connected. */
+/** Whether a quorum of the voters is connected. A member counts as soon as it connects, without the wait of `STABLE_MS`. */
 export function isQuorumConnected(observed: ObservedMembership): boolean {
   const voters = votersOf(observed);
   return countConnected(voters, observed, 0) >= majority(voters.length);
@@ -83,7 +86,8 @@ function promoteError(id: MemberId, observed: ObservedMembership): ApiError | nu
  */
 function removeError(id: MemberId, observed: ObservedMembership): ApiError | null {
   const target = observed.members.find((member) => member.id === id);
-  // A removed member may stay connected for a moment. Applying the change reports that it is no member.
+  // A removed member may stay connected for a moment. Its removal is allowed here, and fails as an unknown member when it is
+  // applied.
   if (target === undefined || target.isLearner) return null;
   const voters = votersOf(observed);
   const rest = voters.filter((member) => member.id !== id);
@@ -99,7 +103,10 @@ function votersOf({ members }: ObservedMembership): readonly Member[] {
   return members.filter((member) => !member.isLearner);
 }
 
-/** Counts the `members` whose state counts, and that have been connected for at least `stableMs`, as `self` always is. */
+/**
+ * Counts the `members` that are in a state that counts and have been connected for at least `stableMs`. `self` is always
+ * connected.
+ */
 function countConnected(
   members: readonly Member[],
   { self, connectedMs, stateOf }: ObservedMembership,

@@ -1,6 +1,6 @@
 /**
- * Reads an etcd database as records of the store. Checks the file as bbolt does, and its content, so that a member can
- * use every file that was read to its end.
+ * Reads an etcd database as records of the store. Checks the file's structure as bbolt does, and also checks the content. A
+ * member can therefore use any file that was read to its end without an error.
  */
 import { decodeRole, decodeUser, encodeRole } from "../../src/api/gen/auth.ts";
 import { decodeStoredLease } from "../../src/api/gen/command.ts";
@@ -34,7 +34,7 @@ export interface EtcdFacts {
   readonly storageVersion: string;
   /** Empty if it was never set. */
   readonly clusterVersion: string;
-  /** The last log entry that the data contain, and its term; 0 where the database does not say it. */
+  /** The index and term of the last log entry that the data contains. Each is 0 if the database does not record it. */
   readonly index: number;
   readonly term: number;
 }
@@ -45,7 +45,7 @@ export interface RowVisitor {
   onRow(key: Uint8Array, value: Uint8Array): void;
 }
 
-/** The newest etcd version with supported files. */
+/** The newest etcd version whose files can be read. */
 const NEWEST = { major: 3, minor: 7 } as const;
 const KNOWN_BUCKETS: ReadonlySet<string> = new Set(ETCD_BUCKETS);
 
@@ -137,7 +137,7 @@ export class EtcdReading {
     };
   }
 
-  /** Null if a member does not keep the row. */
+  /** Returns the record for a row, or null if a member does not keep the row. */
   #record(bucket: EtcdBucket, [key, value]: BoltRow): ImportedRecord | null {
     try {
       switch (bucket) {
@@ -215,8 +215,8 @@ function isVersionAt(main: number, { create, mod, version }: RecordReader): bool
 }
 
 /**
- * Before 3.4.25, etcd stored permissions with an empty key. etcd sorts that key after all others, so such a permission
- * allows nothing. Here it would begin at the first key, so it is left out.
+ * Returns the encoded role without permissions that have an empty key, which etcd stored before 3.4.25. etcd sorts the empty key
+ * after all others, so such a permission allows nothing. In Quorate, the permission would begin at the first key.
  */
 export function importedRole(value: Uint8Array): Uint8Array {
   const role = decodeRole(value);

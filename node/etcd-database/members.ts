@@ -12,7 +12,7 @@ const CONF_CHANGE = { type: 2, id: 3, context: 4 } as const;
 const { addVoter, addLearner, promote, remove, update } = MembershipChangeKind;
 /** In the order of `raftpb.ConfChangeType`. */
 const KINDS = [addVoter, remove, update, addLearner] as const;
-/** No leader has this term. Its entries add the first members. */
+/** No leader ever has this term. The entries of this term add the first members. */
 const FIRST_TERM = 1;
 const TREE_PATH = /^\/0\/(members|removed_members)\/([0-9a-f]+)(\/\w+)?$/;
 
@@ -37,8 +37,8 @@ export function isFreshlyRestored({ entries, lastIndex, snapshot }: EtcdLog): bo
 }
 
 /**
- * The members after the entry `index`. `v2` is null for etcd 3.6 and later, which read their members from the database. `index`
- * is then not before `appliedIndex`. Throws if a record is invalid.
+ * Returns the members as of the entry `index`. `v2` is null for etcd 3.6 and later, which read their members from the database.
+ * In that case, `index` must not be before `stored.appliedIndex`. Throws if a record is invalid.
  */
 export function membersAt(
   stored: StoredMembers,
@@ -53,7 +53,7 @@ export function membersAt(
   const members = new Members({ put() {}, delete() {} });
   members.bootstrap(v2 === null ? appliedMembers(recorded, log, applied) : membersOfTree(v2));
 
-  // Whether etcd has accepted one more learner depends on a flag, so only the database can tell.
+  // Whether etcd accepted another learner depends on its --max-learners flag, so only the database can tell.
   const wasRejected = (change: Change): boolean =>
     change.kind === addLearner &&
     change.index <= stored.appliedIndex &&
@@ -69,7 +69,10 @@ export function membersAt(
   return members;
 }
 
-/** Up to 3.5, etcd never reads the members in its database. That may lack some, have others, and call a voter a learner. */
+/**
+ * Returns the members in the v2 store. Up to 3.5, etcd never reads the members in its database, so the database may lack members,
+ * have extra ones, or list a voter as a learner.
+ */
 function membersOfTree({ values }: V2Store): Member[] {
   return [...values].flatMap(([path, json]): Member[] => {
     const [, folder, hex, file] = TREE_PATH.exec(path) ?? [];
@@ -82,8 +85,9 @@ function membersOfTree({ values }: V2Store): Member[] {
 }
 
 /**
- * A database keeps the wrong records that etcd 3.5 has left in it. So the WAL decides where it can, as it does for etcd's own
- * elections. Its later additions alone prove nothing, since they may have failed.
+ * Returns the database's members, corrected by the WAL. The database keeps any wrong records that etcd 3.5 left in it, so the WAL
+ * decides where it can, as it does for etcd's own elections. A later entry that adds a member proves nothing by itself, because
+ * the addition may have failed.
  */
 function appliedMembers(stored: Member[], log: MemberLog, applied: readonly Change[]): Member[] {
   const base = log.snapshot !== null && log.snapshot.ids.length > 0 ? log.snapshot : null;
@@ -116,7 +120,7 @@ function changeOf(entry: EtcdEntry): Change {
   return { ...entry, kind: isPromote === true ? promote : kind, member };
 }
 
-/** The id is given, since `JSON.parse` would round it. */
+/** Parses a member's JSON. The ID is passed separately, because `JSON.parse` would round it. */
 function memberOf(id: bigint, json: string): Member {
   const { name, peerURLs, clientURLs, isLearner } = JSON.parse(json) as Record<string, unknown>;
   const urlsOf = (urls: unknown): string[] => (Array.isArray(urls) ? urls.map(String) : []);

@@ -1,5 +1,5 @@
 /**
- * Translates the requests in etcd's log into Quorate's commands. A command has the same effect as its request, also if the
+ * Translates the requests in etcd's log into Quorate's commands. A command has the same effect as its request, even if the
  * request failed in etcd.
  */
 import {
@@ -23,7 +23,7 @@ import { EntryType, type EtcdEntry } from "./wal.ts";
 const REQUEST = { id: 1, header: 100 } as const;
 const HEADER = { user: 2, authRevision: 3 } as const;
 
-/** The commands by their fields in etcd's request. Their messages are the same. */
+/** Quorate's command for each field of etcd's request. Both use the same protobuf message. */
 const COMMANDS: Readonly<Record<number, CommandField>> = {
   4: CommandField.put,
   5: CommandField.deleteRange,
@@ -50,20 +50,23 @@ const WITHOUT_EFFECT: ReadonlySet<number> = new Set([
   3, 1013, 1102, 1106, 1107, 1202,
   // A login. Clients log in again when their token is unknown.
   1012,
-  // The cluster's version, a member's name and client URLs, and downgrades. The members set these anew.
+  // The cluster's version, a member's name and client URLs, and downgrades. The members set these again themselves.
   1300,
   1301, 1302,
 ]);
 
 export interface Replay {
-  /** At the entry before, and with the rules of etcd 3.7. */
+  /** The state machine as of the previous entry. It applies entries by the rules of etcd 3.7. */
   readonly machine: StateMachine;
   readonly electionMs: number;
-  /** Of etcd; empty if it is unknown. */
+  /** etcd's cluster version; empty if it is unknown. */
   readonly clusterVersion: string;
 }
 
-/** The data of the entry to apply; empty if it changes nothing in the store. Throws with the reason if its effect is unknown. */
+/**
+ * Returns the data of the entry to apply, which is empty if etcd's entry changes nothing in the store. Throws with the reason if
+ * the effect of etcd's entry is unknown.
+ */
 export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array {
   if (type === EntryType.confChange || data.length === 0) return EMPTY;
   if (type !== EntryType.normal) throw new Error(`its type ${type} is unknown`);
@@ -86,19 +89,23 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
   };
   const doubt = doubtOf(command, kind, replay);
   if (doubt !== null) throw new Error(doubt);
-  // etcd raises a short time to live when it applies the entry, and Quorate before it proposes one.
+  // etcd raises a TTL that is too short when it applies the entry. Quorate does that before it proposes an entry, so it is done
+  // here.
   if (kind.kind === "leaseGrant") kind.value.ttl = grantedTtl(kind.value.ttl, replay.electionMs);
   return Buffer.from(encodeCommand(command));
 }
 
-/** Whether etcd checks permissions when it applies the entry. For other requests, it has done so before. */
+/** Whether etcd checks permissions when it applies the entry. etcd checks those of other requests before it proposes them. */
 function isChecked(kind: CommandKind, user: string, { auth, lessor }: StateMachine): boolean {
   if (kind.kind === "leaseRevoke")
     return auth.rootError(user) !== null && (lessor.keysOf(kind.value.id)?.length ?? 0) > 0;
   return ["put", "deleteRange", "txn"].includes(kind.kind) || kind.kind.startsWith("auth");
 }
 
-/** Why etcd may have acknowledged what would not be applied here; null if it has not. Its files do not name its patch release. */
+/**
+ * Returns why etcd may have acknowledged a request that Quorate would not apply, or null if there is no such doubt. The doubt
+ * remains because etcd's files do not name its patch release.
+ */
 function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | null {
   const { alarms, auth, authorizer } = replay.machine;
   if (kind.kind === "authUserAdd" || kind.kind === "authUserChangePassword") {
@@ -121,7 +128,10 @@ function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | 
     : null;
 }
 
-/** They look neither into nested transactions, nor at the lease and the previous value of a put. */
+/**
+ * Returns the part of a transaction that older etcd releases check. They ignore nested transactions, and the lease and the
+ * previous value of a put.
+ */
 function asOlderReleasesCheck(txn: TxnRequest): TxnRequest {
   const reduce = (ops: readonly RequestOp[]): RequestOp[] =>
     ops.flatMap(({ request }): RequestOp[] => {

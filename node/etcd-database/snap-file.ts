@@ -30,7 +30,7 @@ export interface V2Store {
   readonly values: ReadonlyMap<string, string>;
 }
 
-/** The name and the content, for a cluster of one. */
+/** Returns the name and the content of the `.snap` file for a cluster of one member. */
 export function buildSnapFile(
   { index, term }: EtcdPosition,
   { id, name, peerUrls, clientUrls }: Member,
@@ -51,7 +51,7 @@ export function buildSnapFile(
   return [nameOf({ term, index }), encodeFields({ [FILE.crc]: crc32c(data), [FILE.data]: data })];
 }
 
-/** Like etcd, it takes the last of the WAL's snapshots whose file is intact. Null if there is none. */
+/** Returns the v2 tree of the WAL's last snapshot whose file is intact, as etcd does. Returns null if no file is intact. */
 export function readV2Store(directory: string, snapshots: readonly WalSnapshot[]): V2Store | null {
   for (const snapshot of snapshots.toReversed()) {
     try {

@@ -19,11 +19,11 @@ export interface StoppedEtcd {
   readonly log: EtcdLog;
   /** The last entry that the database includes. */
   readonly appliedIndex: number;
-  /** The entries after it, committed or not: a cluster's only member commits its whole log when it starts. */
+  /** The entries after `appliedIndex`, committed or not: a cluster's only member commits its whole log when it starts. */
   readonly pending: readonly EtcdEntry[];
-  /** After the last entry. */
+  /** The members after the last entry. */
   readonly members: Members;
-  /** Whether no other member can have entries that this one lacks. */
+  /** Whether this member is certain to have every entry that any other member has. */
   readonly isComplete: boolean;
   /** The keys of the v2 API, which are not in the database. */
   readonly v2Keys: readonly string[];
@@ -36,13 +36,16 @@ export interface EtcdPaths {
   readonly lock: string;
 }
 
-/** No etcd can start on the files until `held` is disposed of. Rejects with "configuration" if one runs, or with "corruption". */
+/**
+ * Locks and reads etcd's files. No etcd can start on them until `held` is disposed of. Rejects with "configuration" if etcd is
+ * running, and with "corruption" if the files are damaged.
+ */
 export async function openStoppedEtcd(
   paths: EtcdPaths,
   held: AsyncDisposableStack,
 ): Promise<StoppedEtcd> {
   const files = new Map<string, FileHandle>();
-  // They stay open, because closing a file ends this process's lock on it.
+  // The files stay open, because closing a file ends this process's lock on it.
   for (const path of walFilesOf(paths.wal).map((name) => join(paths.wal, name)))
     files.set(path, held.use(await open(path)));
   await lockFile([...files.keys()].at(-1) ?? "", paths.lock, held);
@@ -80,7 +83,7 @@ export async function openStoppedEtcd(
   return { database, log, appliedIndex, pending, members, isComplete, v2Keys };
 }
 
-/** What etcd up to 3.5 starts with. Null if it could not start, because the file of its snapshot is lost. */
+/** Returns the v2 store that etcd up to 3.5 starts with, or null if etcd could not start because its snapshot file is lost. */
 function v2StoreOf(directory: string, log: EtcdLog): V2Store | null {
   const isFromStart = log.hasAllEntries && log.entries[0]?.index === 1;
   const empty = isFromStart ? { index: 0, values: new Map<string, string>() } : null;
@@ -101,7 +104,7 @@ function appliedIndexOf(meta: readonly BoltRow[]): number {
   return Number(index?.readBigUInt64BE() ?? 0);
 }
 
-/** No etcd can start on the WAL until `held` is disposed of. Rejects with "configuration" if one runs. */
+/** Keeps etcd from starting on the WAL until `held` is disposed of. Rejects with "configuration" if etcd is running. */
 export function lockWal(
   { wal, lock }: Omit<EtcdPaths, "database">,
   held: AsyncDisposableStack,
@@ -110,8 +113,8 @@ export function lockWal(
 }
 
 /**
- * etcd locks its last WAL file with fcntl, which Node cannot call. LevelDB takes such a lock on the file LOCK in its directory,
- * and follows a link there.
+ * Takes the lock that etcd takes on its last WAL file. etcd uses fcntl, which Node cannot call. LevelDB takes the same kind of
+ * lock on the file LOCK in its directory, so LOCK is created as a symbolic link to the WAL file.
  */
 async function lockFile(
   path: string,
@@ -129,7 +132,7 @@ async function lockFile(
     if (!(error instanceof QuorateError) || error.code !== "alreadyExists") throw error;
     throw new QuorateError("configuration", "etcd is running on it. Stop etcd first", error);
   } finally {
-    // After a kill, it would soon lead nowhere, and fail kubeadm's copy of the directory.
+    // If the process were killed, the link would soon dangle, and kubeadm's copy of the directory would fail on it.
     rmSync(join(directory, "LOCK"), { force: true });
   }
 }

@@ -15,7 +15,7 @@ export const V2_REQUEST = {
 const USERS = "/1";
 const WRITES: readonly string[] = ["PUT", "POST", "DELETE"];
 
-/** The request, if the data of an entry write or delete a user's key. */
+/** Returns the request in an entry's data if it writes or deletes a user's v2 key, and null otherwise. */
 export function v2WriteOf(data: Uint8Array): Fields | null {
   const request = new Fields(data);
   const isWrite = WRITES.includes(request.text(V2_REQUEST.method));
@@ -23,8 +23,9 @@ export function v2WriteOf(data: Uint8Array): Fields | null {
 }
 
 /**
- * `paths` are those of all values in a snapshot, and `later` are the data of the entries after it. The result may also have keys
- * that have expired, or for which a write with a condition has decided otherwise. It never lacks a key.
+ * Returns the users' v2 keys. `paths` has the paths of all values in a snapshot, and `later` has the data of the entries after
+ * the snapshot. The result never lacks a key. It may have extra keys: those that have expired, and those whose existence depends
+ * on a conditional write.
  */
 export function v2KeysOf(paths: Iterable<string>, later: readonly Uint8Array[]): string[] {
   const keys = new Set([...paths].filter((path) => path.startsWith(`${USERS}/`)));

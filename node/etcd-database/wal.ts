@@ -1,7 +1,7 @@
 /**
- * etcd's WAL. A file is a series of frames: 8 bytes little-endian, of which the lower 7 are the length of a `walpb.Record`, then
- * the record, padded to a multiple of 8 bytes. Zeros follow the last frame. The CRC of a record covers its data and those of all
- * records before it, across files.
+ * Reads and writes etcd's WAL. A file is a series of frames. A frame begins with 8 little-endian bytes, whose lower 7 are the
+ * length of a `walpb.Record`. The record follows, padded to a multiple of 8 bytes. Zeros follow the last frame. The CRC of a
+ * record covers its data and the data of all records before it, across files.
  */
 import { existsSync, readdirSync } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
@@ -13,12 +13,12 @@ import { readAt } from "./file-bytes.ts";
 import { v2WriteOf } from "./v2-keys.ts";
 
 const WAL_FILE = /^[0-9a-f]{16}-[0-9a-f]{16}\.wal$/;
-/** etcd's WAL files, its copies of repaired ones, and those that it has prepared. */
+/** Matches etcd's WAL files, its copies of files that it has repaired, and the files that it has preallocated. */
 export const ETCD_WAL_ENTRY: RegExp = /^(?:[0-9a-f]{16}-[0-9a-f]{16}\.wal(?:\.broken)?|\d\.tmp)$/;
 export const FIRST_WAL_FILE = "0000000000000000-0000000000000000.wal";
 const HEADER_BYTES = 8;
 const SECTOR_BYTES = 512;
-/** In the last byte of the header: there is padding, whose length is in the lower bits. */
+/** This bit in the header's last byte means that the frame is padded. The lower bits of that byte are the padding's length. */
 const PADDED = 0x80;
 
 const RecordType = { metadata: 1, entry: 2, state: 3, crc: 4, snapshot: 5 } as const;
@@ -46,7 +46,7 @@ export interface EtcdPosition {
   readonly term: number;
 }
 
-/** `ids` are the members at that entry. etcd 3.4 records none of them. */
+/** A snapshot record of the WAL. `ids` are the members at its entry. etcd 3.4 records no members. */
 export interface WalSnapshot {
   readonly index: number;
   readonly term: number;
@@ -54,7 +54,7 @@ export interface WalSnapshot {
   readonly voters: readonly bigint[];
 }
 
-/** Oldest first; none if the directory does not exist. */
+/** Returns the names of the WAL files, oldest first. The list is empty if the directory does not exist. */
 export function walFilesOf(directory: string): string[] {
   if (!existsSync(directory)) return [];
   return readdirSync(directory, { withFileTypes: true })
@@ -69,7 +69,7 @@ export class EtcdLog {
   memberId = 0n;
   /** The highest term. */
   term = 0;
-  /** May lag behind acknowledged entries: etcd does not sync when only this changes. */
+  /** The commit index. It may lag behind acknowledged entries, because etcd does not sync when only this index changes. */
   commit = 0;
   lastIndex = 0;
   /** False if etcd has deleted old files, or has received a snapshot in the place of some entries. */
@@ -80,7 +80,7 @@ export class EtcdLog {
   readonly #appliedIndex: number;
   #crc = 0;
 
-  /** `appliedIndex` is that of the database. Rejects with "corruption" where etcd would not start either. */
+  /** Reads the WAL. `appliedIndex` is the database's applied index. Rejects with "corruption" if etcd would not start either. */
   static async read(
     files: ReadonlyMap<string, FileHandle>,
     appliedIndex: number,
@@ -97,7 +97,7 @@ export class EtcdLog {
     this.#appliedIndex = appliedIndex;
   }
 
-  /** The snapshots that count, oldest first. */
+  /** The committed snapshots, oldest first. */
   get snapshots(): readonly WalSnapshot[] {
     return this.#snapshots.filter(({ index }) => index <= this.commit);
   }
@@ -125,12 +125,12 @@ export class EtcdLog {
     }
   }
 
-  /** Null if the record is not the one that was written here. */
+  /** Returns the record's fields, or null if the record cannot be decoded or has the wrong checksum. */
   #checked(bytes: Uint8Array): Fields | null {
     try {
       const record = new Fields(bytes);
       const stored = record.number(RECORD.crc);
-      // etcd deletes old files, so the first one that is left says where the checksum stands.
+      // etcd deletes old files, so the running checksum starts from the value in the oldest remaining file.
       const isFirst = record.number(RECORD.type) === RecordType.crc && this.#crc === 0;
       if (!isFirst && stored !== crc32c(record.bytes(RECORD.data), this.#crc)) return null;
       this.#crc = stored;
@@ -172,7 +172,7 @@ export class EtcdLog {
     const type = fields.number(ENTRY.type);
     const term = fields.number(ENTRY.term);
     const index = fields.number(ENTRY.index);
-    // A new leader has replaced these.
+    // An entry replaces those at its index and later: a new leader has overwritten them.
     while ((this.entries.at(-1)?.index ?? -1) >= index) this.entries.pop();
     this.hasAllEntries &&= index <= this.lastIndex + 1;
     this.lastIndex = index;
@@ -184,7 +184,7 @@ export class EtcdLog {
   }
 }
 
-/** etcd's rule for a write that a crash has interrupted: the file ends within it, or one of its sectors is still empty. */
+/** Whether a crash interrupted the frame's write, by etcd's rule: the file ends within it, or one of its sectors is all zeros. */
 function isTorn(file: Buffer, start: number, end: number): boolean {
   if (end > file.length) return true;
   for (let at = start; at < end;) {

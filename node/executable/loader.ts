@@ -1,6 +1,6 @@
 /**
- * The first script in each thread of the standalone program. From then on, modules come from the program's assets, and never from
- * the disk: Node would look for an optional package in every folder above the program, even in /tmp.
+ * The first script in each thread of the standalone program. It makes all later modules load from the program's assets, and never
+ * from the disk. Otherwise Node would look for an optional package in every folder above the program, even in /tmp.
  */
 import { ADDONS, START, assetOfPackage } from "./names.ts";
 
@@ -11,9 +11,10 @@ const { getAsset, getAssetKeys } = process.getBuiltinModule("node:sea");
 const { pathToFileURL } = process.getBuiltinModule("node:url");
 const threads = process.getBuiltinModule("node:worker_threads");
 
-// Each thread finds its own `process.execPath`, which differs once an installer has replaced or moved the file.
+// All threads use the main thread's `process.execPath`. A thread's own value differs once an installer has replaced or moved the
+// file.
 if (threads.isMainThread) threads.setEnvironmentData("program", process.execPath);
-/** A folder below a file, in which nothing can be created. */
+/** The folder in the URLs of the modules. Its path is below the program's file, so no real file can be created in it. */
 const FOLDER = `${pathToFileURL(threads.getEnvironmentData("program") as string).href}/bin/`;
 const DESCRIPTORS = "/proc/self/fd";
 const ASSETS = new Set(getAssetKeys());
@@ -22,12 +23,12 @@ function linkOf(path: string): string | null {
   try {
     return fs.readlinkSync(path);
   } catch {
-    // The descriptor was closed since the listing, like that of the listing itself.
+    // The descriptor was closed after the folder was listed. That always happens to the descriptor of the listing itself.
     return null;
   }
 }
 
-/** Fills the file in memory that the program's first instructions have created, and returns its path. */
+/** Writes the addon to the file in memory that the program's prologue has created for it, and returns that file's path. */
 function unpack(addon: string): string {
   const descriptors = fs.existsSync(DESCRIPTORS) ? fs.readdirSync(DESCRIPTORS) : [];
   const found = descriptors.find(

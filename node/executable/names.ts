@@ -1,6 +1,9 @@
 /** Names that the build of the standalone program and its loader share. */
 
-/** The native addons. Each is an asset, and has a file in memory of that name. Node would seek a name with .node on the disk. */
+/**
+ * The native addons. Each has an asset and a file in memory with this name. The names do not end in .node, because Node would
+ * look for such a name on the disk.
+ */
 export const ADDONS = ["classic-level.addon", "koffi.addon"] as const;
 export type Addon = (typeof ADDONS)[number];
 

@@ -1,6 +1,6 @@
 /**
- * Runs periodic tasks. A task shares the wake-up of a heartbeat if its period allows that, because waking the process costs a
- * member at rest more than most tasks do. The messages that such tasks send also leave together.
+ * Runs periodic tasks. A task runs together with a heartbeat if its period allows that, because waking an idle member costs more
+ * than most tasks do. The messages of such tasks are also sent together.
  */
 
 interface SharingTask {

@@ -141,12 +141,15 @@ export class Member implements Replica {
   readonly #spaceQuota: SpaceQuota = new SpaceQuota(this);
   readonly #periodicTasks: PeriodicTasks;
   #machine: StateMachine;
-  /** The directory of `#machine`. Asking `dataDir` would wait for the disk. */
+  /** The directory of `#machine`'s store. It is cached because asking `dataDir` would wait for the disk. */
   #storePath: string;
-  /** The text of the file PEERS; null if it is unknown. Reading it would block whenever a member publishes its name. */
+  /**
+   * The text of the file PEERS; null if it is unknown. It is cached because reading the file would block each time a member
+   * publishes its name.
+   */
   #savedPeers: string | null = null;
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
-  /** Once this entry is applied, a single voter starts its election; null otherwise. */
+  /** A single voter starts its election once this entry is applied. Null if no such election is pending. */
   #campaignAt: Index | null = null;
   /** Null before `start`. */
   #clients: Pick<GrpcServer, "flush"> | null = null;
@@ -315,7 +318,10 @@ export class Member implements Replica {
     return this.space.bytes;
   }
 
-  /** Why a write that adds `bytes` to the store is rejected; null if it is allowed. Raises the alarm NOSPACE at the quota. */
+  /**
+   * Returns the error for a write that adds `bytes` to the store, or null if it is allowed. Raises the NOSPACE alarm at the
+   * quota.
+   */
   spaceError(bytes: number): ApiError | null {
     return this.#spaceQuota.errorFor(bytes);
   }
@@ -349,7 +355,7 @@ export class Member implements Replica {
       applied: this.#machine.appliedIndex as Index,
       removed: this.#machine.members.isRemoved(this.identity.memberId),
       ...REPLICATION_LIMITS,
-      // Each member limits its own proposals. Dropping those of others here would leave their clients without an
+      // Each member limits its own proposals. If the leader dropped the proposals of other members, their clients would get no
       // answer.
       uncommittedBytesMax: 2 * config.proposalBudgetBytes,
       cachedBytesMax: config.raftCacheBytes,
@@ -449,14 +455,14 @@ export class Member implements Replica {
     });
   }
 
-  /** The cluster begins or ends to follow another one, or their data have diverged. */
+  /** Called when the cluster starts or stops following another cluster, or when the data of the two has diverged. */
   #onFollowState(): void {
     const { isActive, record } = this.#machine.following;
     if (!isActive) this.watch.replaceHistory(this.#machine.store); // a promotion raises the revision
     this.sourceReader.onChange(record);
     this.successor.update();
     if (!isActive && record.freezeId !== 0n) {
-      // The cluster that was followed may follow this one now, and needs the log from here on.
+      // The former source cluster may now follow this one, and then needs the log from this entry on.
       const name = standbyReaderName(record.clusterId);
       this.logReaders.begin(name, record.endedIndex, performance.now());
     }
@@ -479,7 +485,7 @@ export class Member implements Replica {
     this.watch.replaceHistory(machine.store);
     this.authenticator.openStreams.recheck();
     this.#onMembers();
-    // Only this one: by the time it has closed, the next snapshot may be arriving beside it.
+    // Only the old store is deleted, because the next snapshot may already be arriving beside it by the time that it has closed.
     const drop = (): Promise<void> => rm(oldPath, { recursive: true, force: true });
     old.close().then(drop).catch(this.#options.onFatal);
   }
@@ -495,7 +501,10 @@ export class Member implements Replica {
     this.#selfRemoval.onMembers();
   }
 
-  /** On a full disk the member goes on: it needs the file only if its store is damaged. The next change or start saves it. */
+  /**
+   * Saves the file PEERS. On a full disk the member keeps running, because it needs the file only if its store is damaged. The
+   * next membership change or start saves the file again.
+   */
   #savePeers(members: readonly StoredMember[]): void {
     const text = peersText(members, this.identity.memberId);
     if (text === this.#savedPeers) return;

@@ -52,7 +52,7 @@ export interface Candidate {
   readonly machine: StateMachine;
 }
 
-/** A peer that gets a snapshot, or the entries after it. */
+/** A peer that is receiving a snapshot, or the entries after the snapshot. */
 interface CatchingUp {
   /** The entry at which Raft continues after the transfer. The snapshot may end with a later one. */
   readonly index: number;
@@ -69,7 +69,7 @@ export class SnapshotTransfer implements SnapshotTarget {
   readonly #context: SnapshotTransferContext;
   readonly #sending = new Map<MemberId, Sending>();
   readonly #catchingUp = new Map<MemberId, CatchingUp>();
-  /** Records the end of the snapshot that is being received in the statistics. */
+  /** Updates the statistics when the incoming snapshot ends. Null while no snapshot is being received. */
   #received: ((nowMs: number, ok: boolean, bytes: number) => void) | null = null;
   #candidate: Candidate | null = null;
   #isClosed = false;
@@ -83,7 +83,7 @@ export class SnapshotTransfer implements SnapshotTarget {
   send(message: SnapshotMessage): void {
     const before = this.#sending.get(message.to);
     if (before !== undefined) {
-      // The peer would drop the snapshot of an earlier term. When its transfer has failed, Raft asks again.
+      // The peer would drop a snapshot of an earlier term, so that transfer is aborted. Raft asks again once it has failed.
       if (before.term < message.term) before.abort.abort();
       return;
     }
@@ -99,8 +99,8 @@ export class SnapshotTransfer implements SnapshotTarget {
   }
 
   /**
-   * The first entry that a peer needs after its snapshot; infinity if there is none. If the log moved past it during the
-   * transfer, the peer would need one snapshot after the other, for as long as clients write.
+   * Returns the first entry that any peer needs after its snapshot, or infinity if no peer is catching up. If the log released
+   * that entry during the transfer, the peer would need one snapshot after another, for as long as clients write.
    */
   firstNeeded(): number {
     let first = Number.POSITIVE_INFINITY;
@@ -117,7 +117,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     return first;
   }
 
-  /** Returns the snapshot that was received for `mark`, and gives up its ownership. */
+  /** Returns the snapshot that was received for `mark`. The caller owns it from then on. */
   take(mark: SnapshotMark): Candidate {
     const candidate = this.#candidate;
     if (candidate === null || candidate.machine.appliedIndex !== mark.index) {
@@ -139,8 +139,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (!this.#context.admission.accepts(header.handshake)) return NOT_FOLLOWED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     if (header.mark.index > machine.appliedIndex) return "";
-    // Raft replies with how far this member is. After a rebuild, a leader of 0.1.0 would otherwise offer only snapshots.
-    // Raft compares the sender's last entry with the log first, and does not reply to another history.
+    // The mark is still offered to Raft, which replies with this member's progress. After a rebuild, a leader of 0.1.0 would
+    // otherwise offer only snapshots. Raft first compares the sender's last entry with the log, and does not reply to another
+    // history.
     const { index, term } = header.mark;
     this.#offer(header, { index, term, membership: machine.membership() } as SnapshotMark);
     return "the snapshot is not newer than this member's data";
@@ -206,7 +207,10 @@ export class SnapshotTransfer implements SnapshotTarget {
     });
   }
 
-  /** Raft counts a snapshot that it accepts as committed at once, but installs it only after the log write in progress. */
+  /**
+   * Whether Raft may still install the snapshot. Raft counts an accepted snapshot as committed at once, but installs it only
+   * after the log write in progress.
+   */
   #mayInstall({ index }: SnapshotMark): boolean {
     if (this.#candidate === null || this.#isClosed) return false;
     return this.#context.raftStatus().commit >= index && this.#context.loop.applied < index;

@@ -8,9 +8,9 @@ import type { Freshness } from "../follow/freshness.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { RestartGate } from "../rpc/restart-gate.ts";
 
-/** The stand-in stays unless another peer is this much nearer, because each change moves all streams. */
+/** The stand-in is replaced only by a peer that is this much nearer, because each change moves all streams. */
 const STICKY_MS = 100;
-/** Of peers that are about equally near, the leader saves a round trip. */
+/** The leader is preferred among peers that are about equally near, because it saves a round trip. */
 const LEADER_BONUS_MS = 20;
 
 interface StateContext extends Replica {
@@ -26,9 +26,12 @@ export class StateKeeper implements States {
   #hasRead = false;
   /** The member may have missed entries, and no linearizable read has succeeded since. */
   #mustCatchUp = true;
-  /** The read that ends `#mustCatchUp`; null if none is waiting, or if the member may have missed more since it began. */
+  /**
+   * The read that will clear `#mustCatchUp`. Null if no read is waiting, or if the member may have missed more since the read
+   * began.
+   */
   #read: object | null = null;
-  /** Most members catch up at once. One that has not by this time counts as behind. */
+  /** A member that has not caught up by this time counts as behind. Most members catch up at once. */
   #patienceEndsMs = Number.POSITIVE_INFINITY;
   #startedAtMs = Number.POSITIVE_INFINITY;
   #isBehind = false;
@@ -39,7 +42,7 @@ export class StateKeeper implements States {
     this.#context = context;
   }
 
-  /** Resolves after the first linearizable read. As in etcd, the member is not ready before. */
+  /** Resolves after the first linearizable read. As in etcd, the member is not ready until then. */
   get firstRead(): Promise<void> {
     return this.#firstRead.promise;
   }
@@ -78,7 +81,7 @@ export class StateKeeper implements States {
 
   get calls(): CallHandling {
     const { admission, health } = this.#context;
-    // Every call asks, so a healthy member skips the search for its exact state.
+    // This runs for every call, so a healthy member skips working out its exact state.
     if (!this.#mustCatchUp && health.impairment === null && admission.problem === null)
       return "serve";
     const { calls } = MEMBER_STATES[this.own];
@@ -89,7 +92,10 @@ export class StateKeeper implements States {
     return this.calls === "forward" ? this.#standIn : null;
   }
 
-  /** Raft knows of a suspension before any report could tell of it. A peer that reports nothing counts as serving. */
+  /**
+   * Returns the state of any member. Suspensions come from Raft, which knows of them before any report does. A peer that reports
+   * nothing counts as serving.
+   */
   of(id: MemberId): MemberState {
     const { admission, health, identity } = this.#context;
     if (id === identity.memberId) return this.own;
@@ -108,13 +114,14 @@ export class StateKeeper implements States {
     this.#isStopping = true;
   }
 
-  /** Called at each heartbeat, which came `lateMs` late, after the member has judged its health. */
+  /** Called at each heartbeat, after the member has judged its health. The heartbeat came `lateMs` late. */
   tick(nowMs: number, lateMs: number): void {
     const { config, health } = this.#context;
     const hasLeader = this.#context.leader() !== NO_MEMBER;
     if (health.impairment !== null || !hasLeader || lateMs > config.electionMs) {
       this.#mustCatchUp = true;
-      // A read that waits for its leader covers all that the member has missed until then.
+      // After the first read, an impairment discards the pending read. A read that only waits for a leader is kept, because it
+      // covers all that the member has missed until then.
       if (this.#hasRead && health.impairment !== null) this.#read = null;
       // Calls that are being forwarded do not come back before the member has caught up.
       this.#patienceEndsMs = nowMs + (this.calls === "forward" ? 0 : config.electionMs);
@@ -129,7 +136,10 @@ export class StateKeeper implements States {
     this.#standIn = this.#nearest(ready.filter((peer) => health.takesCalls(peer)));
   }
 
-  /** A peer has no leader for a moment during a leadership transfer, which is no reason to leave it. */
+  /**
+   * Returns the voters that answer and are ready. The current stand-in is kept while it has no leader, because that happens for a
+   * moment in every leadership transfer.
+   */
   #readyPeers(): MemberId[] {
     const { health, machine } = this.#context;
     return (machine.membership().voters as readonly MemberId[]).filter((peer) => {

@@ -15,10 +15,10 @@ import { makeHandshake } from "./handshake.ts";
 import type { Route } from "./link.ts";
 
 const DEADLINE_MS = 5_000;
-/** Renewals in one call. */
+/** The most lease renewals in one call. */
 const RENEWALS_MAX = 1_000;
 
-/** A client sees these codes of a peer. Any other one, such as that of a passed deadline, means that the peer is unavailable. */
+/** The codes of a peer's errors that clients see. Any other code, such as an exceeded deadline, is reported as "unavailable". */
 const PASSED_ON: ReadonlySet<ErrorCode> = new Set([
   "unknown",
   "invalidArgument",
@@ -112,8 +112,9 @@ export class PeerCalls {
   }
 
   /**
-   * The client for `peer`, for calls of other kinds. It goes where the link has found the peer, and is replaced when the link
-   * connects again: grpc-js would try an address that no longer answers for as long as the kernel does, two minutes.
+   * Returns the client for `peer`, for calls that have no method here. The client uses the URL at which the link has reached the
+   * peer, and is replaced when the link reconnects. Otherwise grpc-js would keep trying a dead address for two minutes, as long
+   * as the kernel does.
    */
   clientOf(peer: MemberId): Client {
     const route = this.#routeTo(peer);
@@ -126,7 +127,7 @@ export class PeerCalls {
     return client;
   }
 
-  /** A connection of its own keeps a snapshot from delaying other calls. The caller closes the client. */
+  /** Returns a new client for a snapshot, so that the snapshot does not delay other calls. The caller closes the client. */
   dialForSnapshot(peer: MemberId): Client {
     return this.#dial([this.#urlOf(peer)], "snapshot");
   }
@@ -137,7 +138,7 @@ export class PeerCalls {
     return this.#routeTo(peer)?.url ?? member.peerUrls[0] ?? "";
   }
 
-  /** Closes the clients of URLs that their members no longer have. Their current calls still complete. */
+  /** Closes each client whose URL is not the first peer URL of a current member. Calls in progress still complete. */
   update(members: readonly Member[]): void {
     for (const [peer, { client, url }] of this.#clients) {
       if (members.some(({ id, peerUrls }) => id === peer && peerUrls[0] === url)) continue;

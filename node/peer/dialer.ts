@@ -1,6 +1,6 @@
 /**
- * Connects to other members, with TLS if their URL says so. Never through a proxy: variables that are set for downloads must not
- * cost a cluster its quorum.
+ * Connects to other members, with TLS if their URL says so. Proxy variables are ignored, so that a proxy that is meant for
+ * downloads cannot cost a cluster its quorum.
  */
 import { connect as connectTcp, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,22 +13,23 @@ import type { Credentials } from "../tls/credentials.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 /**
- * Creates a client for the first of a member's peer URLs. It drops a connection that is silent for four seconds. A client for a
- * snapshot waits longer. One for a transfer that cannot be resumed never gives up: the transfer has a deadline of its own.
+ * Creates a client for the first of a member's peer URLs. The client drops a connection that is silent for four seconds. A client
+ * for a snapshot waits longer. A client for a transfer that cannot be resumed never gives up, because the transfer has its own
+ * deadline.
  */
 export type PeerDialer = (peerUrls: readonly string[], use?: keyof typeof KEEPALIVES) => Client;
 
 /**
- * Connects to the first of a member's peer URLs, for HTTP/2. The TLS handshake is complete when this resolves. Once the name is
- * looked up, it fails after two seconds without a connection, or ten without a handshake.
+ * Connects to the first of a member's peer URLs, for HTTP/2, and resolves with the socket after the TLS handshake. After the name
+ * lookup, the connection may take two seconds, and the handshake may take ten.
  */
 export type PeerConnector = (peerUrls: readonly string[]) => Promise<Socket>;
 
 export const RETRY_FIRST_MS = 50;
 export const RETRY_MAX_MS = 1_000;
-/** Short, because packets to the old address of a moved member get no answer, while its name leads to the new one. */
+/** This is short because packets to a moved member's old address get no answer, while a new lookup would find the new address. */
 const CONNECT_MS_MAX = 2_000;
-/** The head start of each address of a name over the next, as in Go. */
+/** If a name has several addresses, each is tried this long after the previous one, as in Go. */
 const NEXT_ADDRESS_MS = 300;
 
 const PEER_CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
@@ -58,7 +59,7 @@ function isPeerUrl(text: string): boolean {
   return url !== null && /^https?:\/\/[^/]/i.test(text) && flawOf(url) === null;
 }
 
-/** The peer URLs of a request, as the member list will have them; null if etcd rejects one of them. */
+/** Returns the peer URLs of a request as the member list will have them, or null if etcd would reject one of them. */
 export function parsePeerUrls(given: readonly string[]): readonly string[] | null {
   const urls = given.map((url) => url.trim());
   if (!arePeerUrls(urls) || urls.some((url) => /^[^?#]*\/(?:[?#]|$)/.test(url))) return null;
@@ -88,8 +89,8 @@ export function peerConnector(tls: Credentials, locate: Locate = addressesOf): P
 }
 
 /**
- * Resolves with the first connection to one of the addresses. Node's `autoSelectFamily` gives up an address when it tries the
- * next, so it never reaches a distant member whose other address has no route.
+ * Resolves with the first connection to one of the addresses. Node's `autoSelectFamily` is not used, because it gives up an
+ * address when it tries the next. It would never reach a distant member whose other address has no route.
  */
 async function connectToAny(found: Awaited<ReturnType<Locate>>, port: number): Promise<Socket> {
   const sockets: Socket[] = [];
@@ -120,7 +121,7 @@ export function isRefused(error: NodeJS.ErrnoException): boolean {
     : error.code === "ECONNREFUSED";
 }
 
-/** Resolves with the event. Rejects, and destroys the socket, on an error or after `ms`. */
+/** Resolves when the socket emits `event`. Rejects, and destroys the socket, on an error or after `ms`. */
 function settled(socket: Socket, event: string, late: string, ms: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => socket.destroy(new Error(late)), ms);
@@ -140,8 +141,8 @@ type Connector = ReturnType<ChannelCredentials["_createSecureConnector"]>;
 type CallCredentials = ReturnType<Connector["getCallCredentials"]>;
 
 /**
- * Credentials for grpc-js that read the current certificates for each connection. Those of grpc-js itself never change their
- * certificates.
+ * Returns credentials for grpc-js that read the current certificates for each connection. The credentials that come with grpc-js
+ * never reload their certificates.
  */
 function peerChannel(tls: Credentials, host: string): ChannelCredentials {
   const { ChannelCredentials: BaseCredentials, credentials } = grpcJs();

@@ -50,7 +50,7 @@ export class Relay {
   /** The messages may be reused once this returns. */
   send(fields: Partial<ForwardRequest>): void {
     if (this.#isClosed) return;
-    // A message that a service has made is in the buffer that all encoders share.
+    // The messages are copied first, because a service's message is in the buffer that all encoders share.
     const messages = (fields.messages ?? []).map((message) => Buffer.from(message));
     const bytes = Buffer.from(encodeForwardRequest(forwardRequest({ ...fields, messages })));
     this.#count(bytes.length);
@@ -67,7 +67,10 @@ export class Relay {
     this.#stream.resume();
   }
 
-  /** Cancels the call if it is still running. A reset would do that too, but a server limits how many it takes in a second. */
+  /**
+   * Ends the stream, which cancels the call if it is still running. The stream is not reset, because a server limits resets per
+   * second.
+   */
   close(): void {
     if (!this.#release()) return;
     this.#stream.end();
@@ -84,7 +87,7 @@ export class Relay {
     if (this.#release()) this.#listener.onLost();
   }
 
-  /** Returns false if the relay was closed already. */
+  /** Marks the relay as closed. Returns false if it was closed already. */
   #release(): boolean {
     if (this.#isClosed) return false;
     this.#isClosed = true;

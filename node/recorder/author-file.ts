@@ -51,7 +51,7 @@ export class AuthorFile {
   readonly #path: string;
   readonly #space: AuthorFileOptions["space"];
   readonly #header: Buffer;
-  /** What the file has; null if it must be rewritten, so that a damaged one is never appended to. */
+  /** How much the file holds. Null if the file must be rewritten, so that nothing is ever appended to a damaged file. */
   #saved: { runs: number; names: number; frames: number } | null = null;
 
   constructor({ path, identity, space }: AuthorFileOptions) {
@@ -62,7 +62,7 @@ export class AuthorFile {
     this.#header.writeBigUInt64BE(identity.incarnation, MAGIC.length + 8);
   }
 
-  /** Reads the runs up to `revision`. Never rejects. `isWhole` is false if there is a file, and not all of it counts. */
+  /** Returns the runs up to `revision`, and never rejects. `isWhole` is false if the file exists, but some of it was ignored. */
   async load(
     log: ConfirmingLog,
     revision: number,
@@ -81,7 +81,8 @@ export class AuthorFile {
       return { runs: new AuthorRuns(), isWhole: false };
     runs.cutAfter(revision);
     const used = frames.reduce((sum, { length }) => sum + length, isOurs ? this.#header.length : 0);
-    // The log of an older copy may still reach the terms of the other frames, with other entries.
+    // Unconfirmed frames are cut off. The log of an older copy could later reach their terms with other entries, and confirm
+    // them.
     if (used < bytes.length) await this.#truncate(used).catch(() => {});
     else if (isOurs)
       this.#saved = { runs: runs.count, names: runs.names.length, frames: frames.length };
@@ -96,7 +97,8 @@ export class AuthorFile {
   /** Calls must not overlap. */
   async save(runs: AuthorRuns, applied: Applied, syncs: boolean): Promise<void> {
     const before = this.#saved !== null && this.#saved.frames < FRAMES_MAX ? this.#saved : null;
-    // Appends are small, and keep the file confirmed on a full disk. A second copy could take the room that the store needs.
+    // Only a rewrite needs free space, because a second copy could take the room that the store needs. Appends are small, and
+    // keep the file confirmed on a full disk.
     if (before === null && !this.#space.fits(runs.count * RUN_BYTES))
       throw new Error("the disk is nearly full");
     // The last run that was saved may have become longer.
@@ -143,7 +145,7 @@ function encodeFrame(runs: AuthorRuns, applied: Applied, position: number, names
   return frame;
 }
 
-/** Those before the first damage. */
+/** Returns the frames before the first damaged one. */
 function framesOf(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
   for (let at = 0; at + HEAD_BYTES <= bytes.length;) {
@@ -156,7 +158,10 @@ function framesOf(bytes: Buffer): Buffer[] {
   return frames;
 }
 
-/** A term has one leader. So if the entry of the log that is nearest to the frame's has its term, both have the same history. */
+/**
+ * Whether the log confirms the frame: the log's entry nearest to the frame's index has the frame's term. A term has only one
+ * leader, so the frame and the log then have the same history.
+ */
 function isConfirmed(frame: Buffer, log: ConfirmingLog): boolean {
   const nearest = Math.min(Math.max(frame.readDoubleBE(8), log.firstIndex() - 1), log.lastIndex());
   return log.term(nearest as Index) === frame.readDoubleBE(16);

@@ -13,7 +13,7 @@ import type { ChangeAuthor } from "../../src/api/gen/history.ts";
 import { type Kept, positionOf, type Stretches } from "./kept-stretches.ts";
 
 export const RUN_BYTES = 12;
-/** Take 18 MiB. Further runs are not recorded until some are dropped. */
+/** This many runs take 18 MiB. Further runs are not recorded until some are dropped. */
 export const RUNS_MAX: number = 1_536 * 1024;
 const RUN_REVISIONS_MAX = 0xffff;
 const NAMES_MAX = 16_384;
@@ -26,7 +26,7 @@ export class AuthorRuns implements Stretches {
   #names: string[] = [];
   #ids = new Map<string, number>();
   #characters = 0;
-  /** The author of the last run, if that may be extended. */
+  /** The author of the last run; null if that run must not be extended. */
   #last: ChangeAuthor | null = null;
 
   get names(): readonly string[] {
@@ -81,7 +81,10 @@ export class AuthorRuns implements Stretches {
     this.#last = author;
   }
 
-  /** Appends what was saved, in place of the runs from `position` on. Returns false if it does not fit what is here. */
+  /**
+   * Replaces the runs from `position` on with saved runs. Returns false if the saved data does not fit the existing runs and
+   * names.
+   */
   restore(position: number, names: readonly string[], runs: Uint8Array): boolean {
     const added = runs.length / RUN_BYTES;
     if (position > this.count || !Number.isInteger(added)) return false;
@@ -105,7 +108,7 @@ export class AuthorRuns implements Stretches {
     this.#view.setUint16(position * RUN_BYTES + 8, length);
   }
 
-  /** Drops all other runs, and the names that only those had. */
+  /** Drops the runs that are not listed as kept, and the names that only those runs used. */
   keep({ recentFrom, old }: Kept): void {
     const [view, names, count] = [this.#view, this.#names, this.count];
     const ids = new Int32Array(names.length).fill(-1);
@@ -129,7 +132,9 @@ export class AuthorRuns implements Stretches {
     return this.endOf(position) - this.#view.getUint16(position * RUN_BYTES + 8) + 1;
   }
 
-  /** Null if the name is new, and there is no room for it. */
+  /**
+   * Returns the name's position in the list, after adding the name if it is new. Returns null if there is no room for a new name.
+   */
   #idOf(name: string): number | null {
     const known = this.#ids.get(name);
     if (known !== undefined) return known;

@@ -1,10 +1,10 @@
 /**
- * Who has made each version that the store has. The member notes it when it applies an entry, and saves it once a second in the
- * background. It is not replicated, so a member knows nothing about the revisions that it got in a snapshot.
+ * Records who made each version in the store. The member notes the author when it applies an entry, and saves the record once a
+ * second in the background. The record is not replicated, so a member has no authors for revisions that it got in a snapshot.
  *
- * After a crash, replaying the log notes the missing revisions again, except for those that the store had already made durable.
- * So the file is synced whenever the store is flushed. Nothing waits for that, and under heavy load LevelDB also writes tables by
- * itself, so a crash may cost the last authors.
+ * After a crash, replaying the log notes the missing authors again, except for revisions that the store had already made durable.
+ * So the file is synced whenever the store is flushed. A crash may still lose the last authors, because nothing waits for that
+ * sync, and because LevelDB also writes tables by itself under heavy load.
  */
 import type { ChangeAuthor } from "../../src/api/gen/history.ts";
 import type { Logger } from "../../src/base/ports.ts";
@@ -17,16 +17,16 @@ import {
 import { AuthorRuns } from "./author-runs.ts";
 import { findKept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
-/** Together with `GROWTH_RUNS` they stay below `RUNS_MAX`, which leaves room for the writes while runs are dropped. */
+/** These limits plus `GROWTH_RUNS` stay below `RUNS_MAX`, which leaves room for new writes while runs are being dropped. */
 const KEPT: KeptLimits = { recentMin: 1, recentMax: 512 * 1024, oldMax: 512 * 1024 };
-/** Dropping runs takes a walk through the key index, so it waits for this many new ones. */
+/** Runs are dropped only after this many new ones, because dropping them walks the whole key index. */
 const GROWTH_RUNS = 256 * 1024;
 /** Seconds between two attempts to save, or to get room for names. */
 const RETRY_TICKS = 30;
 
 export interface AuthorsOptions extends AuthorFileOptions {
   readonly log: ConfirmingLog;
-  /** Of the store. */
+  /** The store's revision. */
   readonly revision: number;
   readonly logger: Logger;
 }
@@ -45,7 +45,7 @@ export class Authors {
   #dropping: Promise<void> | null = null;
   #lastDrop = { runs: 0, tick: 0, compactRevision: 0 };
 
-  /** A file that is missing, damaged or cannot be read costs only authors. */
+  /** Loads the record. If the file is missing, damaged, or unreadable, the member only loses authors. */
   static async open(options: AuthorsOptions): Promise<Authors> {
     const { path, log, revision, logger } = options;
     const file = new AuthorFile(options);
@@ -64,7 +64,7 @@ export class Authors {
     this.#logger = logger;
   }
 
-  /** Null if it is unknown. */
+  /** Returns the author of the revision, or null if the author is unknown. */
   find(revision: number): ChangeAuthor | null {
     return this.#runs.find(revision);
   }
@@ -88,7 +88,7 @@ export class Authors {
     this.#maybeSave(machine);
   }
 
-  /** Begins to make the file durable, or leaves that to the next tick if it is being written. */
+  /** Starts to make the file durable. If a save is in progress, the next tick does that instead. */
   sync(applied: Applied): void {
     this.#wantsSync = true;
     this.#maybeSave(applied);
@@ -110,7 +110,10 @@ export class Authors {
     });
   }
 
-  /** Entries without a revision count too, since the log must still confirm the file when it has released the older ones. */
+  /**
+   * Whether entries were applied since the last save. Entries without a revision count too, so that the log can still confirm the
+   * file after it has released older entries.
+   */
   #isSaveDue({ appliedIndex }: Applied): boolean {
     const doneIndex = this.#wantsSync ? this.#syncedIndex : this.#savedIndex;
     return appliedIndex !== doneIndex && this.#runs.count > 0;

@@ -18,18 +18,21 @@ import { percentOf } from "./process-events.ts";
 /** A caller is heavy with one of these rates, per second. */
 const HEAVY_CALLS = 500;
 const HEAVY_BYTES = 5 * 1024 * 1024;
-/** Of several heavy callers, so many are recorded. */
+/** At most this many heavy callers are recorded at a time. */
 const HEAVIEST = 3;
-/** Of one host. A signature takes up to a millisecond to check, and a host may have thousands of connections. */
+/**
+ * The most connections of one host whose user is looked up. A signature takes up to a millisecond to check, and a host may have
+ * thousands of connections.
+ */
 const NAMED_CONNECTIONS_MAX = 32;
 
-/** For each error of a client, so many combinations of an address, a user, and a method get episodes of their own. */
+/** For each error that is a client's fault, this many combinations of address, user, and method get their own episodes. */
 const FAILING_CALLERS_MAX = 8;
 
-/** A status text may contain a key, so only its name is recorded. */
+/** The names of errors by their text. Only the name is recorded, because a status text may contain a key. */
 const ERROR_NAMES = new Map(Object.entries(API_ERRORS).map(([name, { text }]) => [text, name]));
 const STATUS_CAUSES = STATUS_NAMES.map((_, status) => codeOfStatus(status) ?? "unknown");
-/** They wait for other clients, so the cluster is not at fault if they take long, or if their client gives up. */
+/** These calls wait for other clients, so the cluster is not at fault if they take long, or if their client gives up. */
 const WAITING = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
 const GAVE_UP = "gaveUpWaiting";
 const NOBODY = { address: "", user: "" };
@@ -42,7 +45,7 @@ export interface Listeners {
   readonly calls: CallStats;
   readonly slow: SlowRequests;
   readonly tls: MemberTls;
-  /** Empty if the caller names no user. */
+  /** Returns the caller's user, or an empty string if the caller names none. */
   readonly userOf: (caller: Pick<ServerCall, "header" | "certificate">) => string;
 }
 
@@ -68,7 +71,7 @@ export class CallEvents {
   readonly #listeners: Listeners;
   /** By error, and then by address, user, and method: when a call of that caller last failed. */
   readonly #failingCallers = new Map<string, Map<string, number>>();
-  /** By the subject of the episode, since the last `flush`. */
+  /** The calls counted since the last `flush`, by the subject of their episode. */
   readonly #failed = new Map<string, Counted>();
   readonly #slow = new Map<string, Counted>();
   #failedCalls = 0;
@@ -227,7 +230,7 @@ export class CallEvents {
     const all = sums(traffic);
     if (weightOf(all) < 1) return;
     const heavy = [...Map.groupBy(traffic, ({ remoteAddress }) => withoutPort(remoteAddress))]
-      // Finding a user takes a hash or a signature check, so most connections are ruled out before.
+      // Hosts with little traffic are ruled out first, because finding a user takes a hash or a signature check.
       .filter(([, connections]) => weightOf(sums(connections)) >= 1)
       .flatMap(([address, connections]) => this.#loadsOf(address, connections, weightOf))
       .filter((load) => weightOf(load) >= 1)
@@ -243,7 +246,10 @@ export class CallEvents {
     }
   }
 
-  /** The load of each user at one address. The less busy connections count for the user of all others, or else for none. */
+  /**
+   * Returns the load of each user at one address. Only the users of the busiest connections are looked up. If those all have the
+   * same user, the remaining connections count for that user, and otherwise for no user.
+   */
   #loadsOf(
     address: string,
     connections: readonly ConnectionTraffic[],

@@ -1,12 +1,12 @@
 /**
- * Decides which notes about the times and users of revisions a member keeps. Each note covers a range of revisions. It is needed
- * as long as the store has a version from that range, and such a version can be far older than the last compaction.
+ * Decides which notes about the times and users of revisions a member keeps. Each note covers a range of revisions, called a
+ * stretch. A note is needed as long as the store has a version from its stretch, which can be far older than the last compaction.
  */
 import type { Store } from "../../src/mvcc/store.ts";
 
 export type VersionIndex = Pick<Store, "compactRevision" | "forEachRevisionAt">;
 
-/** In the order of their revisions. More may be added while `findKept` runs. */
+/** Stretches in the order of their revisions. More may be added while `findKept` runs. */
 export interface Stretches {
   readonly count: number;
   /** The last revision of the stretch. */
@@ -14,18 +14,18 @@ export interface Stretches {
 }
 
 export interface KeptLimits {
-  /** So many of the newest stretches are kept in any case. At least 1. */
+  /** This many of the newest stretches are always kept. At least 1. */
   readonly recentMin: number;
-  /** Of those since the last compaction. Older ones are treated as if they were compacted. */
+  /** The most stretches since the last compaction that count as recent. Older ones are treated as if they were compacted. */
   readonly recentMax: number;
-  /** Of those before the recent ones. The oldest are dropped first. */
+  /** The most stretches that are kept before the recent ones. The oldest are dropped first. */
   readonly oldMax: number;
 }
 
 export interface Kept {
-  /** All stretches from this position on. */
+  /** All stretches from this position on are kept. */
   readonly recentFrom: number;
-  /** The positions before it that have the last version of a key up to there, ascending. */
+  /** The earlier positions that are kept, ascending. Each has a key's last version before the recent stretches. */
   readonly old: readonly number[];
 }
 
@@ -41,7 +41,10 @@ export function positionOf(stretches: Stretches, revision: number): number {
   return low;
 }
 
-/** Walks the key index in slices. Resolves with null if there is nothing to drop, or if the store was closed meanwhile. */
+/**
+ * Walks the key index in slices, and resolves with the stretches to keep. Resolves with null if there is nothing to drop, or if
+ * the store was closed meanwhile.
+ */
 export async function findKept(
   store: VersionIndex,
   stretches: Stretches,

@@ -25,9 +25,9 @@ import { findKept, type Kept, type KeptLimits, type VersionIndex } from "./kept-
 
 const MARK_BYTES = 32;
 const CHECKED_BYTES = 28;
-/** An old mark is kept together with the one before it, where its stretch begins. */
+/** An old mark is kept together with the previous mark, which tells where its stretch begins. */
 const KEPT: KeptLimits = { recentMin: 86_400, recentMax: 256 * 1024, oldMax: 128 * 1024 };
-/** Marks are dropped after so many new ones. The file is rewritten then. */
+/** Unneeded marks are dropped, and the file is rewritten, after this many new marks. */
 const THINNED_EVERY_MARKS = 3_600;
 const GROWTH_MARKS = 1_024;
 
@@ -52,7 +52,7 @@ export class LogTimes {
   /** How often all marks were discarded. */
   #resets = 0;
 
-  /** A file that is missing, damaged or cannot be read costs only marks. */
+  /** Loads the marks. If the file is missing, damaged, or unreadable, the member only loses marks. */
   static async open(path: string, logger: Logger, space: Space): Promise<LogTimes> {
     const bytes = await readFile(path).catch(() => Buffer.alloc(0));
     return new LogTimes(path, bytes, logger, space);
@@ -86,7 +86,7 @@ export class LogTimes {
     return position === this.#count ? null : this.#mark(position);
   }
 
-  /** The marks between which the store has reached a revision. `now` stands in for the mark that is still to come. */
+  /** Returns the marks between which the store reached `revision`. If no later mark exists yet, `now` takes its place. */
   around(
     revision: number,
     now: Omit<LogMark, "isLate">,
@@ -108,7 +108,7 @@ export class LogTimes {
     const last = this.#count === 0 ? 0 : this.#indexOf(this.#count - 1);
     if (mark.index === last) return false;
     if (mark.index < last) {
-      // The data directory was replaced by an older copy, and its log goes on in another way.
+      // The data directory was replaced by an older copy, whose log continues with other entries.
       this.#count = 0;
       this.#resets++;
       this.#isStale = true;
@@ -171,7 +171,7 @@ export class LogTimes {
       this.#saved = count;
       this.#isFailing = false;
     } catch (error) {
-      // It is unknown what the file has.
+      // The file's content is unknown after a failed write.
       this.#isStale = true;
       if (!this.#isFailing)
         this.#logger.warn({ reason: String(error) }, "cannot save the times of the log");
@@ -211,7 +211,7 @@ export class LogTimes {
     }
   }
 
-  /** The first position that is not before what is sought. */
+  /** Returns the first position for which `isBefore` is false, by bisection. */
   #search(isBefore: (position: number) => boolean): number {
     let low = 0;
     let high = this.#count;

@@ -5,7 +5,7 @@ import { fromProc, memoryLimitBytes } from "../runtime/process-limits.ts";
 import { type EventRecord, JUMP_MS_MIN } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
-/** Of the scheduler's periods in a second, or of the second itself. */
+/** The least share that is recorded: of the scheduler's periods that were throttled, or of the time spent waiting for memory. */
 const PERCENT_MIN = 10;
 const MEMORY_SHARE_MIN = 0.9;
 
@@ -93,7 +93,7 @@ export class ProcessEvents {
   }
 }
 
-/** 0 while the process has no free file descriptor. */
+/** Returns the process's resident memory, or 0 while no file descriptor is free to read it. */
 function residentBytes(): number {
   return fromProc(() => process.memoryUsage.rss());
 }

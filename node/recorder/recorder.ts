@@ -34,8 +34,8 @@ export interface Serving extends Listeners {
 }
 
 /**
- * Reading the control group takes a dozen files. A member whose heartbeats are cheap and on time lacks neither CPU time nor memory,
- * so it reads those files only once in `REST_SECONDS`. Their counters are totals, so nothing is lost.
+ * A member whose heartbeats are cheap and on time reads its control group only once in this many seconds. That takes a dozen
+ * files, and such a member lacks neither CPU time nor memory. The files' counters are totals, so nothing is lost.
  */
 const REST_SECONDS = 10;
 const REST_CPU_SHARE = 1 / 20;
@@ -107,7 +107,7 @@ export class Recorder {
     this.#leader.onSoftState(next, before);
   }
 
-  /** The stream goes on, so the call itself does not fail. `text` is that of the error. */
+  /** Records a failed request on a stream that stays open, so that the call itself does not fail. `text` is the error's text. */
   onStreamRequestFailed(call: ServerCall, text: string): void {
     this.#calls?.onStreamRequestFailed(call, text);
   }

@@ -7,13 +7,16 @@ import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
 import type { NewEvent } from "./event-record.ts";
 
-/** A shorter state is no news: a burst fills a budget, and a restart of the followed cluster breaks the connection. */
+/**
+ * A shorter state is not recorded, because it is normal: a burst fills a budget, or a restart of the source cluster breaks the
+ * connection.
+ */
 const SECONDS_MIN = 3;
 /** These three are the thresholds of the alerts. */
 const BUDGET_SHARE = 0.9;
 const UNAPPLIED_ENTRIES = 4_000;
 const UNSTORED_ENTRIES = 200_000;
-/** A watcher may be further behind while it catches up. */
+/** A watcher that is more revisions behind than this is recorded, unless it is catching up. */
 const WATCHER_REVISIONS = 1_000;
 
 type Serving = Listeners & { readonly clientOfWatcher: ClientOfWatcher };
@@ -85,7 +88,7 @@ export class StandingEvents {
     queue("watcher", this.#watcherRevisions, Math.max(WATCHER_REVISIONS, before - 1));
   }
 
-  /** `state` is null if it does not hold. Its episode keeps the highest figures. */
+  /** Notes whether the state `name` holds now. `state` is null if it does not. The state's episode keeps the highest figures. */
   #note(name: string, state: NewEvent | null): void {
     let held = this.#held.get(name);
     if (state === null) {

@@ -42,7 +42,7 @@ const answerRoleAdd: Answer<CallContext> = answerWithHeader(encodeAuthRoleAddRes
 const answerUserAdd: Answer<CallContext> = answerWithHeader(encodeAuthUserAddResponse);
 const answerPassword: Answer<CallContext> = answerWithHeader(encodeAuthUserChangePasswordResponse);
 
-/** Names are keys in a snapshot, which etcd must be able to use. */
+/** Names become keys in a snapshot, so they must not be longer than the keys that etcd can use. */
 const NAME_TOO_LONG: ApiError = {
   code: "invalidArgument",
   text: `quorate: the name has more than ${KEY_BYTES_MAX} bytes`,
@@ -175,7 +175,7 @@ function readAuth(
     .catch((error: unknown) => failWith(call, error));
 }
 
-/** A password is checked again if users or roles have changed meanwhile. */
+/** How often a login is tried. The password is checked again if users or roles have changed during an attempt. */
 const AUTHENTICATE_ATTEMPTS = 10;
 
 export function authenticate(context: CallContext, call: UnaryCall, message: Uint8Array): void {
@@ -221,7 +221,7 @@ async function checkPassword(context: CallContext, name: string, password: strin
   throw toError(API_ERRORS.authFailed);
 }
 
-/** Null if users or roles have changed since `revision`. */
+/** Resolves with a new token for the user, or with null if users or roles have changed since `revision`. */
 async function grantToken(
   context: CallContext,
   user: string,

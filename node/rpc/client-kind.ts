@@ -2,12 +2,18 @@
 import { REDIRECT_HEADER, type RedirectConsent } from "../../src/api/impairments.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 
-/** A call inside the process has the headers of its caller, whose earlier steps may have been executed. */
+/**
+ * Whether the call comes directly from a client. A call inside the process has its caller's headers too, but the caller's earlier
+ * steps may already have been executed.
+ */
 function isDirect(call: ServerCall): boolean {
   return call.refuse !== undefined;
 }
 
-/** etcd's Go client repeats a call after `REDIRECTED`, and resumes a stream. Other libraries may pass the error on. */
+/**
+ * Whether the caller is etcd's Go client, which repeats a call after `REDIRECTED`, and resumes a stream. Other libraries may pass
+ * the error on to the application.
+ */
 export function isGoClient(call: ServerCall): boolean {
   return (
     isDirect(call) &&
@@ -16,13 +22,16 @@ export function isGoClient(call: ServerCall): boolean {
   );
 }
 
-/** Null unless the call comes from Quorate's client library, and may go to another member. */
+/**
+ * Returns when Quorate's client library lets the call go to another member. Returns null for other libraries, and for a call that
+ * must stay at this member.
+ */
 export function consentOf(call: ServerCall): Exclude<RedirectConsent, "never"> | null {
   const value = isDirect(call) ? call.header(REDIRECT_HEADER) : undefined;
   return value === "now" || value === "later" ? value : null;
 }
 
-/** Whether the application has asked for the answer of this very member. */
+/** Whether the application wants the answer from this member and no other. */
 export function namesMember(call: ServerCall): boolean {
   return call.header(REDIRECT_HEADER) === ("never" satisfies RedirectConsent);
 }

@@ -1,10 +1,9 @@
 /**
- * Asks the clients of a member that can neither serve them well nor forward their calls to connect again, and ends their streams.
- * A load balancer that checks `/ready` steers only new connections, and a gRPC client keeps its connection until it gets a
- * GOAWAY.
+ * Asks clients to reconnect, and ends their streams, while this member can neither serve their calls well nor forward them. A
+ * load balancer that checks `/ready` steers only new connections, and a gRPC client keeps its connection until it gets a GOAWAY.
  *
- * The member cannot see when the balancer has dropped it, or whether there is a balancer. So it asks again and again, at
- * intervals that grow with the time for which it has been asking.
+ * The member cannot see whether there is a balancer, or when the balancer has dropped it. So the member keeps asking, at
+ * intervals that grow the longer it has been asking.
  */
 import { Watch } from "../../src/api/gen/methods.ts";
 import { type ServerCall, Status } from "../../src/grpc/service.ts";
@@ -14,15 +13,16 @@ import type { MovingStream } from "./forward/moving-stream.ts";
 import { hasToken } from "./principal.ts";
 import type { Repeats } from "./repeats.ts";
 
-/** A connection or a stream may stay for this share of the time since the member began to ask, or for an election timeout. */
+/** A connection or stream may stay for this share of the time since the member began to ask, and at least an election timeout. */
 const STAY_SHARE = 1 / 3;
 /** Each new connection costs a member up to 3 ms for its TLS handshake. */
 const GOAWAYS_PER_SECOND = 200;
-/** Heartbeats after a leadership transfer in which the peers may know no leader, and would reject a watch that requires one. */
-const SETTLING_HEARTBEATS = 1.5;
 /**
- * After so many election timeouts without service, a watch ends even if its client may lose its place, as it does at a restart.
+ * No stream is ended for this many heartbeats after this member has led. After a leadership transfer, the peers may briefly know
+ * no leader, and would reject a watch that requires one.
  */
+const SETTLING_HEARTBEATS = 1.5;
+/** After this many election timeouts without service, a watch is ended even if its client may lose its place, as at a restart. */
 const HOPELESS_ELECTIONS = 10;
 
 export class Departures {
@@ -31,7 +31,7 @@ export class Departures {
   readonly #repeats: Repeats;
   /** When each stream was opened, or last could not be ended. The oldest come first. */
   readonly #streams = new Map<MovingStream, number>();
-  /** When the member began to ask; null while it does not. */
+  /** When the member began to ask clients to reconnect; null while it is not asking. */
   #sinceMs: number | null = null;
   #ledAtMs = Number.NEGATIVE_INFINITY;
   #goawaysLeft = 0;
@@ -78,7 +78,7 @@ export class Departures {
     return Math.max(this.#context.config.electionMs, STAY_SHARE * (nowMs - sinceMs));
   }
 
-  /** Handshakes would take what little CPU time such a member has. */
+  /** Sends a GOAWAY, unless the member is short of CPU time. The new TLS handshakes would take what little time it has. */
   #askToReconnect(call: ServerCall, ageMsLeast: number): void {
     if (this.#context.health.impairment === "process") return;
     if (call.reconnect?.(ageMsLeast) === true) this.#goawaysLeft--;
@@ -107,7 +107,10 @@ export class Departures {
     }
   }
 
-  /** A member that still serves, however slowly, ends only the streams of clients that lose nothing if they have to come back. */
+  /**
+   * Whether the stream may be ended. A member that still serves, however slowly, ends a stream only if its client would lose
+   * nothing by having to come back to this member.
+   */
   #mayEnd(call: ServerCall, isFirstTime: boolean): boolean {
     if (this.#context.states.calls !== "steer") return true;
     const hasConsent = consentOf(call) !== null;
@@ -115,7 +118,7 @@ export class Departures {
     if (this.#repeats.hasOthers(call)) return true;
     // With a token, the client has to log in again, which this member may be unable to answer in time.
     if (call.path === Watch.watch.path) return hasConsent || !hasToken(call);
-    // A stream of renewals loses the answers that are on their way.
+    // Ending a stream of renewals loses the answers that are on their way.
     return isFirstTime && !hasToken(call);
   }
 }

@@ -30,10 +30,11 @@ import type { RestartGate } from "./restart-gate.ts";
 import type { Rpc } from "./rpcs.ts";
 
 /**
- * etcd's client repeats a call every 25 ms, up to 100 times, and logs each attempt. This pause makes its attempts last longer.
+ * The pause before a repeated call is rejected again. etcd's client repeats a call every 25 ms, up to 100 times, and logs each
+ * attempt. The pause spreads those attempts over a longer time.
  */
 const REPEAT_PAUSE_MS = 150;
-/** Streams that move in one heartbeat interval, so that a move of many does not block the event loop. */
+/** At most this many streams move per heartbeat, so that moving many does not block the event loop. */
 const MOVES_PER_TICK = 500;
 
 interface DetourContext extends MoveContext {
@@ -130,7 +131,10 @@ export class Detours {
     this.#departures.onClose(stream);
   };
 
-  /** A call that waited in the Raft loop or at the restart gate could no longer be forwarded. */
+  /**
+   * Returns a function that tells when the call may pass, or null if it may pass now. The call is held here because it could no
+   * longer be forwarded once it waited in the Raft loop or at the restart gate.
+   */
   #holdOf(rpc: Rpc, call: ServerCall, request: Uint8Array | null): (() => boolean) | null {
     const { restartGate, states } = this.#context;
     if (!mayDetour(call, request)) return null;
@@ -154,14 +158,15 @@ export class Detours {
     if (consentOf(call) === "now" && (isRejected || !isLocal || request === null))
       return this.#redirect(call);
     if (isRejected) return this.#reject(call, request);
-    // Until the gate opens, the member does not know what it has applied before, and so what a peer must have applied.
+    // Until the gate opens, the member does not know what it applied before its restart. So it cannot tell a peer how much to
+    // have applied.
     if (standIn !== null && isLocal && !this.#context.restartGate.isOpen) return null;
     if (standIn !== null && !namesMember(call) && !this.#exposesPassword(rpc, standIn))
       return standIn;
     return this.#steer(call, request, isLocal);
   }
 
-  /** Passwords that have reached this member with TLS do not leave it without. */
+  /** Whether forwarding would send a password without TLS, although clients may have sent it with TLS. */
   #exposesPassword({ row }: Rpc, peer: MemberId): boolean {
     const { config, links } = this.#context;
     if (row.hasPassword !== true || links.routeTo(peer)?.url.startsWith("https:") === true)
@@ -170,7 +175,8 @@ export class Detours {
   }
 
   #steer(call: ServerCall, request: Uint8Array | null, isLocal: boolean): "ended" | null {
-    // A call has done its waiting by the time that a member without CPU time can reject it.
+    // A member without CPU time does not reject a unary call, because the call has already waited by the time that it could be
+    // rejected.
     const isWorthIt =
       request === null
         ? this.#departures.areStreamsStuck
@@ -198,7 +204,8 @@ export class Detours {
       else call.end(Status.unavailable, reason);
       return "ended";
     }
-    // The client repeats a read after any such error, so its log can have the reason. A read that is polled looks like a repeat.
+    // The client repeats a read after any such error, so a read gets the real reason for the client's log. A read is not paused,
+    // because a polled read looks like a repeat.
     const isRead = call.path === KV.range.path;
     const end = (): void => call.end(Status.unavailable, isRead ? reason : REDIRECTED);
     const isRepeat = request !== null && this.#repeats.isRepeat(call, request);
@@ -208,7 +215,9 @@ export class Detours {
   }
 }
 
-/** A call is forwarded at most once. A health check is about the member that it was sent to. */
+/**
+ * Whether the call may take a detour. A call is forwarded at most once, and a health check is about the member that received it.
+ */
 function mayDetour(call: ServerCall, request: Uint8Array | null): boolean {
   if (call instanceof ForwardedCall) return false;
   if (call.path !== KV.range.path || request === null) return true;
@@ -223,7 +232,7 @@ function needsQuorum({ spec, row: { withoutQuorum } }: Rpc, request: Uint8Array 
   return request === null || unlessUndecodable(() => !withoutQuorum(spec.decodeRequest(request)));
 }
 
-/** Returns false for a request that cannot be decoded. Its handler reports the error. */
+/** Returns the result of `check`, or false if the request cannot be decoded. The request's handler reports that error. */
 function unlessUndecodable(check: () => boolean): boolean {
   try {
     return check();

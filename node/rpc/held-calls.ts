@@ -14,7 +14,10 @@ import { requiresLeader } from "./client-kind.ts";
 /** Estimated memory of a waiting step, without its message. */
 const STEP_BYTES = 256;
 
-/** Returns null if the call may pass at once, or else a function that tells when it may. `request` is null for a stream. */
+/**
+ * Returns null if the call may pass at once, or else a function that tells whether it may pass yet. `request` is null for a
+ * stream.
+ */
 export type Barrier = (call: ServerCall, request: Uint8Array | null) => (() => boolean) | null;
 
 interface HeldCall {
@@ -114,7 +117,7 @@ export class HeldCalls {
   #release(call: ServerCall, { steps, bytes }: HeldCall): void {
     this.#held.delete(call);
     this.#heldBytes -= bytes;
-    // The server counts a canceled call without `onCancel` until the service has ended it too.
+    // If a method has no `onCancel`, the server keeps counting a canceled call until the service has ended the call too.
     if (call.ended) return fail(call, API_ERRORS.canceled);
     try {
       for (const step of steps) if (!call.ended) step();

@@ -92,8 +92,8 @@ function answerGrant(context: LeaseContext, call: UnaryCall, reply: Reply): void
 }
 
 /**
- * Unlike etcd, it needs a user even if the lease has no keys. An entry with `vouchedFor` would delete the keys that are attached
- * after the check.
+ * Unlike in etcd, a revoke needs a user even if the lease has no keys. An entry that was proposed with `vouchedFor` would also
+ * delete keys that are attached after the permission check.
  */
 export const revoke: Unary = (context, call, message, principal) => {
   const { id } = decodeLeaseRevokeRequest(message);
@@ -120,7 +120,9 @@ class KeepAliveCall implements MovableStream, Renewer {
   readonly #context: LeaseContext;
   readonly #call: StreamCall;
   readonly #connection: ClientConnection;
-  /** Settles when the last pending response was sent. Null if none is pending: the next one is then sent at once. */
+  /**
+   * Settles when the last pending response has been sent. Null if none is pending, so that the next response can be sent at once.
+   */
   #pending: Promise<void> | null = null;
   /** The leases of the pending responses, in order. */
   readonly #unanswered = new Set<{ readonly id: bigint }>();
@@ -188,14 +190,15 @@ class KeepAliveCall implements MovableStream, Renewer {
     };
   }
 
-  /** The client repeats a renewal until it gets an answer. */
+  /** Always succeeds, because the client repeats a renewal until it gets an answer. */
   prepareToResume(): boolean {
     return true;
   }
 
   /**
-   * A renewal needs the permission to write the lease's keys. A stream may outlive its token: its user stays authenticated until
-   * the user is deleted or gets another password.
+   * Returns the error if the stream's user may not renew the lease, or null if the user may. A renewal needs the permission to
+   * write the lease's keys. A stream may outlive its token: its user stays authenticated until the user is deleted or gets
+   * another password.
    */
   #permissionError(id: bigint): ApiError | null {
     const context = this.#context;
@@ -211,8 +214,8 @@ class KeepAliveCall implements MovableStream, Renewer {
   }
 
   /**
-   * Catches up with the cluster first, since the permission, or the end of following another cluster, may be newer than the
-   * entries that this member has applied.
+   * Renews the lease if that is allowed, and resolves with its TTL. The member catches up first, because it may not yet have
+   * applied the entry that grants the permission, or that ends the following of another cluster.
    */
   async #renewIfAllowed(id: bigint): Promise<number> {
     const context = this.#context;
@@ -256,7 +259,7 @@ class KeepAliveCall implements MovableStream, Renewer {
   }
 }
 
-/** Asks the leader if this member could not renew the lease. Resolves with 0 if there is no such lease. */
+/** Resolves with the renewed lease's TTL, or 0 if there is no such lease. Asks the leader if this member could not renew it. */
 async function renewedTtl(
   context: LeaseContext,
   id: bigint,
@@ -293,7 +296,7 @@ export const leases: LeaderCall<typeof Peer.leaseLeases> = {
     return listHere(context);
   },
   finish: finishUnless(leasesError),
-  // etcd answers without a quorum, and `etcdctl lease list` has no time limit.
+  // Without a leader, the member lists its own leases. etcd answers without a quorum, and `etcdctl lease list` has no time limit.
   withoutLeader(context, principal) {
     const response = listHere(context);
     const error = outdated(context, principal) ?? leasesError(context, principal, response);
@@ -307,7 +310,10 @@ function listHere(context: LeaseContext): LeaseLeasesResponse {
   return { header: headerOf(context, store.revision), leases: lessor.list().map((id) => ({ id })) };
 }
 
-/** Rejects with the error of `check`. The header gets the higher of this member's revision and the leader's. */
+/**
+ * Returns a `finish` function that rejects with the error of `check`, if there is one. Otherwise the response's header gets the
+ * higher of this member's revision and the leader's.
+ */
 function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
   check: (
     context: LeaseContext,
@@ -329,7 +335,7 @@ function finishUnless<Response extends Pick<LeaseLeasesResponse, "header">>(
   };
 }
 
-/** An error if the user may not read one of the lease's keys. */
+/** Returns an error if the user may not read one of the lease's keys, and null otherwise. */
 function keysError(
   context: LeaseContext,
   principal: Principal | null,
@@ -352,8 +358,8 @@ async function timeToLiveAsLeader(
 ): Promise<LeaseTimeToLiveResponse> {
   await linearize(context);
   const { following, lessor, store } = context.machine;
-  // This member may have lost leadership meanwhile, and only the leader knows the remaining time. Nobody does in a cluster that
-  // follows another one: there each lease has its whole time left.
+  // This member may have lost leadership meanwhile, and only the leader knows the remaining time. In a cluster that follows
+  // another one, no member knows it, and each lease has its whole time left.
   if (!lessor.isPrimary && !following.isActive) throw toError(API_ERRORS.notLeader);
   const header = headerOf(context, store.revision);
   const time = lessor.timeToLive(request.id, performance.now());
@@ -362,7 +368,7 @@ async function timeToLiveAsLeader(
   return { header, id: request.id, ttl: time.ttl, grantedTtl: time.grantedTtl, keys };
 }
 
-/** As in etcd, the list needs the permission to read all keys of all leases in it. */
+/** Returns an error unless the user may read all keys of all listed leases, as in etcd. */
 function leasesError(
   { machine }: LeaseContext,
   principal: Principal | null,

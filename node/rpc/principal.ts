@@ -1,4 +1,4 @@
-/** The user of a call while authentication is on: from its token, or else from the client certificate. */
+/** Identifies the user of a call while authentication is on: from the call's token, or else from the client certificate. */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import type { Login } from "../../src/api/gen/peer.ts";
 import { parseToken } from "../../src/auth/token.ts";
@@ -8,7 +8,7 @@ import { INTERNAL_ORIGIN, type Origin } from "../../src/state-machine/command.ts
 import type { CallContext } from "./context.ts";
 import { ForwardedCall } from "./forward/forwarded-call.ts";
 
-/** An authenticated caller. The name in a certificate may be empty, or that of no user. */
+/** An authenticated caller. A name from a certificate may be empty, or may belong to no user. */
 export interface Principal extends Origin {
   readonly own: false;
   /** The hash of the user's password when the call was authenticated. Null for a user from a certificate. */
@@ -50,8 +50,8 @@ export function identify(context: CallContext, call: Credentials): Identificatio
 }
 
 /**
- * The user whom a peer cannot find by itself when it gets the call: that of a certificate, or of a simple token. Such a token
- * expires at each member where it is not used.
+ * Returns the login to send with a forwarded call, or null if there is none to send. The peer cannot identify the user of a
+ * certificate by itself. Nor can it rely on a simple token, which expires at each member where it is not used.
  */
 export function loginFor(context: CallContext, call: Credentials): Login | null {
   if (hasToken(call) && context.authenticator.scheme.kind !== "simple") return null;
@@ -63,7 +63,10 @@ export function toLogin({ user, credential }: Principal): Login {
   return { user, credential: credential ?? NO_CREDENTIAL };
 }
 
-/** Check the result with `lostIdentity`, since the member that has authenticated the user may be behind. */
+/**
+ * Returns the principal of a peer's login. Check it with `lostIdentity`, because the peer that authenticated the user may be
+ * behind.
+ */
 export function fromLogin({ machine }: CallContext, { user, credential }: Login): Principal {
   const authRevision = machine.auth.revision;
   return { user, authRevision, own: false, credential: credential.length > 0 ? credential : null };
@@ -74,7 +77,7 @@ export function hasToken(call: Credentials): boolean {
   return tokenOf(call) !== null;
 }
 
-/** For a stream that was opened before authentication was enabled. Null if its call names no valid user. */
+/** Returns the user of a stream that was opened before authentication was enabled, or null if its call names no valid user. */
 export function identityOf(context: CallContext, call: ServerCall): Principal | null {
   const found = identify(context, call);
   return found.kind === "known" ? found.principal : null;
@@ -92,8 +95,9 @@ export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
 }
 
 /**
- * The error if an open stream lost its identity: authentication was enabled, or the user of its token was deleted or has another
- * password. A certificate stays valid without a user. Permissions are checked apart.
+ * Returns an error if an open stream has lost its identity, and null otherwise. That happens when authentication is enabled, or
+ * when the user of the stream's token is deleted or gets another password. A certificate stays valid without a user. Permissions
+ * are checked separately.
  */
 export function lostIdentity(context: CallContext, principal: Principal | null): ApiError | null {
   const { auth } = context.machine;
@@ -105,7 +109,7 @@ export function lostIdentity(context: CallContext, principal: Principal | null):
   return same ? null : API_ERRORS.invalidAuthToken;
 }
 
-/** An error if users or roles have changed since the caller was authorized. */
+/** Returns an error if users or roles have changed since the caller was authorized, and null otherwise. */
 export function outdated(context: CallContext, principal: Principal | null): ApiError | null {
   const { auth } = context.machine;
   if (!auth.enabled) return null;
@@ -114,8 +118,8 @@ export function outdated(context: CallContext, principal: Principal | null): Api
 }
 
 /**
- * The origin of the entry for a request that any certificate may send. Every release rejects the entries of a name that is no
- * user, so the member proposes such a request as its own.
+ * Returns the origin for the entry of a request that any certificate may send. If the certificate's name is not a user, the
+ * member proposes the request as its own, because every release rejects entries with such a name.
  */
 export function vouchedFor(context: CallContext, principal: Principal | null): Origin | null {
   const isNoUser = principal !== null && context.machine.auth.users.get(principal.user) === null;
@@ -128,8 +132,8 @@ export function renewed(context: CallContext, principal: Principal): Principal {
 }
 
 /**
- * The name under which a caller appears in events: the user of its token, or else the name in its certificate, also while
- * authentication is off. Empty if there is none. This does not prolong the token.
+ * Returns the name under which a caller appears in events: the user of its token, or else the name in its certificate, even while
+ * authentication is off. Returns an empty string if there is no name. Does not prolong the token.
  */
 export function nameOfCaller(context: CallContext, caller: Credentials): string {
   const token = tokenOf(caller);

@@ -1,10 +1,9 @@
 /**
- * Finds out whether a client has another member, for a member that can serve only slowly. etcd's Go client uses its endpoints in
- * turn whatever their state, but it repeats a call on the next endpoint if the call was rejected before it was executed.
+ * Lets a member that can serve only slowly find out whether a client has other endpoints. etcd's Go client uses its endpoints in
+ * turn, whatever their state. But it repeats a call on the next endpoint if the call was rejected before it was executed.
  *
- * A member cannot see which endpoints a client has. So it rejects each call once, and serves the call if it comes back. Whether
- * most calls of a host come back or stay away then tells if that host has other endpoints. A wrong guess delays a call, and never
- * fails it.
+ * A member cannot see which endpoints a client has. So the member rejects each call once, and serves the call if it comes back.
+ * If most calls of a host stay away, that host has other endpoints. A wrong guess delays a call, but never fails it.
  */
 import { crc32 } from "../../src/base/checksum.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
@@ -14,10 +13,16 @@ import { withoutPort } from "../../src/base/urls.ts";
 const PERIOD_MS = 1_000;
 /** Further calls in a period are not remembered. */
 const REJECTIONS_MAX = 50_000;
-/** With a score of this size, it is known whether a client has other endpoints. A call that is canceled stays away too. */
+/**
+ * A score this far from 0 settles whether a client has other endpoints. One call is not enough, because a canceled call stays
+ * away too.
+ */
 const SCORE_SURE = 3;
 const SCORE_MAX = 8;
-/** The calls of a client with other endpoints come back by chance, or only look like an earlier one. */
+/**
+ * How often a call is rejected if its client has other endpoints. Such a call comes back only by chance, or merely looks like an
+ * earlier call.
+ */
 const REJECTIONS_WITH_OTHERS = 4;
 const IDLE_PERIODS_MAX = 120;
 
@@ -31,7 +36,7 @@ interface Client {
 
 interface Rejection {
   readonly client: Client;
-  /** Since such a call was last served. */
+  /** The number of rejections since such a call was last served. */
   count: number;
   hasComeBack: boolean;
 }
@@ -43,7 +48,10 @@ export class Repeats {
   #current = new Map<string, Rejection>();
   #previous = new Map<string, Rejection>();
   #periods = 0;
-  /** Counts heartbeats instead of time, so that a pause of the process does not make it forget a call that is on its way back. */
+  /**
+   * Heartbeats in the current period. They are counted instead of time, so that a paused process does not forget a call that is
+   * on its way back.
+   */
   #ticks = 0;
 
   constructor(heartbeatMs: number) {
@@ -117,7 +125,10 @@ export class Repeats {
   }
 }
 
-/** Equal for all attempts of a call. etcd's client has separate streams for the watches that require a leader. */
+/**
+ * Returns a key that is equal for all attempts of a call. It includes `hasleader`, because etcd's client has separate streams for
+ * the watches that require a leader.
+ */
 function keyOf(call: ServerCall, request: Uint8Array | null): string {
   const checksum = request === null ? 0 : crc32(request);
   return `${withoutPort(call.remoteAddress)} ${call.path} ${call.header("hasleader") ?? ""} ${checksum}`;

@@ -1,9 +1,9 @@
 /**
- * Holds the calls of clients after a start, until the member has applied as much as it had before. Otherwise it would answer from
- * an earlier revision, and honor permissions that it had revoked.
+ * Holds the calls of clients after a start, until the member has applied as much as it had before. Otherwise the member would
+ * answer from an earlier revision, and honor permissions that it had revoked.
  *
  * The applied index is not synced with each write. But a member applies only entries that are durable in its log, so the end of
- * the log is an upper bound. If the last entries are not known to be committed, only a leader can settle them.
+ * the log is an upper bound. If the last entries are not known to be committed, only a leader can decide whether they are.
  */
 import type { Method } from "../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
@@ -30,11 +30,11 @@ export class RestartGate {
   readonly #context: GateContext;
   readonly #lastRun: LastRun;
   readonly #startedAtMs: number = performance.now();
-  /** The member has not applied more than this before; null if its disk does not tell. */
+  /** An upper bound on what the member had applied before this start; null if its disk does not tell. */
   #appliedMax: number | null;
   readonly #held: HeldCalls;
   #isOpen = false;
-  /** The member has not caught up in time, so diagnostic calls get what it has. */
+  /** The member has not caught up in time, so diagnostic calls are answered from its current state. */
   #isOverdue = false;
 
   constructor(context: GateContext, { lastRun, hardState, rebuilt }: Start) {
@@ -76,7 +76,9 @@ export class RestartGate {
     return this.#held.guard(cancelable, () => (mayPass() ? null : mayPass));
   }
 
-  /** A leader may have shortened the log since the start, but never by an entry that was applied. */
+  /**
+   * Whether the member has applied as much as before. A leader may have shortened the log since, but never by an applied entry.
+   */
   #hasCaughtUp(): boolean {
     const { admission, loop, wal } = this.#context;
     // Only the peers know whether this is the disk that the member used last.

@@ -122,8 +122,8 @@ function openMoved(
 }
 
 /**
- * etcd's Go client gives up a watch after this error. A member that ends streams to send their clients away therefore takes
- * them back, and leaves the error to the watchdog.
+ * Whether the call must fail with "no leader". etcd's Go client gives up a watch after that error. So a member that ends streams
+ * to send their clients away accepts those streams again, and leaves the error to the watchdog.
  */
 function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): boolean {
   if (context.leader() !== NO_MEMBER || !requiresLeader(call)) return false;
@@ -133,7 +133,9 @@ function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): 
   return !(isMoving && isGoClient(call) && (calls === "steer" || calls === "reject"));
 }
 
-/** The function ends a call with an error, and returns false, if this member cannot serve it now. */
+/**
+ * Returns a function that tells whether this member can serve a call now. If not, the function also ends the call with an error.
+ */
 function buildAdmission(
   context: RpcContext,
   { spec, row: { learner, since, diagnostic, moves } }: Rpc,

@@ -58,7 +58,9 @@ export interface ListenerParts {
   readonly snapshots: SnapshotStreams;
 }
 
-/** A permission that the router does not check: with `token`, a token that is sent must be valid; with `none`, it is ignored. */
+/**
+ * A permission that the router does not check. With "token", any token that is sent must be valid. With "none", it is ignored.
+ */
 export interface Unchecked {
   readonly needs: string;
   readonly check: "none" | "token";
@@ -68,15 +70,20 @@ export type Access<Request> = Permission<Request> | Unchecked;
 
 /** Who may call, and when. */
 export interface Admission<Request> {
-  /** Without it, a learner rejects the call. */
+  /** Lets a learner serve the call. By default, a learner rejects it. */
   readonly learner?: "served";
   /** Also served by a member that cannot catch up after a crash, from the state that it has. See `restart-gate.ts`. */
   readonly diagnostic?: true;
-  /** A member that is cut off still answers the call; with a function, only such requests. See `detours.ts`. */
+  /**
+   * A member that is cut off still answers the call. If this is a function, it selects the requests that are answered. See
+   * `detours.ts`.
+   */
   readonly withoutQuorum?: true | ((request: Request) => boolean);
   /** The request has a password in plain text. */
   readonly hasPassword?: true;
-  /** Until all members implement this version, none serves the call: a client could otherwise lose it by reconnecting. */
+  /**
+   * No member serves the call until all members implement this version. Otherwise a client could lose the method by reconnecting.
+   */
   readonly since?: MinorVersion;
   /** Runs before the permission is checked, as in etcd: an invalid request gets the same error from every user. */
   readonly validate?: (request: Request, context: RpcContext) => ApiError | null;
@@ -98,7 +105,7 @@ interface Proposing<Request> extends Admission<Request> {
   readonly proposes: unknown extends Request ? CommandName : CommandOf<Request>;
 }
 
-/** The call needs less than its entry does, so the handler proposes it with `vouchedFor`. */
+/** The call needs fewer permissions than its entry does, so the handler proposes the entry with `vouchedFor`. */
 type Vouching<Request> = Proposing<Request> & Guarded<Request>;
 
 type UnaryRow<Request, Response> =

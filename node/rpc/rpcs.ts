@@ -1,6 +1,6 @@
 /**
- * One row for each RPC that clients can call. The router, and with it the JSON gateway and reflection, and the reference of
- * permissions derive from it. `row.ts` explains the fields; `peer-service.ts` has the RPCs between members.
+ * Declares one row for each RPC that clients can call. The router, the JSON gateway, reflection, and the reference of permissions
+ * all derive from these rows. `row.ts` explains the fields, and `peer-service.ts` has the RPCs between members.
  */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { type RangeRequest, rangeRequest } from "../../src/api/gen/kv.ts";
@@ -46,10 +46,10 @@ import { openWatch } from "./watch.ts";
 
 const PUBLIC: Unchecked = { needs: "nothing", check: "none" };
 
-/** As in etcd, a certificate is enough, although its name is that of no user. Health checks often have such a one. */
+/** As in etcd, a certificate is enough, even if its name belongs to no user. Health checks often use such a certificate. */
 const IDENTIFIED: Permission<unknown> = { needs: "any user or certificate", check: () => null };
 
-/** The service checks each message, or each RPC that it calls. */
+/** Declares a permission that the service checks itself, for each message or for each RPC that it calls. */
 function checkedLater(needs: string): Unchecked {
   return { needs, check: "none" };
 }
@@ -330,7 +330,7 @@ const RPCS: {
 export interface Rpc {
   readonly spec: MethodSpec<unknown, unknown>;
   readonly row: AnyRow;
-  /** Whether any member gives the same answer. Only such calls are forwarded, or turned away for the member's state. */
+  /** Whether every member gives the same answer. Only such calls are forwarded, or turned away because of the member's state. */
   readonly isPortable: boolean;
 }
 
@@ -353,7 +353,7 @@ export const ALL_RPCS: readonly Rpc[] = Object.entries<Record<string, unknown>>(
     }),
 );
 
-/** Not for methods that are always served. */
+/** Returns the permission that the RPC needs. Must not be called for methods that are always served. */
 export function accessOf({ row }: Rpc): Access<unknown> {
   return (
     row.access ??

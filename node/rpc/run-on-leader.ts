@@ -73,7 +73,10 @@ export async function runOnLeader<Result>(
   }
 }
 
-/** A leader that has lost its office to a stalled disk or a cut link may never answer. */
+/**
+ * Settles like `attempt`, but rejects as soon as the leader changes. A leader that was replaced because of a stalled disk or a
+ * cut link may never answer.
+ */
 function whileLeaderStays<Result>(
   { loop }: LeaderContext,
   attempt: Promise<Result>,

@@ -78,7 +78,10 @@ function toCreateRequest({ noPut, noDelete, ...request }: WatchRequest): WatchCr
 
 type KeyRange = Pick<WatchCreateRequest, "key" | "rangeEnd">;
 
-/** Without the detour of a request, because one change of a role can concern a hundred thousand watchers. */
+/**
+ * Whether the grants cover the watcher's keys. No request is built for the check, because one change of a role can affect a
+ * hundred thousand watchers.
+ */
 export function mayWatch({ read }: Grants, { key, end, isSingleKey }: Watcher): boolean {
   return isSingleKey ? read.has(key) : read.covers({ from: key, end });
 }
@@ -95,7 +98,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   readonly #stream: WatchStream;
   /** The user of the watchers. Null if none was created while authentication was on. */
   #principal: Principal | null = null;
-  /** A request that waits for this member to catch up with the cluster, and those behind it; null if none does. */
+  /** The request that waits for this member to catch up with the cluster, and the requests after it; null if none waits. */
   #waiting: { readonly first: Uint8Array; readonly rest: WaitingMessages } | null = null;
   /** Sent with the next `canceled` response. */
   #cancelReason = "";
@@ -156,8 +159,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   /**
-   * Before a watch is denied, this member catches up with the cluster: the permission may be newer than the entries that it has
-   * applied. Later requests wait, since clients expect the answers in order.
+   * Handles a denied create request again after this member has caught up with the cluster, because the permission may be newer
+   * than the entries that it has applied. Later requests wait, because clients expect the answers in order.
    */
   #handleLater(message: Uint8Array): void {
     const waiting = { first: copyBytes(message), rest: new WaitingMessages(this.#call) };
@@ -194,7 +197,9 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     };
   }
 
-  /** The permissions may have changed since the other member checked them. No event is delivered before the check here. */
+  /**
+   * Continues another member's watchers. Their permissions may have changed, so they are checked again before any event is sent.
+   */
   adopt({ login, watchers, nextWatchId }: StreamPosition): void {
     this.#principal = login && fromLogin(this.#context, login);
     this.#context.watch.adopt(this.#stream, watchers.map(toWatchRequest), nextWatchId);
@@ -202,8 +207,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   /**
-   * A stream may outlive its token, but a client without a password could not open another one. Quorate's client consents only if
-   * it has a password or needs no token.
+   * Fails if the stream has outlived its token, because a client without a password could not open another stream. Quorate's
+   * client is exempt, because it consents only if it has a password or needs no token.
    */
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;

@@ -11,15 +11,15 @@ import { toSerial } from "../../src/x509/revocation.ts";
 import type { TlsSettings } from "../config/tls.ts";
 import { addressesOf, namesOf } from "../../src/client/lookups.ts";
 
-/** After so long without an answer, the next lookup begins beside it. */
+/** If a DNS lookup has no answer after this long, the next lookup starts in parallel. */
 const NEXT_LOOKUP_MS = 100;
 
-/** Whether a connection failed because of the certificate that the other end has shown. A port scanner shows none. */
+/** Whether a connection failed because of the certificate that the other end presented. A port scanner presents none. */
 export function isAboutCertificate(reason: string): boolean {
   return /^(?:the|its|a) (?:certificate|CA) /.test(reason);
 }
 
-/** Why the other end's certificate is not accepted; null if it is, or if there is none. */
+/** Returns why the other end's certificate is rejected, or null if it is accepted or there is none. */
 export function findCertificateError(
   settings: TlsSettings,
   revoked: ReadonlySet<string>,
@@ -40,7 +40,10 @@ export function findCertificateError(
   return serial === null ? null : `its certificate with serial ${serial} is revoked`;
 }
 
-/** The first revoked serial in a chain. As in etcd, the revocation list applies to all certificates of the chain. */
+/**
+ * Returns the first revoked serial in a chain, or null. As in etcd, the revocation list applies to every certificate of the
+ * chain.
+ */
 function revokedOf(leaf: PeerCertificate, revoked: ReadonlySet<string>): string | null {
   const serials = chainOf(leaf).map(({ serialNumber }) => toSerial(serialNumber));
   return serials.find((serial) => revoked.has(serial)) ?? null;
@@ -92,7 +95,10 @@ async function comesFrom(address: string, hosts: readonly string[]): Promise<boo
   ]);
 }
 
-/** Tries the checks in turn, without waiting for a slow one: a certificate may also name a member whose lookup hangs. */
+/**
+ * Resolves with whether any check succeeds. The checks start in turn, but a slow one does not hold up the next, because a
+ * certificate may also name a member whose lookup hangs.
+ */
 async function anyHolds(checks: readonly (() => Promise<boolean>)[]): Promise<boolean> {
   const found = Promise.withResolvers<true>();
   const begun: Promise<unknown>[] = [];

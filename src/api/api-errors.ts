@@ -236,7 +236,10 @@ export const GRPC_STATUS: Readonly<Record<ErrorCode, number>> = {
   configuration: 9,
 };
 
-/** The code of a gRPC status, never one of Quorate's own. Null for OK, and for anything that is not a status. */
+/**
+ * Returns the error code of a gRPC status, which is never one of Quorate's own codes. Returns null for OK, and for any value that
+ * is not a status.
+ */
 export function codeOfStatus(status: unknown): ErrorCode | null {
   return (
     (Object.keys(GRPC_STATUS) as ErrorCode[]).find((code) => GRPC_STATUS[code] === status) ?? null
@@ -268,7 +271,7 @@ export function toError(error: ApiError, cause?: unknown): QuorateError {
   return new QuorateError(error.code, error.text, cause);
 }
 
-/** Formats an error as Go prints a status. Watches that a user may not open have it as their cancel reason. */
+/** Formats an error as Go prints a status. A watch that its user may not open gets this text as its cancel reason. */
 export function statusText(error: ApiError): string {
   return `rpc error: code = ${STATUS_NAMES[GRPC_STATUS[error.code]] ?? "Unknown"} desc = ${error.text}`;
 }
@@ -302,7 +305,7 @@ const SERVER_ERRORS: ReadonlySet<string> = new Set([
   "tooManyRequests",
 ]);
 
-/** `cause` is a name in `API_ERRORS`, or that of a gRPC status. */
+/** Whether the cluster is to blame for an error. `cause` is a name in `API_ERRORS`, or the name of a gRPC status. */
 export function isServerError(cause: string): boolean {
   return SERVER_ERRORS.has(cause);
 }

@@ -12,7 +12,7 @@ const WORK_BYTES_MAX = 128 * MIB;
 /** The disk counts as full when less than this many times the work space is free. */
 export const FULL_BELOW = 1.5;
 
-/** The work space: what the largest step of a store with so many bytes of records needs. */
+/** Returns the work space: the free bytes that the largest step of a store with `liveBytes` of records needs. */
 export function workBytes(liveBytes: number): number {
   return Math.min(WORK_BYTES_MAX, WORK_BYTES_MIN + liveBytes);
 }

@@ -24,15 +24,15 @@ export const REDIRECTED = "there is no connection available";
 /** The key that all releases of the operator read to check a member. */
 export const CANARY_KEY = "quorate.io/canary";
 
-/** A read of that key, or of the key of `etcdctl endpoint health`, asks about the member itself, and so is never forwarded. */
+/** A read of `CANARY_KEY`, or of the key of `etcdctl endpoint health`, checks the member itself, and so is never forwarded. */
 export const HEALTH_KEYS: ReadonlySet<string> = new Set(["health", CANARY_KEY]);
 
-/** The request header with which Quorate's client library lets an impaired member send it away. etcd ignores it. */
+/** The request header with which Quorate's client library consents to being sent to another member. etcd ignores the header. */
 export const REDIRECT_HEADER = "quorate-redirect";
 
 /**
- * With "now", the client is connected to another member, so the call may be rejected. With "later" it only knows another one.
- * With both, the member may end a watch or a stream of renewals, which the client then opens again. With "never", the
- * application has named the member, so the call is not forwarded either.
+ * With "now", the client is connected to another member, so the call may be rejected. With "later", the client knows another
+ * member, but is not connected to it. With both, the member may end a watch or a stream of renewals, which the client then opens
+ * again. With "never", the application has named this member, so the call is not even forwarded.
  */
 export type RedirectConsent = "now" | "later" | "never";

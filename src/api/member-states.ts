@@ -3,7 +3,7 @@
  * membership changes, metrics, `doctor`, and the operator all read this table. `node/member/state-keeper.ts` finds the state.
  */
 
-/** What a member does with calls and streams that any member could answer. Calls about the member itself are always its own. */
+/** What a member does with calls and streams that any member could answer. It always handles calls about itself. */
 export const CALL_HANDLINGS = {
   serve: "serves them",
   hold: "holds them until its state changes",
@@ -16,7 +16,7 @@ export const CALL_HANDLINGS = {
 export type CallHandling = keyof typeof CALL_HANDLINGS;
 
 export interface StateTraits {
-  /** Continues "this member". */
+  /** A description of the state that completes the sentence "This member …". */
   readonly means: string;
   readonly calls: CallHandling;
   /** Whether `/ready` succeeds. */
@@ -25,7 +25,7 @@ export interface StateTraits {
   readonly votes: boolean;
   /** Whether a decision that needs a quorum afterward, such as the removal of a voter, may rely on the member. */
   readonly counts: boolean;
-  /** Whether leadership may be transferred to the member while another one could take it. */
+  /** Whether leadership may be transferred to the member even if another member could take it. */
   readonly mayLead: boolean;
 }
 
@@ -67,7 +67,10 @@ export const MEMBER_STATES = {
 
 export type MemberState = keyof typeof MEMBER_STATES;
 
-/** Returns null for the empty name that earlier releases report, and for a state that only a later release knows. */
+/**
+ * Returns the state with this name. Returns null for the empty name that earlier releases report, and for a state that only a
+ * later release knows.
+ */
 export function toMemberState(name: string): MemberState | null {
   return Object.hasOwn(MEMBER_STATES, name) ? (name as MemberState) : null;
 }

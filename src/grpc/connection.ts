@@ -64,7 +64,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #drainedAtMs: number | null = null;
   /** When the last GOAWAY was written; null before. From then on input is ignored. */
   #endedAtMs: number | null = null;
-  /** When the connection had ended, but was last seen with bytes to send. */
+  /** The last time after the connection's end at which it still had bytes to send. */
   #sendingAtMs = -Infinity;
   #lost = false;
   #openedAtMs: number;
@@ -107,7 +107,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     return this.#certificate;
   }
 
-  /** The traffic since the last call; null if there was none. */
+  /** Returns the traffic since this method was last called, or null if there was none. */
   takeTraffic(): ConnectionTraffic | null {
     const calls = this.#streams.opened - this.#takenCalls;
     const bytes = this.#receivedBytes + this.#writer.sentBytes - this.#takenBytes;
@@ -144,9 +144,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   }
 
   /**
-   * Ends all calls, and the connection once everything written was sent. What the client still sends is read until it closes its
-   * half: if a socket is destroyed with unread bytes, the kernel resets the connection, and after a GOAWAY some clients report
-   * that as an internal error of the call.
+   * Ends all calls, and ends the connection once everything written has been sent. The client's input is still read until the
+   * client closes its half. Destroying a socket with unread bytes makes the kernel reset the connection, and after a GOAWAY some
+   * clients report that as an internal error of the call.
    */
   close(): void {
     this.#end();

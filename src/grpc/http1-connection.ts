@@ -6,7 +6,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Crowding } from "./crowding.ts";
 import type { ServerSocket } from "./peer.ts";
 
-/** Each connection may hold so much, whatever the others do, so that ordinary requests are always served. */
+/** Each connection may hold this much even if the shared budget is used up, so that ordinary requests are always served. */
 const OWN_BYTES = 16_384;
 
 /** Memory that the connections of a server may still take for headers, and for bodies that are collected. */

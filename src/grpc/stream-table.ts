@@ -40,7 +40,7 @@ export interface StreamTableHost {
 }
 
 const HEAD_KEPT_BYTES_MAX = 16_384;
-/** So many calls of another method replace the usual one. */
+/** The usual method is replaced after at most this many calls of another method. */
 const USUAL_VOTES_MAX = 32;
 const HEADERS_TOO_LARGE = encodeFields([[":status", "431"]]);
 
@@ -136,7 +136,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   }
 
   hold(stream: Stream, bytes: number): boolean {
-    // The end of a stream returns all its memory. What its consumer returns afterwards is part of that.
+    // A stream's end returns all its memory. Memory that its consumer returns afterward must not be counted twice.
     const change = Math.max(bytes, -stream.heldBytes);
     if (!this.onBlockKept(change)) return false;
     stream.heldBytes += change;
@@ -269,7 +269,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   }
 
   /**
-   * The error code for a new stream while there are too many; null if it may be opened. Checked before anything is allocated.
+   * Returns the error code for a new stream while too many are open, or null if it may be opened. Runs before anything is
+   * allocated.
    */
   #findLimitError(listBytes: number): ErrorCode | null {
     if (this.#abandoned >= this.engine.limits.abusiveFramesPerSecondMax) {
@@ -361,7 +362,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     if (streamId === 0 || (stream === undefined && streamId > this.lastStreamId)) {
       throw new ConnectionError(ErrorCode.protocolError, "RST_STREAM on an idle stream");
     }
-    // Only a reset before the reply counts as abuse: after its beginning, clients end streaming calls like this.
+    // Only a reset before the reply counts as abuse. Once the reply has begun, a reset is how clients end a streaming call.
     if (stream === undefined || !stream.headersSent) {
       this.#abuse.note(stream === undefined ? Abuse.unknown : Abuse.reset, this.engine.clock.now());
     }

@@ -52,7 +52,7 @@ export function expose(
 type Expose<Source> = (name: string, help: string, source: Source) => void;
 type Prefixed = Record<"gauge" | "counter", Expose<Read>> & { histogram: Expose<HistogramValues> };
 
-/** The functions that add metrics without labels whose names begin with `prefix`. */
+/** Returns functions that add metrics without labels, and put `prefix` before their names. */
 export function prefixed(registry: Registry, prefix: string): Prefixed {
   return {
     gauge: (name, help, read) => expose(registry, "gauge", prefix + name, help, read),

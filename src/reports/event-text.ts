@@ -241,12 +241,12 @@ export function severityOf(event: Facts, electionMs: number): EventSeverity {
   return readingOf(event.kind)?.severity(event, electionMs) ?? "info";
 }
 
-/** Completes "… took 2 s, mostly". */
+/** Returns the words that complete "… took 2 s, mostly". */
 export function phaseText(phase: string): string {
   return (Object.hasOwn(PHASES, phase) ? PHASES[phase] : undefined) ?? `in the phase ${phase}`;
 }
 
-/** In quotes, as clients see it. */
+/** Returns the text of an error, in quotes and as clients see it. */
 export function errorText(cause: string): string {
   if (cause === "gaveUpWaiting")
     return "a timeout, while another client held the lock or led the election";
@@ -254,13 +254,18 @@ export function errorText(cause: string): string {
   return `"${known?.replace("etcdserver: ", "") ?? cause}"`;
 }
 
-/** For the kinds that are lasting states. `subject` is the member, or the cluster if the state is the cluster's. */
+/**
+ * Returns the text for an event that is a lasting state. `subject` names the member, or the cluster if the state is the
+ * cluster's.
+ */
 export function standingText(subject: string, event: Facts, isOngoing: boolean): string {
   const time = `${isOngoing ? "has lasted" : "lasted"} ${span(event.durationMs)}`;
   return `${subject} ${stateText(event, isOngoing)}. That ${time}`;
 }
 
-/** Only the leader records how the cluster stands to another one, but it is not the one at fault. */
+/**
+ * Whether the event is about the whole cluster. Only the leader records the relation to another cluster, but it is not at fault.
+ */
 export function isOfCluster({ kind }: Facts): boolean {
   return kind === "following" || kind === "secondWriter";
 }

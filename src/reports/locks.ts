@@ -10,13 +10,16 @@ import { findLeases, gatherPermitted } from "./leases.ts";
 import { askEach, type Survey, surveyMembers, whyUntold } from "./members.ts";
 import { idText, printable, type Report, shownKey } from "./report.ts";
 
-/** The leases of so many full queues fit into one request. */
+/** The most locks in a report. The leases of this many full queues fit into one request. */
 export const LOCKS_MAX = 200;
 const WAITERS_MAX = 20;
 const VALUE_BYTES_MAX = 64;
 const SEARCHED_KEYS_MAX = 100_000;
 const SEARCHED_PER_PAGE = 10_000;
-/** With `keysOnly`, etcd 3.7 leaves out the lease. This is how a key ends with the ID of a lease that a server has chosen. */
+/**
+ * Matches a key that ends with a lease ID that a server has chosen. It is needed because etcd 3.7 leaves out the lease with
+ * `keysOnly`.
+ */
 const LIKE_QUEUED = /^(.*)\/[\da-f]{12,19}$/s;
 
 export interface LocksOptions {
@@ -93,7 +96,8 @@ export async function longestLockWaitMs(
   vitals: readonly ShownVitals[],
   gaps: string[],
 ): Promise<number> {
-  // A member without vitals, such as etcd, would have to read all keys. Without a leader, everybody waits.
+  // Skipped for a leader without vitals, such as etcd, where all keys would have to be read. Also skipped without a leader,
+  // because then every client waits.
   const leader = reached.find(({ id, status }) => status.leader === id);
   const nowMs = vitals.find(({ memberId }) => memberId === idText(leader?.id ?? 0n))?.unixMs;
   if (leader === undefined || nowMs === undefined) return 0;
@@ -108,7 +112,10 @@ export async function longestLockWaitMs(
   }
 }
 
-/** Members look only at the keys that have a lease. Null if none of them can. */
+/**
+ * Asks the members for the names of the locks, which they find among the keys that have a lease. Returns null if no member can
+ * answer.
+ */
 async function askNames(
   client: Client,
   survey: Survey,
@@ -158,7 +165,10 @@ async function searchNames(
   return result(false, []);
 }
 
-/** Reads what the lock's clients read: the oldest key below the name holds it, whatever that key looks like. */
+/**
+ * Returns the lock's queue as its clients read it, or null if the keys form no queue. The oldest key below the name holds the
+ * lock, whatever that key looks like.
+ */
 async function readQueue(client: Client, name: Key, serializable: boolean): Promise<Queue | null> {
   const { rows, count } = await client.kv.range(
     { prefix: fromKey(`${name}/` as Key) },

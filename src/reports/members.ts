@@ -9,9 +9,9 @@ import { idText, printable, type Report } from "./report.ts";
 const STATUS_TIMEOUT_MS = 2_000;
 /** The `reason` of a member without client URLs. */
 export const NEVER_STARTED = "it has never started";
-/** The beginning of the `reason` of a member whose address has another one. */
+/** How the `reason` of a member begins if another member answers at its address. */
 export const OTHER_ANSWERS = "another member answers at";
-/** The same, if that one has another cluster ID. */
+/** How the `reason` begins if the member that answers has another cluster ID. */
 export const OTHER_CLUSTER = "another cluster answers at";
 const NO_TLS_URL =
   "it advertises no URL with TLS, which the login needs, so name it in --endpoints";
@@ -26,14 +26,16 @@ export interface ReachedMember extends ListedMember {
   readonly endpoint: string;
   readonly status: StatusResponse;
   readonly statusMs: number;
-  /** If it has answered only at a given endpoint: those of its client URLs that refuse connections. */
+  /** The member's client URLs that refuse connections. Set only if the member has answered at a given endpoint instead. */
   readonly refusingUrls?: readonly string[];
 }
 
 export interface Survey {
   readonly reached: readonly ReachedMember[];
   readonly unreached: readonly (ListedMember & { readonly reason: string })[];
-  /** The given endpoints of other clusters, except those that are the reason why a member was not reached. */
+  /**
+   * The given endpoints that belong to other clusters, except those that already appear as the `reason` of an unreached member.
+   */
   readonly foreignEndpoints?: readonly string[];
 }
 
@@ -46,14 +48,15 @@ type Probe = Answer | string;
 
 interface MemberList {
   readonly members: readonly Member[];
-  /** Of the endpoint that has returned the list. */
+  /** The status of the endpoint that has returned the list. */
   readonly source: Probe;
 }
 
-/** Rejects only if no member returns the member list. */
+/** Returns which members answer, with their status, and which do not. Rejects only if no member returns the member list. */
 export async function surveyMembers(client: Client): Promise<Survey> {
   const quick = await surveyWithin(client, STATUS_TIMEOUT_MS);
-  // A member has returned the list, so it is up. On a starved machine, every answer can take the client's whole timeout.
+  // If no member answered in time, try again with the client's whole timeout, which a starved machine may need. At least one
+  // member is up, because it has returned the list.
   return quick.reached.length > 0 ? quick : await surveyWithin(client);
 }
 
@@ -154,7 +157,7 @@ export async function askEach<Request, Response>(
   };
 }
 
-/** The end of a sentence in `gaps`, for a call that has failed. */
+/** Returns why a call has failed, as the end of a sentence in `gaps`. */
 export function whyUntold(thrown: unknown): string {
   const error = toClientError(thrown);
   if (error.code === "unimplemented") return "it runs etcd or an older release of Quorate";
@@ -162,7 +165,10 @@ export function whyUntold(thrown: unknown): string {
   return printable(error.message);
 }
 
-/** All endpoints are asked at once, since one that hangs would otherwise take all the time. */
+/**
+ * Resolves with the first member list that arrives. All endpoints are asked at once, because one that hangs would use up the
+ * time.
+ */
 async function firstList(lists: readonly Promise<MemberList>[]): Promise<MemberList> {
   // The list on a wrong disk may lack members, so it is the last resort.
   const trusted = lists.map(async (pending) => {
@@ -205,7 +211,7 @@ async function firstOf(
   return await Promise.any(matches).catch(() => null);
 }
 
-/** 0 if it is not known. */
+/** Returns the cluster ID in a probe, or 0 if it is unknown. */
 function clusterOf(probe: Probe): bigint {
   return typeof probe === "string" ? 0n : (probe.status.header?.clusterId ?? 0n);
 }

@@ -20,7 +20,7 @@ const UNPACKING_FAILED =
   "kube-apiserver has compressed the value, but it is damaged or has an unknown algorithm.";
 
 type Decoded = Pick<ShownValue, "format" | "text" | "isHidden" | "manager" | "gaps"> & {
-  /** Null if the value is no whole object of Kubernetes. */
+  /** Null if the value is not a whole Kubernetes object. */
   readonly notes: readonly string[] | null;
 };
 
@@ -56,7 +56,7 @@ async function decode(
   const bytes = uncompressed(value);
   const plain = { isHidden: false, manager: null, gaps: [] as string[], notes: null };
   if (bytes === null) {
-    // Nobody can tell whether it holds a Secret.
+    // The bytes are hidden by default, because there is no way to tell whether they hold a Secret.
     const text = showsSecrets ? hexDump(Buffer.from(value), TEXT_BYTES_MAX) : UNPACKING_FAILED;
     return { ...plain, format: "binary", text, gaps: [UNPACKING_FAILED] };
   }
@@ -71,7 +71,7 @@ async function decode(
     const decoded = encoding && (await decodeKubernetes(encoding, bytes, showsSecrets, isManifest));
     if (decoded) return decoded;
   } catch {
-    // A parser's message may quote a Secret.
+    // The parser's message is not shown, because it may quote a Secret.
     if (encoding === "kubernetes-protobuf")
       plain.gaps.push("The value begins like an object of Kubernetes, but cannot be decoded.");
   }
@@ -99,7 +99,7 @@ async function decodeKubernetes(
   if (stored === null) return null;
   const { object, isKnownKind } = stored;
   const manager = lastManager(object);
-  // As in `kubectl get`: it is longer than the object, and changes with each version.
+  // `kubectl get` hides `managedFields` too. It is longer than the object, and changes with each version.
   delete fieldsAt(object, "metadata")["managedFields"];
   const notes = isManifest && isKnownKind ? makeApplicable(object) : null;
   const isHidden = !showsSecrets && hideSecrets(object);
@@ -128,7 +128,10 @@ function isJson(text: string): boolean {
   }
 }
 
-/** For a value that was not decoded as an object: one that is damaged, or YAML, which kube-apiserver can store too. */
+/**
+ * Whether a value that was not decoded as an object may hold a Secret. Such a value may be damaged, or may be YAML, which
+ * kube-apiserver can store too.
+ */
 function mayBeSecret(key: Uint8Array, bytes: Buffer, encoding: Encoding | null): boolean {
   const path = Buffer.from(key).toString("latin1");
   if (path.startsWith("/registry/secrets/")) return true;
@@ -137,7 +140,7 @@ function mayBeSecret(key: Uint8Array, bytes: Buffer, encoding: Encoding | null):
   return bytes.includes("apiVersion") && /kind.{1,8}Secret/s.test(bytes.toString("latin1"));
 }
 
-/** Does not split a character. */
+/** Returns the first `TEXT_BYTES_MAX` bytes of the text, without splitting a character. */
 function beginningOf(text: string): string {
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(TEXT_BYTES_MAX));
   return text.slice(0, read);

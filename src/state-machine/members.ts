@@ -24,7 +24,7 @@ export class Members {
   readonly #writer: BucketWriter;
   readonly #byId = new Map<bigint, Member>();
   readonly #removed = new Set<bigint>();
-  /** A member asks for these at each heartbeat. They are null after a change. */
+  /** The cached results of `list` and `roles`, which a member needs at each heartbeat. They are null after a change. */
   #list: readonly Member[] | null = null;
   #roles: Roles | null = null;
 
@@ -67,8 +67,8 @@ export class Members {
   }
 
   /**
-   * Removes all other members, and makes these voters even if they were removed. Not used by log entries, only for a new cluster
-   * with the data of an old one.
+   * Makes `members` the only members, and makes them voters, even if they were removed before. No log entry does this: it is only
+   * for a new cluster with the data of an old one.
    */
   keepOnly(members: readonly Member[]): void {
     const kept = new Set(members.map(({ id }) => id));

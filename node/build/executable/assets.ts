@@ -1,4 +1,4 @@
-/** The JavaScript of the standalone program, with all its packages. It is the same for every processor. */
+/** Bundles the JavaScript of the standalone program with all its packages. The result is the same for every processor. */
 import { createRequire } from "node:module";
 import { basename, resolve } from "node:path";
 import { type Plugin, build } from "esbuild";
@@ -6,7 +6,10 @@ import { bundlePage } from "../../console/bundle-page.ts";
 import { type Addon, LOADER, START, assetOfPackage } from "../../executable/names.ts";
 import { MANIFEST, MEMBER_SCRIPTS, MODULES, licenses } from "../bundling.ts";
 
-/** Node's own exit code for a main module that waits for something that cannot happen anymore is 13. */
+/**
+ * Loads the program. If the program waits for something that can no longer happen, the script exits with 13, as Node does for a
+ * main module.
+ */
 const START_SCRIPT = `const unfinished = () => void (process.exitCode ??= 13);
 process.on("beforeExit", unfinished);
 import("./quorate.js").then(() => process.off("beforeExit", unfinished));
@@ -31,8 +34,8 @@ const WITHOUT_FILES: Plugin = {
 };
 
 /**
- * In a split bundle, `import()` of a CommonJS package would give only a default export. So each package that is loaded on demand
- * is bundled alone. A module that exports `then` decides what its import resolves to.
+ * Loads on-demand packages from bundles of their own, because in a split bundle, `import()` of a CommonJS package would give only
+ * a default export. The stub exports `then`, which decides what importing the stub resolves to.
  */
 const ON_DEMAND: Plugin = {
   name: "on-demand",
@@ -70,7 +73,7 @@ export async function bundleScripts(): Promise<Scripts> {
     external: ["*/bundle-page.ts"],
     plugins: [WITHOUT_FILES, ON_DEMAND],
   });
-  // What the program still names: those packages, and the ones that it loads through `createRequire`.
+  // Bundles the packages that the program still refers to by name: the on-demand ones, and those loaded through `createRequire`.
   const packages = await build({
     ...whole,
     format: "cjs",

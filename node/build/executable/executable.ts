@@ -13,7 +13,9 @@ export interface Application {
 
 /** Node looks for an application only if the character after this text is 1. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2:";
-/** The magic number; the flags for no warning, assets, and Node's flags; and the choice that NODE_OPTIONS adds to those. */
+/**
+ * The magic number, then the flags (no warning, has assets, has Node flags), then the setting that NODE_OPTIONS may add flags.
+ */
 const BLOB_HEADER = Buffer.from("20da4301" + "19000000" + "01", "hex");
 
 /** The places of fields in the header of a 64-bit ELF file, and in the header of a segment. */
@@ -33,7 +35,7 @@ const words64 = (...values: number[]): Buffer =>
   Buffer.from(BigUint64Array.from(values, BigInt).buffer);
 const typeOf = (segment: Buffer): number => segment.readUInt32LE(SEGMENT.type);
 
-/** An ELF note with what `node --experimental-sea-config` of Node 24 writes. */
+/** Returns an ELF note that holds the blob that `node --experimental-sea-config` writes in Node 24. */
 function noteOf({ main, assets, nodeFlags }: Application): Buffer {
   const sized = (value: string | Uint8Array): Uint8Array[] => {
     const bytes = typeof value === "string" ? Buffer.from(value) : value;
@@ -51,7 +53,7 @@ function noteOf({ main, assets, nodeFlags }: Application): Buffer {
   return Buffer.concat([words32(name.length, blob.length, 0), padded(name, 4), padded(blob, 4)]);
 }
 
-/** The result has Node's segments without its symbols, then a new table of segments, the prologue, and the application. */
+/** Returns the executable: Node's segments without its symbols, then a new segment table, the prologue, and the application. */
 export function buildExecutable(node: Buffer, cpu: Processor, application: Application): Buffer {
   const fuse = node.indexOf(`${FUSE}0`);
   if (node.readUInt16LE(FILE.type) !== ET_EXEC || fuse < 0)

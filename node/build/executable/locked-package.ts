@@ -9,7 +9,10 @@ interface Lock {
   readonly packages: Readonly<Record<string, { version: string; integrity: string } | undefined>>;
 }
 
-/** Reads `paths` from the package that package-lock.json names. It comes from npm's cache or from its registry. */
+/**
+ * Returns the files at `paths` in a package, in the version that package-lock.json names. The package comes from npm's cache or
+ * registry.
+ */
 export function readLocked<Key extends string>(
   name: string,
   paths: Readonly<Record<Key, string>>,

@@ -1,6 +1,6 @@
 /**
  * `node node/build/executable/main.ts FOLDER [ARCHITECTURE]` writes the standalone program `quorate` for Linux, and the licenses
- * of its parts. The image and the tarballs that are laid out like etcd's have it under etcd's three names.
+ * of its parts. The image and the tarballs in etcd's layout contain this program as `etcd`, `etcdctl`, and `etcdutl`.
  */
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,11 +1,12 @@
 /**
- * The first instructions of the standalone program, which do two things that JavaScript cannot.
+ * Encodes the first instructions of the standalone program, which do two things that JavaScript cannot.
  *
- * Linux loads a native addon only from a file, and a hardened service or a read-only container has no folder that is both
- * writable and executable. So they create a file in memory for each addon. They also explain the crash of V8 where memory cannot
- * be writable and executable, which comes before any script runs.
+ * 1. They create a file in memory for each native addon. Linux loads an addon only from a file, and a hardened service or a
+ *    read-only container has no folder that is both writable and executable.
  *
- * They are a few system calls, and are encoded here so that the build needs no compiler for either processor.
+ * 2. They print an explanation if memory cannot be both writable and executable. V8 then crashes before any script runs.
+ *
+ * The instructions are only a few system calls. They are encoded here so that the build needs no compiler for either processor.
  */
 import { ADDONS } from "../../executable/names.ts";
 
@@ -14,7 +15,7 @@ type Code = readonly number[];
 
 export interface Processor {
   readonly calls: Readonly<Record<Call, number>>;
-  /** The registers of a system call: that of its number, then those of its arguments. */
+  /** The registers of a system call: first the one for the call's number, then those for its arguments. */
   readonly registers: readonly number[];
   /** The register of a system call's result. */
   readonly result: number;
@@ -84,7 +85,10 @@ const READ_WRITE_EXECUTE = 7;
 const PRIVATE_ANONYMOUS = 0x22;
 const STANDARD_ERROR = 2;
 
-/** `bytes` are loaded at `address`, run from `entry`, and end with a jump to `next`. All addresses are below 4 GiB. */
+/**
+ * Returns the prologue's `bytes`, which must be loaded at `address`, and its `entry` point. The code ends with a jump to `next`.
+ * All addresses are below 4 GiB.
+ */
 export function buildPrologue(
   cpu: Processor,
   address: number,
@@ -113,13 +117,13 @@ export function buildPrologue(
     cpu.copy(saved, cpu.passed),
     call("mmap", 0, 1, READ_WRITE_EXECUTE, PRIVATE_ANONYMOUS),
     keepResult,
-    // It only explains, and leaves the decision to V8.
+    // A failed mmap only prints the explanation. V8 decides whether the process can run.
     cpu.ifNegative(kept, explain),
     call("munmap", "kept", 1),
     ...ADDONS.flatMap((addon) => [
       call("memfd_create", at(addon), MFD_CLOEXEC),
       keepResult,
-      // If a standard stream was closed, the file has its number.
+      // If a standard stream was closed, the new file has taken that stream's descriptor, so the file is moved to a higher one.
       call("fcntl", "kept", F_DUPFD_CLOEXEC, STANDARD_ERROR + 1),
       call("close", "kept"),
     ]),

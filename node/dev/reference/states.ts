@@ -1,4 +1,4 @@
-/** docs/reference/member-states.md: what each state of a member means for clients, readiness, the quorum, and leadership. */
+/** Generates docs/reference/member-states.md: what each state means for clients, readiness, the quorum, and leadership. */
 import { CALL_HANDLINGS, MEMBER_STATES, type StateTraits } from "../../../src/api/member-states.ts";
 import { ALL_RPCS } from "../../rpc/rpcs.ts";
 import { code, GENERATED, page, table } from "./markdown.ts";

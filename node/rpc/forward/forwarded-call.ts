@@ -15,13 +15,13 @@ import {
   type UnaryCall,
 } from "../../../src/grpc/service.ts";
 
-/** The next part of a reply waits while the peer has not taken this much. */
+/** The next part of a reply waits while more than this is queued for the peer. */
 const QUEUED_BYTES_MAX = 256 * 1024;
 
 export class ForwardedCall implements UnaryCall, StreamCall {
   readonly head: ForwardHead;
   context: unknown = null;
-  /** Set by a stream that can move. It stops serving, and returns where it is. */
+  /** Set by a stream that can move. Stops serving the stream, and returns its position. */
   handOver: () => StreamPosition | null = () => null;
   /** Whether the service has replied, or has begun to. */
   isAnswered = false;
@@ -48,7 +48,7 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     return this.head.address;
   }
 
-  /** Has only the name, which reports show. It authenticates no user. */
+  /** A certificate with only the client's name, for reports. It authenticates no user. */
   get certificate(): PeerCertificate | null {
     const { certificateName } = this.head;
     return certificateName === ""
@@ -65,7 +65,8 @@ export class ForwardedCall implements UnaryCall, StreamCall {
   }
 
   /**
-   * All clients of the peer share one connection. A read must not wait for the streams of another client, which may never read.
+   * Always false for a unary call. All clients of the peer share one connection, and a read must not wait for the streams of
+   * another client, which may never receive them.
    */
   get hasBackpressure(): boolean {
     return !this.#isUnary && this.#carrier.hasBackpressure;
@@ -86,12 +87,12 @@ export class ForwardedCall implements UnaryCall, StreamCall {
     this.#carrier.onConnectionDrained(callback);
   }
 
-  /** Messages and parts are copied. */
+  /** Calls back at once, because messages and parts are copied. */
   onSent(callback: () => void): void {
     callback();
   }
 
-  /** The response budget already bounds the reads in progress. */
+  /** Does nothing, because the response budget already bounds the reads in progress. */
   expectReply(): void {}
 
   sendHeader(headerName: string, headerValue: string): void {

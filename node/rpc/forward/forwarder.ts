@@ -26,7 +26,7 @@ import { loginFor, tokenOf } from "../principal.ts";
 import { RelayedParts } from "./relayed-parts.ts";
 import { Relay, type RelayListener, type RelayPool } from "../../peer/relay.ts";
 
-/** The peer's responses wait while the client has not taken this much. */
+/** The peer's responses wait while more than this is queued for the client. */
 const QUEUED_BYTES_MAX = 256 * 1024;
 const DRAIN_POLL_MS = 20;
 
@@ -76,13 +76,16 @@ export class Forwarder {
     if (!this.#send(relay, { head, messages: [message] })) fail(call, API_ERRORS.tooManyRequests);
   }
 
-  /** Returns false unless the call was forwarded. */
+  /** Cancels the call if it was forwarded, and returns whether it was. */
   cancel({ context }: ServerCall): boolean {
     if (context instanceof Relay) context.close();
     return context instanceof Relay;
   }
 
-  /** `onRecalled` gets the position at which the peer has stopped, after all that it has sent before. */
+  /**
+   * Forwards a stream to `peer`. After a recall, `onRecalled` gets the position at which the peer stopped. By then, all of the
+   * peer's earlier responses have been passed on.
+   */
   stream(
     call: StreamCall,
     peer: MemberId,
@@ -115,7 +118,7 @@ export class Forwarder {
     };
   }
 
-  /** Called once a second. grpc-js would try to reach a silent address for two minutes. */
+  /** Called once a second. Aborts the relays to peers whose link is down, which grpc-js would keep trying for two minutes. */
   tick(): void {
     const { links } = this.#context;
     for (const relay of this.#pool.relays)
@@ -137,7 +140,7 @@ export class Forwarder {
     return new Relay(this.#pool, peer, this.#context.peers.clientOf(peer), listener);
   }
 
-  /** Closes the relay instead, and returns false, if too much waits to be sent. */
+  /** Sends the request and returns true. If too much already waits to be sent, closes the relay instead and returns false. */
   #send(relay: Relay, request: Partial<ForwardRequest>): boolean {
     const hasRoom = this.#pool.unsentBytes <= this.#context.config.proposalBudgetBytes;
     if (hasRoom) relay.send(request);

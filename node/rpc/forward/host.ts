@@ -74,7 +74,7 @@ export class HostedCall implements StreamReceiver {
     if (method?.kind === "unary" && this.#hasRequest && !call.isAnswered) method.onCancel?.(call);
   }
 
-  /** Returns null if it has rejected the call. */
+  /** Starts the forwarded call and returns it. Returns null if the call is rejected. */
   #begin(head: ForwardHead | null): ForwardedCall | null {
     const method = head === null ? undefined : this.#clients.get(head.path);
     if (head?.handshake == null || method === undefined || !PORTABLE_PATHS.has(head.path))

@@ -19,7 +19,7 @@ import type { Forwarder, RelayedStream } from "./forwarder.ts";
 export interface MovableStream extends StreamReceiver {
   /** Returns what another member needs to continue the stream. `onClose` follows, and nothing may be sent after it. */
   handOver(): StreamPosition;
-  /** Sends what the client needs to open the stream again. Returns false if the client might lose its place all the same. */
+  /** Sends what the client needs to open the stream again. Returns false if the client might still lose its place. */
   prepareToResume(): boolean;
 }
 
@@ -36,7 +36,7 @@ type Place =
   | { readonly kind: "peer"; readonly stream: RelayedStream }
   /** The peer has been asked for the position. */
   | { readonly kind: "recalled"; readonly stream: RelayedStream }
-  /** This member has not applied as much as the one that served the stream last. */
+  /** The stream waits until this member has applied as much as the member that served the stream last. */
   | { readonly kind: "waiting"; readonly position: StreamPosition }
   | { readonly kind: "closed" };
 
@@ -100,7 +100,10 @@ export class MovingStream implements StreamReceiver {
     this.#onClosed(this);
   }
 
-  /** Null for this member. A forwarded stream is never passed on, so that none can go in a circle. */
+  /**
+   * Returns the peer that should serve the stream, or null for this member. A forwarded stream is never forwarded again, so that
+   * no stream can go in a circle.
+   */
   #wantedPeer(): MemberId | null {
     const { standIn } = this.#context.states;
     if (standIn === null || this.call instanceof ForwardedCall) return null;
@@ -153,7 +156,10 @@ export class MovingStream implements StreamReceiver {
     }
   }
 
-  /** An older state could go back in time, or deny a user who was added since. */
+  /**
+   * Continues the stream once this member has caught up. With an older state, the stream could go back in time, or deny a user
+   * who was added since.
+   */
   #catchUpWith(position: StreamPosition): void {
     const place: Place = { kind: "waiting", position };
     this.#place = place;

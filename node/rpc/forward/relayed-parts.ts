@@ -24,7 +24,7 @@ export class RelayedParts implements ReplySource {
     this.#relay.pause();
   }
 
-  /** The peer will not send the rest. */
+  /** Ends the reply early, when the peer will not send the rest or the client no longer needs it. */
   giveUp(): void {
     this.#isGivenUp = true;
     this.#relay.close();
@@ -47,7 +47,7 @@ export class RelayedParts implements ReplySource {
     this.giveUp();
   }
 
-  /** Returns whether the client was waiting. */
+  /** Passes the part to the client if the client is waiting, and returns whether it was. */
   #answer(part: Uint8Array | null): boolean {
     const waiting = this.#waiting;
     this.#waiting = null;

@@ -4,7 +4,7 @@
 const EXPECTED_BYTES_START = 1024 * 1024;
 const EXPECTED_BYTES_MAX = 8 * 1024 * 1024;
 const EXPECTED_DECAY = 0.9;
-/** What is read from disk together arrives together, and blocks the event loop while it is copied. */
+/** Data that is read from disk together arrives together, and blocks the event loop while it is copied. */
 const READING_BYTES_MAX = 8 * 1024 * 1024;
 
 export class DiskReads {
@@ -13,12 +13,12 @@ export class DiskReads {
   #readingBytes = 0;
   /** The number of reads in progress by client. */
   readonly #reading: Map<string, number> = new Map();
-  /** Callbacks of `onMayRead` by client, which take turns. */
+  /** The callbacks of `onMayRead` by client. The clients take turns. */
   readonly #readers: Map<string, (() => void)[]> = new Map();
 
   /**
-   * Whether a short range may be read from disk now. If not, use `onMayRead`. A client, the address of a connection, may always
-   * have one read in progress, so that it does not wait for those with many.
+   * Whether a short range may be read from disk now. If not, use `onMayRead`. `client` is the address of a connection. Each
+   * client may always have one read in progress, so that it does not wait for clients with many reads.
    */
   mayRead(client: string): boolean {
     return this.#readingBytes < READING_BYTES_MAX || !this.#reading.has(client);
@@ -55,7 +55,7 @@ export class DiskReads {
     callback?.();
   }
 
-  /** A reply of this size was read from disk. */
+  /** Updates `expectedBytes` after a reply of this size was read from disk. */
   onRead(bytes: number): void {
     const expected = Math.max(bytes, this.expectedBytes * EXPECTED_DECAY);
     this.expectedBytes = Math.min(expected, EXPECTED_BYTES_MAX);

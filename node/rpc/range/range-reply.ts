@@ -13,7 +13,7 @@ import type { OutgoingReply } from "./response-budget.ts";
 const COPIED_BYTES_MAX = 16 * 1024;
 /** How often a reply checks whether a compaction waits for it. */
 const CHECK_MS = 1_000;
-/** A reply that does not fit into memory is given up if a compaction has waited for it this long. */
+/** A reply that does not fit into memory is aborted once a compaction has waited for it this long. */
 const COMPACTION_WAIT_MS_MAX = 60_000;
 
 type Part = Buffer | Promise<Buffer>;
@@ -43,7 +43,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.#count();
   }
 
-  /** Sends `rows`, which are complete. Returns a promise if the first of them must wait for the disk. */
+  /** Sends `rows`, which must be complete. Returns a promise if the first rows must be read from disk, and null otherwise. */
   send(summary: RangeSummary): Promise<void> | null {
     const { rows } = this;
     this.#expectedBytes = 0;
@@ -137,7 +137,10 @@ export class RangeReply implements OutgoingReply, ReplySource {
     return part;
   }
 
-  /** A slow client must not keep a compaction from freeing the disk, so the rest of its rows moves into memory. */
+  /**
+   * Reads the remaining rows into memory if a compaction waits for them, so that a slow client cannot keep the disk from being
+   * freed.
+   */
   #check(): void {
     const { rows } = this;
     // After a snapshot from a peer, the rows would keep the whole index of the old store in memory.

@@ -1,6 +1,6 @@
 /**
  * KV.RangeStream: sends a range in messages of growing size, and reads further rows while the client receives them. If the client
- * pauses, the stream holds neither the revision nor memory: the rest may be compacted, as in etcd.
+ * pauses, the stream releases its revision and its memory. The remaining rows may then be compacted, as in etcd.
  */
 import { toError, type ApiError } from "../../../src/api/api-errors.ts";
 import { encodeRangeStreamHead } from "../../../src/api/fast-encoders.ts";
@@ -29,9 +29,9 @@ const NO_ROWS: Batch = {
   isLast: true,
   rest: null,
 };
-/** Bytes that may still be queued when the next message is read, so that the socket stays busy meanwhile. */
+/** The next message is read while up to twice this many bytes are still queued, so that the socket stays busy meanwhile. */
 const WAITING_BYTES_MAX = 256 * 1024;
-/** What was read ahead is given up if the client has received nothing for this long. */
+/** Rows that were read ahead are released if the client has received nothing for this long. */
 const PAUSE_MS = 1_000;
 
 export class RangeStream implements RequestStream {
@@ -72,7 +72,7 @@ export class RangeStream implements RequestStream {
     }
   }
 
-  /** Waits until the data are as new as they have to be. Returns an error if they cannot be. */
+  /** Waits until the data is as new as the request requires. Resolves with an error if it cannot be, and with null otherwise. */
   async #errorBefore(serializable: boolean): Promise<ApiError | null> {
     const { freshness, machine } = this.#context;
     if (serializable) return freshness.error;
@@ -98,7 +98,8 @@ export class RangeStream implements RequestStream {
     this.#reader = reader;
     let sent = 0;
     for (let rowsMax = FIRST_ROWS; ;) {
-      // Rows that were read ahead pin their revision, so a compaction ends the stream at its next message, as in etcd.
+      // The revision is checked before each message, so that a compaction ends the stream as in etcd. Rows that were read ahead
+      // pin their revision, and would not reveal the compaction.
       const batch =
         machine.store.revisionError(query.revision > 0 ? query.revision : reader.revision) ??
         (await reader.take(rowsMax, responses.nextAheadBytes()));
@@ -127,7 +128,7 @@ export class RangeStream implements RequestStream {
     return await reading;
   }
 
-  /** The number of keys from `from` on. Null if the call has ended with an error. */
+  /** Resolves with the number of keys from `from` on, or with null after ending the call with an error. */
   async #countFrom(from: Key, query: RangeQuery, began: number): Promise<number | null> {
     const revision = query.revision > 0 ? query.revision : began;
     const rest: RangeQuery = { ...query, key: from, revision, limit: 0, countOnly: true };
@@ -152,7 +153,10 @@ export class RangeStream implements RequestStream {
     this.#call.end(Status.ok, "");
   }
 
-  /** As in etcd, approaches messages of the maximum request size. They are smaller while much is queued for slow clients. */
+  /**
+   * Returns the number of rows for the next message. As in etcd, messages approach the maximum request size. They are smaller
+   * while much is queued for slow clients.
+   */
   #nextRows(rows: number, bytes: number): number {
     const target = this.#context.config.maxRequestBytes;
     let next = rows;

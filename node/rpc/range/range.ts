@@ -42,7 +42,7 @@ import { ReadCall } from "./read-call.ts";
 
 /** The usual size of a row without its value. */
 const KEY_ROW_BYTES = 100;
-/** A get reads its record into this, and copies it to the connection before the next one begins. */
+/** A get reads its record into this buffer, and copies the record to the connection before the next get begins. */
 const scratch: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
 
 const ORDERS = {
@@ -58,7 +58,7 @@ const TARGETS = {
   [SortTarget.value]: "value",
 } as const;
 
-/** Copies the keys out of the request. Its sort options must have been validated. */
+/** Returns the store's query for a request, with copies of its keys. The request's sort options must have been validated. */
 export function toQuery(request: RangeRequest): RangeQuery {
   return {
     key: toKey(request.key),
@@ -95,7 +95,10 @@ export class RangeCall extends ReadCall<RangeQuery> {
   }
 }
 
-/** A cluster that follows this one as an etcd asks so for its last revision, also when it has frozen it. */
+/**
+ * Whether this is the query with which a cluster that follows this one through etcd's API asks for the last revision. The query
+ * is answered even after that cluster has frozen this one.
+ */
 function isPositionQuery({ key, end, countOnly }: RangeQuery): boolean {
   return countOnly && end === null && key === "\0";
 }
@@ -117,7 +120,9 @@ class LocalRange implements Trace {
   }
 }
 
-/** Reads the state that is applied here. `knownBytes` is the size of its rows if an earlier attempt has found that out. */
+/**
+ * Answers a range from the state that is applied here. `knownBytes` is the size of its rows, if an earlier attempt has found it.
+ */
 export function serveRange(
   context: KvContext,
   call: UnaryCall,
@@ -158,7 +163,7 @@ export function serveRange(
   void ended.finally(context.diskReads.beginRead(call.remoteAddress));
 }
 
-/** Null if the range may be read now. Otherwise a function that calls back when it is time to ask again. */
+/** Returns null if the range may be read now. Otherwise returns a function that calls back when it is time to try again. */
 function waitFor(
   context: KvContext,
   call: UnaryCall,
@@ -172,7 +177,7 @@ function waitFor(
   return diskReads.onMayRead.bind(diskReads, call.remoteAddress);
 }
 
-/** Answers a range of at most one row. Returns null if that is done. */
+/** Answers a range of at most one row. Returns null if the call is answered already, and otherwise a promise of the answer. */
 function serveKey(
   context: KvContext,
   call: UnaryCall,
@@ -214,7 +219,7 @@ async function answerLater(
   context.diskReads.onRead(size);
 }
 
-/** Answers a range of any number of rows. Returns null if its reply has begun. */
+/** Answers a range of any number of rows. Returns a promise while the reply waits for the disk, and null otherwise. */
 function serveList(
   context: KvContext,
   call: UnaryCall,

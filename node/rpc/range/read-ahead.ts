@@ -1,7 +1,7 @@
 /**
- * Reads a range ahead of the client that receives it. The store has its records in the order of revisions, so rows that follow
- * each other in key order may lie far apart. The more of them are read together, the fewer blocks are read for each. Of
- * rows in value files only the revisions are read ahead.
+ * Reads a range ahead of the client that receives it. The store keeps its records in the order of revisions, so rows that are
+ * adjacent in key order may lie far apart. The more rows are read together, the fewer blocks are read per row. For rows in value
+ * files, only the revisions are read ahead.
  */
 import { giveBuffer } from "../../../src/base/buffer-pool.ts";
 import { type Key, successor } from "../../../src/base/bytes.ts";
@@ -9,9 +9,9 @@ import type { RangeQuery, RangeSummary, RevisionError } from "../../../src/mvcc/
 import { keyOf } from "../../../src/mvcc/record.ts";
 import { RowFields, RowsReleased, splitFields } from "../../../src/mvcc/row-fields.ts";
 
-/** Smaller batches are not worth to be read ahead: the client may want no more than these. */
+/** Nothing is read ahead after a smaller batch, because the client may want no more rows. */
 const BATCH_BYTES_MIN = 256 * 1024;
-/** More is never read together than this, or twice what may be read ahead. */
+/** The rows that are read together take at most this many bytes, or twice the read-ahead size if that is larger. */
 const WINDOW_BYTES_MIN = 16 * 1024 * 1024;
 
 /** Adds the first `query.limit` rows of a range to `rows`, without counting the others. */
@@ -28,7 +28,7 @@ export interface Batch {
   readonly rows: number;
   /** Whether these are the last rows within the limit. */
   readonly isLast: boolean;
-  /** With the last rows: where the range goes on after them. Null at its end. */
+  /** In the last batch, the key at which the range continues beyond the limit. Null if the range ends there. */
   readonly rest: Key | null;
 }
 
@@ -62,7 +62,7 @@ class Window {
       if (bytes > 0 && this.rows.heldBytes > bytesMax && query.limit > 1) throw new TooLarge();
     });
     this.page = read(query, this.rows);
-    // It is awaited later, or never if the client does not read.
+    // The promise is awaited later, or never if the client does not read.
     this.page.catch(() => {});
   }
 }
@@ -82,7 +82,7 @@ export class ReadAhead {
   /** The last key of `#last`. */
   #lastKey: Key | null = null;
   #isClosed = false;
-  /** Lowered when rows turn out to be large, and raised again with each window that fits. */
+  /** The most rows in a window. It is lowered when rows turn out to be large, and raised again with each window that fits. */
   #sizeMax = Number.POSITIVE_INFINITY;
 
   /** `onHeld` is called with each change of the memory that is held for rows. */
@@ -100,8 +100,8 @@ export class ReadAhead {
   }
 
   /**
-   * Takes the next `rowsMax` rows, or fewer at the end. Once they are many, about `aheadBytes` are read together, and as many
-   * again while the client receives them.
+   * Resolves with the next `rowsMax` rows, or fewer at the end. Once the batches are large, about `aheadBytes` are read together,
+   * and as many again while the client receives them.
    */
   async take(rowsMax: number, aheadBytes: number): Promise<Batch | RevisionError> {
     const bytesMax = Math.max(WINDOW_BYTES_MIN, 2 * aheadBytes);
@@ -150,7 +150,9 @@ export class ReadAhead {
     this.#following = null;
   }
 
-  /** Frees the memory and the revision, for a client that does not read. What it has not taken is read again when it goes on. */
+  /**
+   * Frees the memory and the revision while the client does not read. Rows that were not taken are read again when it continues.
+   */
   release(): void {
     if (this.#lastKey !== null) this.#from = successor(this.#lastKey);
     this.#current?.rows.release();
@@ -177,7 +179,7 @@ export class ReadAhead {
     return new Window(query, before, bytesMax, this.#read, this.#onHeld);
   }
 
-  /** Reads fewer rows together if they are too large. */
+  /** Resolves with the result of the current window's read. If its rows are too large, retries with fewer rows. */
   async #load(): Promise<RangeSummary | RevisionError> {
     for (;;) {
       const window = this.#current as Window;

@@ -49,7 +49,10 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
     else void this.#compare();
   }
 
-  /** Replies before it returns, unless it needs the disk. Entries are applied meanwhile, so it reads at one pinned revision. */
+  /**
+   * Evaluates the comparisons and replies, synchronously unless the disk is needed. All reads use one pinned revision, because
+   * entries are applied while the disk is read.
+   */
   async #compare(): Promise<void> {
     const { context, call } = this;
     const { machine } = context;

@@ -3,8 +3,7 @@
 const MESSAGE_BYTES_MIN = 16 * 1024;
 const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * A client that reads nothing for this long loses its reply if others wait for the memory. As long as the timeout of a
- * ping.
+ * A client that reads nothing for this long loses its reply if other ranges wait for the memory. This equals the ping timeout.
  */
 const STALL_MS = 20_000;
 
@@ -41,7 +40,10 @@ export class ResponseBudget {
     return this.#bytes;
   }
 
-  /** A response may start while this is positive. Once started, it may exceed the limit, or it would wait for itself. */
+  /**
+   * A response may start while this is positive. A started response may exceed the limit, because it would otherwise wait for
+   * itself.
+   */
   get freeBytes(): number {
     return this.#bytesMax - this.#bytes;
   }
@@ -58,7 +60,10 @@ export class ResponseBudget {
     return Math.max(0, Math.min(AHEAD_BYTES_MAX, free / 4));
   }
 
-  /** Calls back once, in turn, when a response may start. It must `take` its bytes at once, or all that wait would start. */
+  /**
+   * Calls back once, in turn, when a response may start. The callback must `take` its bytes at once, or else all waiting
+   * responses would start.
+   */
   onRoom(callback: () => void): void {
     this.#waiting.push(callback);
     this.#timer ??= setInterval(() => this.#abortStalled(), this.#stallMs / 4);
@@ -84,7 +89,7 @@ export class ResponseBudget {
     this.#timer = null;
   }
 
-  /** The reply is complete. Until `removeOutgoing`, its client decides how long it occupies memory. */
+  /** Registers a complete reply. Until `removeOutgoing`, its client decides how long it occupies memory. */
   addOutgoing(reply: OutgoingReply): void {
     this.#outgoing.add(reply);
   }

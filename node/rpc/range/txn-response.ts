@@ -1,6 +1,6 @@
 /**
- * Encodes the responses of puts, deletions and transactions. The state machine returns references to rows and previous values;
- * only the member with the client reads them.
+ * Encodes the responses of puts, deletions, and transactions. The state machine returns only references to rows and previous
+ * values, so that only the member that answers the client has to read them.
  */
 import type { ApiError } from "../../../src/api/api-errors.ts";
 import { QuorateError } from "../../../src/base/errors.ts";
@@ -30,7 +30,7 @@ import { toQuery } from "./range.ts";
 type Loaded = RangeRows | readonly Uint8Array[];
 type LoadedMap = ReadonlyMap<OpReply, Loaded>;
 
-/** A connection on which more is queued is closed, with all other calls on it. */
+/** The largest reply. A connection with more queued data would be closed, together with all its other calls. */
 const REPLY_BYTES_MAX = 512 * 1024 * 1024;
 
 /** Reads of one call that run at a time. More would fill the memory before the reply is known to be too large. */
@@ -56,7 +56,10 @@ const TOO_LARGE = `the reply of the transaction is larger than ${REPLY_BYTES_MAX
 /** Field tags: number * 8 + wire type. */
 const TAG = { succeeded: 16, responses: 26, range: 10, put: 18, deleteRange: 26, txn: 34 } as const;
 
-/** Reads the rows of `op`, replies, and calls `release`. After an asynchronous read, an error of `check` is sent instead. */
+/**
+ * Reads the rows of `op`, replies, and calls `release`. If the read was asynchronous and `check` then returns an error, that
+ * error is sent instead.
+ */
 export function replyOp(
   context: KvContext,
   call: UnaryCall,
@@ -104,7 +107,10 @@ function leavesOf(op: OpReply): readonly OpReply[] {
   return responses.some(({ kind }) => kind === "txn") ? responses.flatMap(leavesOf) : responses;
 }
 
-/** Reads the rows of `ops`, from `from` on, into `loaded`. Returns null if all of them were in memory. */
+/**
+ * Reads the rows of `ops`, from the index `from` on, into `loaded`. Returns null if all rows were in memory, and otherwise a
+ * promise.
+ */
 function load(
   store: Store,
   ops: readonly OpReply[],
@@ -126,13 +132,15 @@ function load(
   return waiting.length === 0 ? null : Promise.all(waiting).then(() => undefined);
 }
 
-/** Never throws, since other reads are running: its failure is reported together with theirs. */
+/**
+ * Reads like `read`, but rejects instead of throwing, so that its failure is reported together with those of the running reads.
+ */
 async function readLater(store: Store, op: OpReply, loaded: Rows): Promise<void> {
   const rows = await read(store, op);
   if (rows !== null) loaded.add(op, rows);
 }
 
-/** Null if the reply to `op` has no rows. */
+/** Returns the rows or previous values for the reply to `op`, or null if the reply has none. */
 function read(store: Store, op: OpReply): Loaded | Promise<Loaded> | null {
   switch (op.kind) {
     case "range":

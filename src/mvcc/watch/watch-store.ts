@@ -32,14 +32,17 @@ export const STREAM_BYTES_MAX: number = 1024 * 1024;
 const CONNECTION_BYTES = 8 * 1024 * 1024;
 const BUSY_STREAM_BYTES_MAX = 64 * 1024;
 const NOTIFY_JITTER = 0.1;
-/** About 10 ms of work. Others wait for the next tick, since a stream can have a hundred thousand watchers. */
+/**
+ * The most progress notifications per tick, which take about 10 ms. The others wait, since a stream can have a hundred thousand
+ * watchers.
+ */
 const NOTIFIED_PER_TICK = 5_000;
 const NO_EVENTS: readonly Uint8Array[] = [];
-/** From this number of watchers on, a key or range is a crowd, which rests between two deliveries. */
+/** A key or range with at least this many watchers is a crowd. A crowd rests between two deliveries. */
 const CROWD_WATCHERS = 1_000;
-/** The rest for each response that was delivered. A client on two cores needs about as long for one. */
+/** How long a crowd rests for each response that was delivered. A client on two cores needs about this long to handle one. */
 const REST_MS_PER_RESPONSE = 0.005;
-/** As long as etcd leaves slow watchers without events. */
+/** The longest rest. etcd leaves slow watchers without events for just as long. */
 const REST_MS_MAX = 100;
 
 export interface WatchStoreOptions {
@@ -80,7 +83,7 @@ export class WatchStore {
   readonly #synced = new WatcherGroup();
   readonly #streams = new Set<WatchStream>();
   readonly #catchUp: CatchUp;
-  /** Watchers with pending events, ordered by the first of these. */
+  /** Watchers with pending events, ordered by their first pending event. */
   readonly #dirty: Watcher[] = [];
   /** Holds the pending events. */
   readonly #memory = new EventMemory();
@@ -140,7 +143,10 @@ export class WatchStore {
     return synced ? 0 : Math.max(0, this.#revision + 1 - minRevision);
   }
 
-  /** Finds the watcher that begins furthest after the next revision, and by how many revisions. Null if no watcher does. */
+  /**
+   * Returns the watcher that starts furthest beyond the next revision, and by how many revisions. Returns null if no watcher
+   * does.
+   */
   furthestAhead(): { readonly watcher: Watcher; readonly revisions: number } | null {
     if (this.#furthest?.closed) {
       this.#furthest = null;
@@ -167,7 +173,10 @@ export class WatchStore {
     return this.#memory.hasUnread;
   }
 
-  /** Visits all streams, and all watchers if some are unsynced. Only for metrics. */
+  /**
+   * Returns the backlog. This visits all streams, and all watchers if some are unsynced, so only metrics and the recorder call
+   * it.
+   */
   backlog(): WatchBacklog {
     let pendingEvents = 0;
     let queuedBytes = 0;
@@ -200,7 +209,10 @@ export class WatchStore {
     this.#streams.delete(stream);
   }
 
-  /** The caller checks permissions before, and limits the requests of clients that do not read their responses. */
+  /**
+   * Creates a watcher. The caller must check permissions first, and limit the requests of clients that do not read their
+   * responses.
+   */
   create(stream: WatchStream, request: WatchRequest): WatchCreateOutcome {
     assert(!stream.closed, "a closed stream creates no watcher");
     if (request.startRevision < 0) return { kind: "compacted" };
@@ -232,7 +244,7 @@ export class WatchStore {
     stream.nextId = nextId;
     for (const request of requests) {
       const watcher = new Watcher(stream, request.watchId, request);
-      // The client has not asked for the revision in the request. It has received everything before that one.
+      // The start revision comes from `handOver`, not from the client. The client has received everything before that revision.
       watcher.resumeRevision = 0;
       watcher.progressRevision--;
       this.#add(watcher);
@@ -261,7 +273,7 @@ export class WatchStore {
 
   /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */
   requestProgress(stream: WatchStream): void {
-    // Quiet watches ask all the time. That must not end the rest of a crowd.
+    // Events are flushed only if this stream has some. Quiet watches ask all the time, which must not cut a crowd's rest short.
     for (const { pending } of stream.watchers.values()) if (pending !== null) this.#flushAll();
     if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
     for (const watcher of stream.watchers.values()) if (!this.#hasAll(watcher)) return;
@@ -269,8 +281,8 @@ export class WatchStore {
   }
 
   /**
-   * Whether a client could resume all watchers of the stream elsewhere. If so, it sends the progress notifications. With
-   * `notifiesAll`, the watchers that have not asked for them get one too.
+   * Returns whether a client could resume all watchers of the stream on another member. If so, sends the progress notifications
+   * that the client needs for that. With `notifiesAll`, watchers that have not asked for notifications get one too.
    */
   prepareToResume(stream: WatchStream, compactRevision: number, notifiesAll = false): boolean {
     this.#flushAll();
@@ -383,7 +395,10 @@ export class WatchStore {
     }
   }
 
-  /** Also delivers the events of crowds that rest, because a response without events must not overtake them (watch-4). */
+  /**
+   * Like `flush`, but also delivers the events of resting crowds, because a response without events must not overtake them
+   * (watch-4).
+   */
   #flushAll(): void {
     this.#readPending();
     this.#deliverPending(this.#dirty);
@@ -512,7 +527,7 @@ export class WatchStore {
   /**
    * Whether the stream has reached its limit. If so, its watchers continue when half of its data is sent. If the connection has
    * backpressure from streams that the client does not read, a stream without unsent data still gets one response at a time,
-   * because the client reads that one.
+   * because the client does read that stream.
    */
   #isOverLimit(stream: WatchStream): boolean {
     if (stream.blocked) return true;
@@ -527,7 +542,10 @@ export class WatchStore {
     return true;
   }
 
-  /** Whether the events of a turn exceed the limit of the stream. Then they are read again from the history, in smaller parts. */
+  /**
+   * Whether a turn's events exceed the stream's limit on a busy connection. They are then read again from the history, in smaller
+   * parts.
+   */
   #isTooMuch({ stream }: Watcher, events: readonly Uint8Array[]): boolean {
     if (events.length === 1 || stream.sink.connectionQueuedBytes < CONNECTION_BYTES) return false;
     let bytes = 0;

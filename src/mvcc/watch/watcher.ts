@@ -1,7 +1,10 @@
 /** Watchers, the streams to which they belong, and their responses. */
 import type { Key } from "../../base/bytes.ts";
 
-/** Clients may choose any 64 bits. It is a bigint only if it is not a safe integer, since each event's response has it. */
+/**
+ * Clients may choose any 64-bit ID. An ID is a bigint only if it is not a safe integer, because every response with events
+ * carries it.
+ */
 export type WatchId = number | bigint;
 
 export function toWatchId(wire: bigint): WatchId {
@@ -82,24 +85,24 @@ export class Watcher {
   readonly noPut: boolean;
   readonly noDelete: boolean;
   readonly fragment: boolean;
-  /** The lowest revision that it still needs. Not updated while it is synced. */
+  /** The lowest revision that the watcher still needs. Not updated while the watcher is synced. */
   minRevision: number;
-  /** Whether the write path feeds it. Then all its events up to now are delivered or in `pending`. */
+  /** Whether the write path feeds the watcher. If so, all its events up to now are delivered or in `pending`. */
   synced = false;
   closed = false;
-  /** Its position in its `WatcherSet`. */
+  /** The watcher's position in its `WatcherSet`. */
   position = -1;
   /** Events of this turn that are not delivered yet; null if there are none. */
   pending: Uint8Array[] | null = null;
   /** Revision of the first pending event. */
   pendingFrom = 0;
-  /** Whether it becomes unsynced at the end of this write, and gets no further events until then. */
+  /** Whether the watcher becomes unsynced at the end of this write, and gets no further events until then. */
   fallsBehind = false;
-  /** A client that resumes it begins at this revision or later, and gets no event twice. 0 if that is not certain. */
+  /** A client that resumes the watcher begins at this revision or later, and gets no event twice. 0 if that is not certain. */
   resumeRevision: number;
-  /** It gets progress notifications from this revision on. */
+  /** The watcher gets progress notifications from this revision on. */
   progressRevision: number;
-  /** Whether it got no events since the last progress notification was due. */
+  /** Whether the watcher has had no events since the last progress notification was due. */
   idle = false;
 
   constructor(stream: WatchStream, id: WatchId, request: WatchRequest) {
@@ -141,7 +144,7 @@ export class Watcher {
 export class WatchStream {
   readonly sink: WatchSink;
   readonly watchers: Map<WatchId, Watcher> = new Map();
-  /** Whether it has too much unsent data. Its watchers continue from history when that is sent. */
+  /** Whether the stream has too much unsent data. Its watchers continue from the history once that data is sent. */
   blocked = false;
   closed = false;
   /** Unsynced watchers that wait until the stream is no longer blocked. */

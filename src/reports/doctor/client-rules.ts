@@ -7,7 +7,10 @@ import type { Evidence } from "./evidence.ts";
 import { type Fault, joined, now, periodOf, runsOf, sum } from "./fault.ts";
 import { clientText, counted, list } from "./words.ts";
 
-/** A healthy client fails in bursts, as when its token expires or a compaction ends its watches. Then it recovers. */
+/**
+ * A client counts as failing only if it keeps failing. A healthy client fails in bursts and then recovers, as when its token
+ * expires or a compaction ends its watches.
+ */
 const KEEPS_FAILING = { calls: 5, forMs: 20_000, pauseMsMax: 60_000 };
 const LONG_LOCK_WAIT_MS = 30_000;
 
@@ -19,7 +22,10 @@ export function lockFaults(evidence: Evidence): Fault[] {
   return [{ ...now(evidence, waitMs), ...fault, cause }];
 }
 
-/** Has a fault without a severity for each failure that does not last. The summary lists the latest of those. */
+/**
+ * Returns a fault for each series of failed calls of a client. A series that does not last has no severity, and the summary lists
+ * only the latest of those.
+ */
 export function clientFaults(evidence: Evidence): Fault[] {
   const failures = evidence.events
     .filter(({ kind, cause }) => kind === "failedCalls" && !isServerError(cause))

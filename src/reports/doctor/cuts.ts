@@ -1,12 +1,12 @@
 /**
- * Turns the members' records of unreachable peers into cuts. At any moment, the working links divide the members into groups, and
- * a member that is alone in its group is cut off. The other links that are down form one more cut, which has no member. If no
- * link works at all, no member is to blame either.
+ * Turns the members' records of unreachable peers into cuts. At any moment, the working links divide the members into groups. A
+ * member that is alone in its group is cut off. The other links that are down form one more cut, which names no member. If no
+ * link works at all, the cut names no member either.
  */
 import { assertDefined } from "../../base/assert.ts";
 import { joined, type Period, runsOf } from "./fault.ts";
 
-/** A long condition is recorded in several episodes, each of which begins at the next look. */
+/** A long condition is recorded in several episodes. Each begins at the member's next check, so this gap is no interruption. */
 export const EPISODE_GAP_MS = 2_000;
 
 /** A period in which `observer` had trouble with `peer`. */
@@ -29,11 +29,13 @@ export interface Cut extends DatedPeriod {
   readonly member: string | null;
   /** Whether the links that still worked left the members in several groups. */
   readonly isSplit: boolean;
-  /** All records of the outages of its links, which may have begun before the cut and may have outlasted it. */
+  /** All records of the outages of the cut's links. These outages may have begun before the cut, and may have outlasted it. */
   readonly spells: readonly Spell[];
 }
 
-/** A period in which one link was down without interruption, as either end saw it. The period is infinite where it is open. */
+/**
+ * A period in which one link was down without interruption, as either end saw it. An unknown start or an open end is infinite.
+ */
 interface Outage extends Period {
   readonly ends: readonly string[];
   readonly spells: readonly Spell[];
@@ -64,7 +66,7 @@ export function cutsOf(spells: readonly Spell[], members: readonly string[]): Cu
   return cuts.filter(({ isUndated, isOngoing }) => isOngoing || !isUndated);
 }
 
-/** The cuts of one moment. A cut keeps its key for as long as it lasts. */
+/** Returns the cuts of one moment, each under a key that stays the same for as long as the cut lasts. */
 function cutsAt(
   fromMs: number,
   down: readonly Outage[],

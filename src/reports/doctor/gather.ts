@@ -16,21 +16,21 @@ import type { Alarm, Evidence, Growth, MemberEvidence, Readings, Status } from "
 import { compareHashes, type DepthOptions } from "./hashes.ts";
 import { memberIdOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics.ts";
 
-/** A cause may end this long before its last effect does. */
+/** Events are read from this long before the requested time, because a cause may end this long before its last effect does. */
 const CAUSES_BEFORE_MS = 60_000;
-/** A younger link has had only a few round trips, and those while a member was starting. */
+/** The round trips of a younger link are ignored. It has had only a few, and they were measured while a member was starting. */
 const YOUNG_LINK_MS = 10_000;
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)|alarm:\s*(CORRUPT)/;
 
 export interface GatherOptions extends DepthOptions {
   readonly sinceUnixMs: number;
-  /** Those of the client. They are needed to read the metrics of etcd and of older releases. */
+  /** The client's TLS options. They are needed to read the metrics of etcd and of older releases. */
   readonly tls?: TlsOptions | undefined;
 }
 
 export interface Gathered extends Report {
   readonly evidence: Evidence;
-  /** It has prefixes, which the evidence must not. Null if no member counts the writes. */
+  /** Kept apart from the evidence, which must not contain key prefixes. Null if no member counts the writes. */
   readonly writers: WritersReport | null;
 }
 
@@ -99,7 +99,10 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   return { evidence, writers, gaps: [...gaps, ...(writers?.gaps ?? [])] };
 }
 
-/** Asks only the members that count the writes. The others have their gap already. */
+/**
+ * Returns the report on writers from the members that count writes, or null if none does. The other members already have a gap in
+ * the report.
+ */
 async function readCounted(
   client: Client,
   survey: Survey,
@@ -117,7 +120,10 @@ function growthOf({ fullInMs, limits, gaps }: WritersReport): Growth {
   return { isComplete: gaps.length === 0, fullInMs, limits: uses };
 }
 
-/** A password is checked by a quorum, and every call needs a user then. `/metrics` needs none. */
+/**
+ * Gathers the evidence from `/metrics`, which needs no user. With authentication, every call needs a user, and checking a
+ * password needs a quorum.
+ */
 async function gatherWithoutLogin(
   client: Client,
   options: GatherOptions,
@@ -209,7 +215,10 @@ function clockOf(vitals: ShownVitals): NonNullable<Readings["clock"]> {
   return { aheadMs: vitals.unixMs - vitals.askedUnixMs - errorMs, errorMs };
 }
 
-/** Undoes each member's present offset, less the jumps of its clock since the event. Causes and effects then meet. */
+/**
+ * Returns the events with their times converted to the caller's clock, so that causes and effects on different members line up.
+ * Each time is corrected by its member's present offset, less the jumps of that member's clock since the event.
+ */
 export function byCallersClock(
   events: readonly ShownEvent[],
   vitals: readonly ShownVitals[],
@@ -235,7 +244,7 @@ export function byCallersClock(
   return corrected.toReversed().toSorted((a, b) => a.unixMs - b.unixMs);
 }
 
-/** Listing the alarms needs a quorum, but each member also has them in its status. */
+/** Returns the alarms in the status of the most up-to-date member. Listing the alarms directly would need a quorum. */
 function alarmsOf({ reached }: Survey, names: ReadonlyMap<string, string>): Alarm[] {
   const [newest] = reached
     .filter(({ status }) => !status.errors.some(isSidelined))

@@ -4,7 +4,7 @@ import { MEMBER_STATES, toMemberState } from "../../api/member-states.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, type FaultKind, involves, now } from "./fault.ts";
 
-/** The faults that explain each impairment. The first is reported if none was found. */
+/** The faults that can explain each impairment. If none of them was found, a fault of the first kind is reported. */
 const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> = {
   process: ["stalled", "paused", "throttled", "memory"],
   disk: ["slowDisk", "stuck"],
@@ -12,7 +12,7 @@ const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> 
   leaderLink: ["slowNetwork", "partition", "behind"],
 };
 
-/** Members of 0.2.0 report no state, and steer their clients. */
+/** Returns the text about the effect of an impaired member's state. Members of 0.2.0 report no state, and steer their clients. */
 function effectOf(state: string): string {
   const { calls } = MEMBER_STATES[toMemberState(state) ?? "slow"];
   const clients = calls === "forward" ? "forwards calls" : "sends clients";

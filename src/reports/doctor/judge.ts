@@ -19,18 +19,21 @@ import { counted, list } from "./words.ts";
 
 /** Repetitions of a fault with shorter pauses between them are one finding. */
 const REPETITION_MS = 600_000;
-/** Of one kind, about the same member or links. */
+/** The most findings of one kind about the same member or links. */
 const FINDINGS_MAX = 5;
-/** A few calls fail at every restart, and for clients with short timeouts. */
+/** Fewer failed calls are ignored. A few calls fail at every restart, and for clients with short timeouts. */
 const FAILED_CALLS = 20;
-/** A heavy caller is to blame if slow calls are at least so many, and this share of its own. */
+/**
+ * A heavy caller is to blame if at least this many calls were slow, and at least `SLOW_CALLS_SHARE` of the number of its own
+ * calls.
+ */
 const SLOW_CALLS = 20;
 const SLOW_CALLS_SHARE = 0.1;
-/** The summary lists these as evidence if they are too few for a finding. */
+/** The summary lists faults of these kinds as evidence if too few calls failed for a finding. */
 const FAILURES: readonly FaultKind[] = ["failedCalls", "failingClient"];
 const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 
-/** Among what lasts, these are usually caused by something else. The most general come last. */
+/** Ongoing faults of these kinds are usually caused by something else. The most general kinds come last. */
 const SYMPTOMS: readonly FaultKind[] = [
   "stuck",
   "stalled",
@@ -43,12 +46,14 @@ const SYMPTOMS: readonly FaultKind[] = [
   "slowCalls",
   "failedCalls",
 ];
-/** These come before the other causes: each explains some of them, such as members that are down or disks that seem slow. */
+/**
+ * These kinds are listed before other causes, because each explains some of those, such as a member that is down or a slow disk.
+ */
 const ROOTS: readonly FaultKind[] = ["noQuorum", "differs", "throttled", "memory", "paused"];
 
 interface Ranked {
   readonly finding: Finding;
-  /** Causes have a lower one than their symptoms. */
+  /** A cause has a lower depth than its symptoms. */
   readonly depth: number;
 }
 
@@ -113,12 +118,12 @@ function countOf({ harms }: Pick<Incident, "harms">, kind: string): number {
   return sum(harms, (event) => (event.kind === kind ? Math.max(1, event.count) : 0));
 }
 
-/** What followed a fault makes it graver. */
+/** Returns the incident's severity, raised by its consequences: ended leases, elections, and failed or slow calls. */
 function severityOf(incident: Incident): Incident["severity"] {
   const { kind, severity, elections, weight = 0 } = incident;
   const hasFailed = countOf(incident, "failedCalls") >= FAILED_CALLS;
   if (countOf(incident, "leaseEnded") > 0) return "problem";
-  // Someone meant to restart it.
+  // A clean restart was intended, so it matters only if it caused an election and failed calls.
   if (kind === "restarted") return hasFailed && elections.length > 0 ? "warning" : null;
   if (elections.length > 0 && (kind !== "election" || hasFailed)) return "problem";
   if (hasFailed) return severity === null ? "warning" : "problem";
@@ -129,7 +134,7 @@ function severityOf(incident: Incident): Incident["severity"] {
   return severity ?? (hasSlowed ? "warning" : null);
 }
 
-/** A run is described by its gravest incident. While it lasts, that is one of those that do. */
+/** Returns the finding for a run of incidents. The gravest incident describes the run, and ongoing incidents take precedence. */
 function rankedOf(run: readonly Incident[]): Ranked {
   const gravityOf = ({ severity }: Incident): number => GRAVITY[severity ?? "ok"];
   const [gravest] = run.toSorted(
@@ -161,10 +166,13 @@ function findingOf(run: readonly Incident[], told: Incident): Finding {
   };
 }
 
-/** What was observed. What such a fault usually does is only said while it lasts, or if nothing was observed. */
+/**
+ * Returns the text about the observed effects. The `usual` effect is added only while the fault lasts, or if nothing was
+ * observed.
+ */
 function effectOf(run: readonly Incident[], usual: string, isOngoing: boolean): string {
   const all = { harms: run.flatMap(({ harms }) => harms) };
-  // The cause of a finding about calls has their number already.
+  // A finding about calls already has their number in its cause.
   const others = (calls: FaultKind): number => (run[0]?.kind === calls ? 0 : countOf(all, calls));
   const counts = [
     [others("failedCalls"), "call", "failed"],

@@ -15,11 +15,13 @@ import { counted, list } from "./words.ts";
 const CUT_MS = 2_000;
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;
-/** For the fastest of the recent round trips. Load does not raise that one. */
+/** The threshold for the fastest of the recent round trips, which load does not raise. */
 const SLOW_TRIP_MS = 20;
-/** For the mean of an episode, which load does raise. */
+/** The threshold for the mean round trip of an episode, which load does raise. */
 const SLOW_EPISODE = { meanMs: 150, trips: 5 };
-/** If all links are slow, the members are probably in distant sites on purpose. As for the alert. */
+/**
+ * If all links are slow but faster than this, the members are probably in distant sites on purpose. The alert has the same limit.
+ */
 const DISTANT_TRIP_MS = 150;
 
 /** By the cause of the event `peerUnreachable`. */
@@ -41,14 +43,14 @@ export const LINK_CAUSES = {
     remedy: "Check the host names in the peer URLs, and their DNS records.",
   },
 } as const;
-/** For a link with any other cause that has a reason. */
+/** The texts for a link whose event has a reason, and any cause other than "rejecting". */
 const CERTIFICATE = {
   what: "the peer's certificate was rejected",
   remedy:
     "Replace a certificate that is rejected, or correct --peer-trusted-ca-file (docs/tls.md).",
 };
 
-/** `faults` are those of the members themselves. */
+/** Returns the faults of the links. `faults` are the faults of the members themselves, which may explain a link's trouble. */
 export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[] {
   const names = evidence.members.map(({ name }) => name);
   const isMember = ({ peer }: Spell): boolean => names.includes(peer);
@@ -82,7 +84,7 @@ function explainsCut(fault: Fault, spell: Spell): boolean {
   if (!ENDED.has(fault.kind) && (fault.worstMs ?? 0) < CUT_MS) return false;
   if (fault.kind === "down") return spell.isOngoing || spell.untilMs > fault.fromMs;
 
-  // However long it took until the member had opened its port.
+  // A restart explains refused connections for however long the member took to open its port.
   if (ENDED.has(fault.kind) && spell.cause === "gone") return overlaps(fault, spell, CUT_MS);
   return spell.fromMs >= fault.fromMs - CUT_MS && spell.untilMs <= fault.untilMs + RECONNECT_MS;
 }
@@ -108,7 +110,7 @@ function recorded(evidence: Evidence, kind: string): (Spell & { readonly count: 
 }
 
 function cutSpells(evidence: Evidence): Spell[] {
-  // A member with vitals has also recorded it.
+  // Only members without vitals are needed here. The others have recorded their lost links as events.
   const present = evidence.members.flatMap(({ name: observer, readings, vitals }) =>
     (vitals === null ? (readings?.links ?? []) : [])
       .filter(({ isConnected }) => !isConnected)
@@ -134,7 +136,8 @@ function slowSpells(evidence: Evidence): Spell[] {
   const episodes = recorded(evidence, "slowPeer").filter(
     ({ count, tripMs }) => count >= SLOW_EPISODE.trips && tripMs >= SLOW_EPISODE.meanMs,
   );
-  // On a busy machine, far shorter round trips keep an episode open, while its mean is still that of the fault.
+  // On a busy machine, far shorter round trips keep an episode open, while its mean still reflects the fault. So an episode
+  // counts as ongoing only if the current median is slow too.
   const isStillSlow = ({ observer, peer }: Spell): boolean => {
     const { vitals } = evidence.members.find(({ name }) => name === observer) ?? {};
     const medianMicros = vitals?.peers.find(({ name }) => name === peer)?.roundTripMicros ?? 0;
@@ -186,7 +189,7 @@ interface CutRecord {
   readonly remedy: string;
 }
 
-/** Has a record for each direction of a link and each cause, such as "m0 to m1: no answer (39 s)". */
+/** Returns a record for each direction of a link and each cause, such as "m0 to m1: no answer (39 s)". */
 function linkRecords(cut: Cut): CutRecord[] {
   const recordOf = ({ observer, peer, cause, reason }: Spell): CutRecord => {
     const plain = Object.entries(LINK_CAUSES).find(([name]) => name === cause)?.[1];
@@ -219,7 +222,10 @@ function endsOf(spells: readonly Spell[]): string[] {
   return [...new Set(spells.flatMap(({ observer, peer }) => [observer, peer]))];
 }
 
-/** The one peer of the run, if it has no record that would tell a restart from a cut. */
+/**
+ * Returns the peer that all spells of the run are about, if that peer keeps no record that could tell a restart from a cut.
+ * Returns null otherwise.
+ */
 function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | null {
   const found = members.find(
     ({ name, vitals }) => vitals === null && run.every(({ peer }) => peer === name),
@@ -228,7 +234,7 @@ function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | 
 }
 
 function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
-  // Links that have recovered say nothing about whose fault the others are.
+  // Links that have recovered say nothing about which member is to blame for the links that are still slow.
   const lasting = run.filter(({ isOngoing }) => isOngoing);
   const spells = lasting.length > 0 ? lasting : run;
   const ends = endsOf(spells);

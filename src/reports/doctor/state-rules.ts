@@ -10,19 +10,23 @@ import { LINK_CAUSES } from "./link-rules.ts";
 import { clientText, counted, list } from "./words.ts";
 
 const CLOCK_MS = 1_000;
-/** As for the alert. Certificates that live only a day are common, so it is a problem only in the last hour. */
+/**
+ * The alert has the same threshold. Certificates that last only a day are common, so expiry is a problem only in the last hour.
+ */
 const CERTIFICATE_WARNING_MS = 7 * 86_400_000;
 const CERTIFICATE_PROBLEM_MS = 3_600_000;
 /** More than a busy cluster commits between the answers of two members. */
 const BEHIND_ENTRIES = 20_000;
-/** As for the alert. The leader counts them at one moment. */
+/**
+ * The alert has the same threshold. It can be lower than `BEHIND_ENTRIES`, because the leader counts these entries at one moment.
+ */
 const UNACKNOWLEDGED_ENTRIES = 5_000;
-/** Minimum sample size for the usual time of a write. A start makes a few, which may be slow on any disk. */
+/** The fewest writes from which the usual write time is judged. A start makes a few writes, which may be slow on any disk. */
 export const WRITES_MIN = 12;
-/** Of the limits on connections and open files, as for the alert. */
+/** The share of the limits on connections and open files at which a member is crowded. The alert has the same threshold. */
 const CROWDED_SHARE = 0.8;
 const HANGING_WRITE_MS = 5_000;
-/** etcd counts leader changes without their times. So many in a day are not those of a rollout. */
+/** etcd counts leader changes without recording their times. A rollout does not explain this many in a day. */
 const LEADER_CHANGES_PER_DAY = 4;
 
 const TWO_CLUSTERS =
@@ -314,7 +318,7 @@ function differences(evidence: Evidence): Fault[] {
 }
 
 interface Clock {
-  /** Null for the caller's. */
+  /** The member's name; null for the caller's clock. */
   readonly name: string | null;
   readonly aheadMs: number;
   readonly errorMs: number;
@@ -333,11 +337,11 @@ function agree(a: Clock, b: Clock): boolean {
   return Math.abs(a.aheadMs - b.aheadMs) <= CLOCK_MS + a.errorMs + b.errorMs;
 }
 
-/** The clock that most others agree with. The caller's has a vote too, and decides a tie. */
+/** Returns the clock that most other clocks agree with. The caller's clock has a vote too, and decides a tie. */
 function rightClock(evidence: Evidence): Clock {
   const all = clocksOf(evidence);
   const votes = (clock: Clock): number => all.filter((other) => agree(clock, other)).length;
-  // A slow answer agrees with every clock, and so must not be the measure.
+  // The clock of a member that answered slowly agrees with every other clock, so it must not be the reference.
   const exact = all.filter(({ errorMs }) => errorMs <= CLOCK_MS);
   return exact.reduce((best, clock) => (votes(clock) > votes(best) ? clock : best));
 }
@@ -356,7 +360,7 @@ function clocks(evidence: Evidence): Fault[] {
     });
 }
 
-/** Only if no member keeps a record of events, which would say when and why. */
+/** Finds frequent leader changes in the metrics, but only if no member records events. Events would say when and why. */
 function leaderChanges(evidence: Evidence): Fault[] {
   if (evidence.members.some(({ vitals }) => vitals !== null)) return [];
   const frequent = evidence.members.flatMap(({ name, readings }) => {

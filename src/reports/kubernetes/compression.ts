@@ -13,7 +13,10 @@ const [STORED, DEFLATED] = [0, 1];
 /** The size has at most this many digits of seven bits, which limits an object to 2 MiB. */
 const SIZE_DIGITS_MAX = 3;
 
-/** Returns any other value as it is. Returns null for a frame that is damaged, or that has an unknown algorithm. */
+/**
+ * Returns the content of a compressed frame, or the value itself if it is not such a frame. Returns null for a frame that is
+ * damaged, or that has an unknown algorithm.
+ */
 export function uncompressed(value: Uint8Array): Buffer | null {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
   if (bytes.length < BODY_AT || bytes.toString("latin1", 0, MAGIC.length) !== MAGIC) return bytes;
