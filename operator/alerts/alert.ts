@@ -1,27 +1,27 @@
-/** Declares an alert about members. `alerts.ts` has the list. */
+/** Declares the types that describe an alert about members. `alerts.ts` has the list of alerts. */
 
 /** Selects the members of every cluster. The job of a PodMonitor is called NAMESPACE/NAME. */
 export const MEMBERS = 'job=~".*(etcd|quorate).*|.+/.+"';
 
 /** What the operator knows about a cluster, and Prometheus does not. */
 export interface MonitoredCluster {
-  /** Selects its members. */
+  /** The label matchers that select the cluster's members. */
   readonly pods: string;
   readonly replicas: number;
-  /** Whether the operator's own PodMonitor selects them. */
+  /** Whether the operator's own PodMonitor selects the members. */
   readonly hasPodMonitor: boolean;
 }
 
 export interface Rule {
-  /** A PromQL expression. It may span lines, which are indented alike. */
+  /** A PromQL expression. If the expression spans several lines, all lines start with the same indentation. */
   readonly expr: string;
-  /** For how long it must hold; absent if the alert fires at once. */
+  /** How long the expression must hold before the alert fires. Absent if the alert fires at once. */
   readonly for?: string;
   readonly summary: string;
 }
 
 interface NamedRule extends Rule {
-  /** Users route and silence alerts by this name, so a released one stays. */
+  /** The name of the alert. Users route and silence alerts by name, so a released name must not change. */
   readonly alert: string;
   readonly severity: "critical" | "warning";
 }
@@ -30,8 +30,8 @@ interface NamedRule extends Rule {
 interface GeneralAlert extends NamedRule {
   readonly description: string;
   /**
-   * Whether the PrometheusRule of each cluster has it too. With `true`, the cluster's pods take the place of `MEMBERS`.
-   * A function returns what differs there, or null if this cluster has no such alert.
+   * Whether the PrometheusRule of each cluster has this alert too. With `true`, the cluster's pods take the place of `MEMBERS`. A
+   * function returns the fields that differ in the cluster's rule, or null if the cluster does not get this alert.
    */
   readonly inCluster?: true | ((cluster: MonitoredCluster) => Partial<Rule> | null);
 }

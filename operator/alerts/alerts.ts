@@ -1,4 +1,4 @@
-/** The one list of alerts about members, and the rules that are made from it: for any Prometheus, and for one cluster. */
+/** Lists all alerts about members. From that list, builds the rules for any Prometheus and the rules for a single cluster. */
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
 import { MEMBER_ALERTS } from "./members.ts";
 import { REQUEST_ALERTS } from "./requests.ts";
@@ -10,7 +10,7 @@ const GROUPS: Readonly<Record<string, readonly Alert[]>> = {
   "quorate-resources": RESOURCE_ALERTS,
 };
 
-/** As in a rule file of Prometheus. */
+/** An alerting rule in the format of a Prometheus rule file. */
 export interface AlertingRule {
   readonly alert: string;
   readonly expr: string;
@@ -37,7 +37,10 @@ export function generalGroups(): RuleGroup[] {
   }));
 }
 
-/** Each fires once for the whole cluster. They have no descriptions, which advise flags and commands for other deployments. */
+/**
+ * Returns the rules for one cluster. Each rule fires once for the whole cluster. The rules have no descriptions, because the
+ * descriptions recommend flags and commands that are meant for deployments without the operator.
+ */
 export function clusterRules(cluster: MonitoredCluster): AlertingRule[] {
   return Object.values(GROUPS)
     .flat()

@@ -2,7 +2,7 @@
 import { CONTAINER } from "../cluster/model/names.ts";
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
 
-/** Whether each member answers its scrapes. Unlike other metrics, `up` also exists for targets that are no members. */
+/** Whether each member answers its scrapes. `up` needs its own selector, because targets other than members have it too. */
 const UP = `up{container="${CONTAINER}"} or up{job=~".*(etcd|quorate).*", job!="quorate-operator", container!="operator"}`;
 
 export const MEMBER_ALERTS: readonly Alert[] = [
@@ -195,12 +195,15 @@ export const MEMBER_ALERTS: readonly Alert[] = [
   },
 ];
 
-/** A sidecar that is scraped too says nothing about the member. */
+/** Returns the query for `up` of the cluster's members. The query leaves out sidecars, which say nothing about a member. */
 function upOf({ pods }: MonitoredCluster): string {
   return `up{${pods},container=~"${CONTAINER}|"}`;
 }
 
-/** A member whose pod is gone has no series, so this compares with the spec. A hibernating cluster has no pods. */
+/**
+ * Returns the rule that compares the number of answering members with the spec, because a member without a pod has no series.
+ * Returns null for a hibernating cluster, which has no pods.
+ */
 function missingMember(cluster: MonitoredCluster): Rule | null {
   if (cluster.replicas === 0) return null;
   const count = `sum(max by (pod) (${upOf(cluster)}))`;
@@ -213,7 +216,10 @@ function missingMember(cluster: MonitoredCluster): Rule | null {
   };
 }
 
-/** Only if a member has answered within a day: not while the cluster is created, nor if Prometheus may not scrape it. */
+/**
+ * Returns the rule that fires when no member answers, or null for a hibernating cluster. The rule requires that a member has
+ * answered within the last day. So the rule stays silent while the cluster is created, or if Prometheus may not scrape it.
+ */
 function noMember(cluster: MonitoredCluster): Rule | null {
   if (cluster.replicas === 0) return null;
   const up = upOf(cluster);

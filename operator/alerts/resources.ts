@@ -2,12 +2,12 @@
 import { SPACE_LOW } from "../cluster/model/space.ts";
 import { type Alert, MEMBERS } from "./alert.ts";
 
-/** Ends a description. */
+/** The last sentences of the descriptions of alerts about space. */
 const LARGEST_PREFIX =
   "{{ range printf \"topk(1, quorate_prefix_bytes{job=%q, prefix!='other'})\" $labels.job | query }}The largest prefix " +
   "is {{ .Labels.prefix }} with {{ .Value | humanize1024 }}B. {{ end }}'quorate ctl usage' shows what fills the store.";
 
-/** What counts toward the quota, in percent of it. For etcd and for earlier releases, that is the size of the files. */
+/** The percentage of the quota that is used. For etcd and for earlier releases, the size of the files counts as used. */
 const QUOTA_PERCENT = `
   100 * (last_over_time(quorate_store_quota_used_bytes{${MEMBERS}}[5m])
     or last_over_time(etcd_mvcc_db_total_size_in_bytes{${MEMBERS}}[5m]))

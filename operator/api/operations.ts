@@ -1,21 +1,21 @@
 /**
- * The operations of a cluster: the values of `status.operation.type`. While one makes progress, it is also the reason of `Ready`.
- * Journals store these names.
+ * Declares the operations of a cluster, which are the values of `status.operation.type`. While an operation makes progress, its
+ * name is also the reason of `Ready`. Journals store these names.
  */
 
 /** What decisions need to know about an operation that is under way. */
 type Trait =
-  /** It relies on the StatefulSet and the Secrets being what the journal says. */
+  /** The operation relies on the StatefulSet and the Secrets matching the journal. */
   | "disruptive"
-  /** It goes on without its leadership transfer after some attempts. */
+  /** The operation continues without its leadership transfer after several failed attempts. */
   | "transferIsOptional"
-  /** It starts or stops the whole cluster. No backup begins meanwhile, and it goes on in a frozen cluster. */
+  /** The operation starts or stops the whole cluster. No backup begins meanwhile. The operation also runs in a frozen cluster. */
   | "startsOrStops"
-  /** Other members vote afterwards, so that they may have a majority for one history. */
+  /** The operation changes the set of voters. The new set may have a majority for one history where the old set had none. */
   | "changesMembers"
-  /** The cluster has other data afterwards, and with them other passwords. */
+  /** The operation gives the cluster other data, which may contain other passwords. */
   | "replacesData"
-  /** It deletes the disks of other members at its end. The administrator has acknowledged their loss. */
+  /** The operation deletes the disks of the other members at its end. The administrator has acknowledged that loss. */
   | "discardsDisks";
 
 interface OperationRow {
@@ -103,12 +103,12 @@ export const OPERATIONS = {
 
 export type OperationType = keyof typeof OPERATIONS;
 
-/** Null for a type that only an operator of another version knows. */
+/** Returns the description of an operation type, or null for a type that only an operator of another version knows. */
 export function findOperation(type: string): OperationRow | null {
   return Object.hasOwn(OPERATIONS, type) ? OPERATIONS[type as OperationType] : null;
 }
 
-/** False without an operation. */
+/** Returns whether the operation has the trait. Returns false if there is no operation. */
 export function hasTrait(
   operation: { readonly type?: string } | null | undefined,
   trait: Trait,

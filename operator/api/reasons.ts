@@ -1,11 +1,11 @@
 /**
- * The reasons of conditions: what each means, and what the user can do about it. Programs compare reasons, so a released one
- * keeps its name. The reference is generated from these tables, and a reason that is in none of them does not compile.
+ * Declares the reasons of conditions, with their meanings and remedies. Programs compare reasons, so a released reason keeps its
+ * name. The reference is generated from these tables, and code that uses any other reason does not compile.
  */
 
 export interface ReasonDoc {
   readonly means: string;
-  /** What the user can do; empty: nothing has to be done. */
+  /** What the user can do. Empty if nothing has to be done. */
   readonly remedy: string;
 }
 
@@ -70,7 +70,7 @@ const NOT_SERVED = info(
   "Install the snapshot controller and its CustomResourceDefinitions, or use a file in a store.",
 );
 
-/** What the operator waits for: `Reconciling` and `Ready` have it, and `Stalled` once it takes too long or needs the user. */
+/** The reasons for a wait. `Reconciling` and `Ready` show them, and `Stalled` does if the wait is too long or needs the user. */
 export const WAIT_REASONS = {
   AwaitAlarms: info(
     "An alarm is raised, or the alarms cannot be read.",
@@ -244,8 +244,8 @@ interface ConditionRow {
 }
 
 /**
- * Ready is the summary. Reconciling and Stalled follow kstatus: while one of them is True, the object does not match its spec.
- * These three also have the reasons of waits.
+ * The conditions of a cluster. Ready is the summary. Reconciling and Stalled follow kstatus: while either is True, the object
+ * does not match its spec. Ready, Reconciling, and Stalled can also have the reasons of waits.
  */
 export const CLUSTER_CONDITIONS = {
   Ready: {
@@ -484,7 +484,7 @@ export const CLUSTER_CONDITIONS = {
   },
 } satisfies Record<string, ConditionRow>;
 
-/** Why a Job failed that copies, checks, restores or deletes a snapshot. */
+/** The reasons for the failure of a Job that copies, checks, restores, or deletes a snapshot. */
 export const TRANSFER_REASONS = {
   ClusterUnavailable: info("No quorum answers, or no member has all acknowledged writes.", QUORUM),
   DeadlineExceeded: info(

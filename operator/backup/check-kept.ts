@@ -1,4 +1,4 @@
-/** Checks from time to time that the backups of a schedule still exist, and writes the result into the status of each. */
+/** Checks periodically that the backups of a schedule still exist, and writes the result into the status of each backup. */
 import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { timeText } from "../../src/base/time-text.ts";
 import type { QuorateBackup, QuorateBackupSchedule, QuorateCluster } from "../api/gen/types.ts";
@@ -26,10 +26,10 @@ import { templateOf } from "./removal-plan.ts";
 import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
 
 const PERIOD_MS = 6 * 3_600_000;
-/** The keys of this many backups fit into one argument, for which Linux allows 128 KiB. */
+/** The most backups in one check. Their keys must fit into one command-line argument, which Linux limits to 128 KiB. */
 const BATCH_MAX = 100;
 
-/** An error says nothing about the snapshot, so the earlier finding stays. */
+/** The result of a check. An error says nothing about the snapshot, so the earlier value of `missing` is kept. */
 type Finding = { readonly missing: boolean } | { readonly error: string };
 
 interface Check extends BackupContext {
@@ -68,7 +68,10 @@ export async function checkKept(
   return true;
 }
 
-/** The backup whose check is most overdue, and others in the same place. They come along, so that one Job a period is enough. */
+/**
+ * Returns the backups to check now: the most overdue backup, and others in the same store or claim. The others are included even
+ * if they are not due, so that one Job in each period is enough.
+ */
 function dueBatch(kept: readonly QuorateBackup[], now: number): QuorateBackup[] {
   // A time in the future came from a wrong clock, and must not put off the next check.
   const ageOf = ({ status }: QuorateBackup): number =>
@@ -113,7 +116,7 @@ async function startJob(
   }
 }
 
-/** Records the result of a Job that has ended, and then deletes the Job. If the result is lost, the backups are still due. */
+/** Records the result of a Job that has ended, and then deletes the Job. If the result is lost, the check stays due. */
 async function followJob(
   check: Check,
   { job, pods }: ObservedJob,
@@ -152,7 +155,7 @@ async function record(
     const { name, namespace = "", resourceVersion = "" } = metadata;
     const wasMissing = status?.lastCheck?.missing ?? false;
     const lastCheck = { time: timeText(wall()), missing: wasMissing, ...finding };
-    // The precondition is needed because the controller of backups writes this status too.
+    // `resourceVersion` is a precondition, because the backup controller writes this status too.
     const checked: KubeObject & Pick<QuorateBackup, "status"> = {
       apiVersion,
       kind,

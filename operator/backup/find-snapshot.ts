@@ -25,7 +25,10 @@ import { bucketOf, storageOn } from "./observed-backup.ts";
 import { storedUid } from "./record.ts";
 import { type VolumeSnapshot, NOT_SERVED, errorText, restoreBytes } from "./volume-snapshot.ts";
 
-/** Reads the API server, not a cache. Rejects with its errors. */
+/**
+ * Resolves to the location of the snapshot, or to the reason why the snapshot cannot be used. Reads from the API server without a
+ * cache, and rejects with the API server's errors.
+ */
 export async function findSnapshot(
   kube: KubeApi,
   namespace: string,

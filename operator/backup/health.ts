@@ -10,8 +10,8 @@ import { SCHEDULE_LABEL } from "./names.ts";
 const NAMED_MAX = 5;
 
 /**
- * `backups` and `schedules` are all those of one cluster. True: no schedule is overdue, the newest backup succeeded, and none is
- * known to be missing. Unknown: no backup has ended yet.
+ * Returns the condition for one cluster, given all its backups and schedules. The condition is True if no schedule is overdue,
+ * the newest backup succeeded, and no backup is known to be missing. It is Unknown if no backup has ended yet.
  */
 export function backupHealth(
   backups: readonly QuorateBackup[],
@@ -80,7 +80,10 @@ function endedAt({ status, metadata }: QuorateBackup): number {
   return Date.parse(status?.completedAt ?? metadata.creationTimestamp ?? "");
 }
 
-/** A schedule is overdue once the deadlines of the backup that should have followed its last success have passed. */
+/**
+ * Returns a message if the schedule is overdue, and otherwise null. The backup that counts is the first one due after the last
+ * success. The schedule is overdue once the deadlines for starting and for finishing that backup have passed.
+ */
 function overdueOf(
   schedule: QuorateBackupSchedule,
   backups: readonly QuorateBackup[],
@@ -108,7 +111,7 @@ function overdueOf(
   return `the schedule ${name} has had no complete backup since ${since}`;
 }
 
-/** Null for an invalid expression, which the schedule's own status reports. */
+/** Returns the next scheduled time. Returns null for an invalid expression, which the schedule's own status reports. */
 function nextOf(expression: string, timeZone: string, after: number): number | null {
   try {
     return new Schedule(expression, timeZone).next(after);

@@ -32,9 +32,9 @@ import { type VolumeSnapshot, isGone } from "./volume-snapshot.ts";
 
 /** Longest delay between reconciles, in case the wall clock changes. */
 const LOOK_MS_MAX = 600_000;
-/** The same while the cluster hibernates, since clusters are not watched. */
+/** Longest delay between reconciles while the cluster hibernates. This controller does not watch clusters. */
 const HIBERNATING_MS = 30_000;
-/** A scheduled time that is further ahead of another clock came from a wrong one. */
+/** The largest tolerated difference between clocks. A scheduled time that is further ahead came from a wrong clock. */
 const SKEW_MS_MAX = 3_600_000;
 
 export async function reconcileSchedule(
@@ -67,7 +67,7 @@ export async function reconcileSchedule(
   const status = statusOf(schedule, rest, items, decision, now);
   context.gauges.schedule(ref, gaugesOf(spec, times, decision, status));
   const { action } = decision;
-  // Only the status remembers the hibernation, so it stays until the missed backup exists.
+  // Only the status records the hibernation, so the status is not updated until the missed backup exists.
   if (action.kind !== "create" || !wasHibernating(schedule))
     await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
   const [replaced] = action.kind === "create" ? action.replace : [];
@@ -75,7 +75,7 @@ export async function reconcileSchedule(
     await remove(context, schedule, items, replaced, "Replaced");
     return { afterMs: 0 };
   }
-  // A quota may refuse the next backup until an expired one has gone.
+  // Expired backups are deleted even if the creation fails, because a quota may reject a new backup until an old one is gone.
   let expired: readonly string[] = [];
   let isChecking = false;
   await doAll([
@@ -133,19 +133,23 @@ function decide(
     suspend: spec.suspend,
     immediate: spec.immediate,
     concurrencyPolicy: spec.concurrencyPolicy,
-    // Otherwise a cluster that hibernates every night would never get its nightly backup.
+    // A backup that was missed during hibernation has no starting deadline. Otherwise a cluster that hibernates every night would
+    // never get its nightly backup.
     startingDeadlineMs: wasHibernating(schedule) ? Infinity : spec.startingDeadlineSeconds * 1000,
     lastAt: lastScheduledAt(schedule, backups, now),
     active: backups.filter(isActive).map(({ metadata }) => metadata.name),
   });
 }
 
-/** The time that the backup was scheduled for. If a user created the backup and labeled it, its creation time. */
+/** Returns the time that the backup was scheduled for, or the creation time if a user created and labeled the backup. */
 function scheduledAt({ metadata }: QuorateBackup): number {
   return Date.parse(metadata.annotations?.[SCHEDULED_AT] ?? metadata.creationTimestamp ?? "");
 }
 
-/** The scheduled time, unless the API server's clock shows that the operator's was ahead. */
+/**
+ * Returns the scheduled time of the backup. If the API server's clock shows that the operator's clock was ahead, returns the
+ * creation time instead.
+ */
 function madeAt(backup: QuorateBackup): number {
   const [scheduled, created] = [
     scheduledAt(backup),
@@ -154,7 +158,10 @@ function madeAt(backup: QuorateBackup): number {
   return scheduled <= created + SKEW_MS_MAX ? scheduled : created;
 }
 
-/** The newest time that has had a backup. One from a clock that was ahead would keep all backups away until it has come. */
+/**
+ * Returns the latest scheduled time that has had a backup, or null if there is none. Times from a clock that was ahead are
+ * ignored, because such a time would prevent all backups until that time is reached.
+ */
 function lastScheduledAt(
   { status }: QuorateBackupSchedule,
   backups: readonly QuorateBackup[],
@@ -187,7 +194,10 @@ async function expiredOf(
   return planRetention(ended, retention, timeZone);
 }
 
-/** A VolumeSnapshot has no file to read back, and counts while it is ready. Null: it is not ready, but may be again. */
+/**
+ * Resolves to the outcome of a backup that has ended. A VolumeSnapshot has no file to read back, so it counts as verified while
+ * it is ready. Resolves to null for a VolumeSnapshot that is not ready, but may become ready again.
+ */
 async function outcomeOf(
   kube: KubeApi,
   backup: QuorateBackup,
@@ -203,7 +213,7 @@ async function outcomeOf(
   return snapshot?.status?.readyToUse === true ? "verified" : null;
 }
 
-/** The name contains the scheduled time, so a repeated attempt finds the existing backup. */
+/** Creates the backup for the time `at`. The name contains that time, so a repeated attempt finds the existing backup. */
 async function create(
   { kube, recorder }: BackupContext,
   schedule: QuorateBackupSchedule,
@@ -273,7 +283,7 @@ function statusOf(
   const observations = conditionsFor(reason, message, {
     Ready: !hasFailed,
     Reconciling: false,
-    // Nothing happens before the next scheduled time, and then it may fail again.
+    // A failure stalls the schedule: nothing happens before the next scheduled time, and the next backup may fail too.
     Stalled: hasFailed,
   });
   const lastAt = lastScheduledAt(schedule, backups, now);

@@ -14,25 +14,30 @@ export interface EndedBackup {
   readonly name: string;
   /** The scheduled time in milliseconds since 1970. */
   readonly at: number;
-  /** `missing`: it was complete, but its snapshot has disappeared. */
+  /** `missing` means that the backup was complete, but its snapshot has disappeared. */
   readonly outcome: "verified" | "unverified" | "missing" | "failed";
-  /** Uid of the QuorateCluster that it was made of; absent if it is not known. */
+  /** The UID of the QuorateCluster that was backed up. Absent if the UID is not known. */
   readonly cluster?: string | undefined;
 }
 
-/** Failed backups that are kept for diagnosis although there is a newer success. */
+/** How many failed backups are kept for diagnosis even after a newer backup has succeeded. */
 const FAILED_KEPT = 3;
-/** The present cluster and ten earlier ones, so that backups do not pile up where a cluster is created anew every day. */
+/**
+ * How many clusters keep their own backups: the current cluster and ten earlier ones. The limit keeps backups from piling up if a
+ * cluster is recreated every day.
+ */
 const CLUSTERS_KEPT = 11;
 const HOUR_MS = 3_600_000;
 const DAY_MS = 86_400_000;
 
 /**
- * Names of the backups to delete, oldest first. A backup is deleted only if a newer one of the same cluster is verified: one of
- * a cluster that was created again, perhaps empty, replaces none of a recent cluster.
- * Days, weeks (from Monday) and months follow `timeZone`.
+ * Returns the names of the backups to delete, oldest first. Days, weeks (from Monday), and months follow `timeZone`.
  *
- * A missing backup takes the place of no other. It expires no sooner than if it existed, because its file may come back.
+ * A backup is deleted only if a newer backup of the same cluster is verified. A recreated cluster may be empty, so its backups do
+ * not replace the backups of a recent earlier cluster.
+ *
+ * A missing backup never causes another backup to expire. The missing backup itself expires no sooner than if it existed, because
+ * its file may come back.
  */
 export function planRetention(
   backups: readonly EndedBackup[],
@@ -115,7 +120,7 @@ function dayOf(at: number, timeZone: string): number {
   return Date.parse(`${localDate(at, timeZone)}T00:00:00Z`) / DAY_MS;
 }
 
-/** `2026-11-29` */
+/** Returns the date in the time zone, such as `2026-11-29`. */
 function localDate(at: number, timeZone: string): string {
   const format = new Intl.DateTimeFormat("en", {
     timeZone,

@@ -1,4 +1,4 @@
-/** VolumeSnapshots: copies of volumes that the storage itself makes. Pure. */
+/** Builds and inspects VolumeSnapshots, which are copies of volumes that the storage system makes. Pure. */
 import type { DefaultedBackupSpec, QuorateBackup } from "../api/gen/types.ts";
 import { quantityOf } from "../api/quantity.ts";
 import { CLUSTER_LABEL } from "../cluster/model/names.ts";
@@ -7,19 +7,19 @@ import { QUORATE_BACKUP, VOLUME_SNAPSHOT, apiVersion } from "../kube/resources.t
 import { BACKUP_LABEL, BACKUP_UID } from "./names.ts";
 import { storedUid } from "./record.ts";
 
-/** With only the fields that the operator reads or writes. */
+/** The fields of a VolumeSnapshot that the operator reads or writes. */
 export interface VolumeSnapshot extends KubeObject {
   spec: {
     readonly source: { readonly persistentVolumeClaimName?: string };
     readonly volumeSnapshotClassName?: string;
   };
   status?: {
-    /** When the storage took it. It may still be copying it. */
+    /** When the storage system took the snapshot. The storage system may still be copying the data. */
     readonly creationTime?: string;
     readonly readyToUse?: boolean;
-    /** The smallest size of a volume made from it. */
+    /** The minimum size of a volume that is created from the snapshot. */
     readonly restoreSize?: string | number;
-    /** Of the last attempt; the snapshot controller goes on trying. */
+    /** The error of the last attempt. The snapshot controller keeps trying. */
     readonly error?: { readonly message?: string };
   };
 }
@@ -28,7 +28,8 @@ export const NOT_SERVED =
   "this Kubernetes cluster does not support VolumeSnapshots: install the snapshot controller and its CustomResourceDefinitions (snapshot.storage.k8s.io/v1), or use a file in a store";
 
 /**
- * The VolumeSnapshot of a backup. Until it is complete it belongs to its QuorateBackup, and Kubernetes deletes both together.
+ * Returns the VolumeSnapshot for a backup. The QuorateBackup owns the VolumeSnapshot until the backup is complete, so Kubernetes
+ * deletes both together.
  */
 export function buildVolumeSnapshot(
   { metadata }: QuorateBackup,
@@ -59,7 +60,7 @@ export function isOf({ metadata }: VolumeSnapshot, backup: QuorateBackup): boole
   return metadata.annotations?.[BACKUP_UID] === storedUid(backup);
 }
 
-/** Whether the VolumeSnapshot with the backup's name no longer has its data, or soon will not. */
+/** Whether the backup's data is gone or soon will be. `snapshot` is the VolumeSnapshot that has the backup's name. */
 export function isGone(snapshot: VolumeSnapshot | null, backup: QuorateBackup): boolean {
   return (
     snapshot === null ||
@@ -68,7 +69,7 @@ export function isGone(snapshot: VolumeSnapshot | null, backup: QuorateBackup): 
   );
 }
 
-/** Null if the storage does not say. */
+/** Returns the minimum size of a volume created from the snapshot, or null if the storage system does not report it. */
 export function restoreBytes({ status }: VolumeSnapshot): number | null {
   return status?.restoreSize === undefined ? null : quantityOf(status.restoreSize);
 }

@@ -56,8 +56,8 @@ export function installManifest(root: string, rendered: string): string {
 }
 
 /**
- * The committed manifest with today's definitions and permissions, which the templates only copy. Null if it takes helm, because
- * the templates, their values or the set of definitions have changed.
+ * Returns the committed manifest with the current CRDs and permissions, which the chart's templates only copy. Returns null if
+ * helm is needed, because the templates, their values, or the set of CRDs have changed.
  */
 export function refreshedManifest(root: string): string | null {
   const read = (path: string): string => readFileSync(join(root, path), "utf8");
@@ -90,8 +90,9 @@ function format(root: string, objects: readonly Rendered[]): string {
 }
 
 /**
- * Earlier manuals have users replace everything from the default name to the end of its line. The pull policy is on that line,
- * so that their command also removes the policy, which would keep their own image from being pulled.
+ * Formats the Deployment with the pull policy on the same line as the image. Earlier manuals tell users to replace everything
+ * from the default image name to the end of the line. That command must remove the policy too, because the policy would keep the
+ * user's own image from being pulled.
  */
 function formatDeployment(deployment: Rendered): string {
   const document = new Document(deployment, { aliasDuplicateObjects: false });
@@ -109,7 +110,7 @@ function formatDeployment(deployment: Rendered): string {
     .replace(/,\n +imagePullPolicy: Never$/m, NEVER_PULLED);
 }
 
-/** Covers the handwritten files of the chart, and the names of the definitions. */
+/** Returns the line with a checksum of the chart's handwritten files and of the names of the CRDs. */
 function checksumLine(root: string): string {
   const cwd = join(root, CHART_PATH);
   const hash = createHash("sha256").update(globSync("files/crd/*", { cwd }).toSorted().join());
@@ -118,7 +119,7 @@ function checksumLine(root: string): string {
   return `# Checksum of the templates: ${hash.digest("hex").slice(0, 16)}\n`;
 }
 
-/** The install manifest or the chart's values, for another image. */
+/** Returns the install manifest or the chart's values, with the default image replaced by this image. */
 export function withImage(text: string, { name, repository, tag }: Image): string {
   return text
     .replaceAll(UNPUBLISHED, "")

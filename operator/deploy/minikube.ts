@@ -2,14 +2,16 @@
 import type { KubeObject } from "../kube/api.ts";
 import type { Command } from "./programs.ts";
 
-/** Makes each volume a directory on the first node, named after the namespace and the claim. */
+/**
+ * minikube's default provisioner. It creates each volume as a directory on the first node, named after the namespace and claim.
+ */
 export const MINIKUBE_PROVISIONER = "k8s.io/minikube-hostpath";
 const VOLUMES_DIR = "/tmp/hostpath-provisioner";
 const PROVISIONER_ANNOTATION = "volume.kubernetes.io/storage-provisioner";
 
 /**
- * The command that deletes the directories of these claims; null if they are not minikube's. Once the provisioner has restarted,
- * it no longer deletes them, and new claims with the same names would get the old data.
+ * Returns the command that deletes the directories of these claims, or null if minikube provisioned none of the claims. After a
+ * restart, the provisioner no longer deletes those directories, and new claims with the same names would get the old data.
  */
 export function eraseOnMinikube(profile: string, claims: readonly KubeObject[]): Command | null {
   const paths = claims.flatMap(({ metadata: { namespace = "", name, annotations } }) =>

@@ -4,7 +4,7 @@ import type { Kubectl } from "./kubectl.ts";
 import { MINIKUBE_PROVISIONER } from "./minikube.ts";
 import { Failure, capture } from "./programs.ts";
 
-/** The chart's `kubeVersion` says the same. */
+/** The oldest supported minor version of Kubernetes. The chart's `kubeVersion` has the same limit. */
 const MINOR_MIN = 31;
 const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
 
@@ -25,7 +25,7 @@ export function checkVersion(kubectl: Kubectl): void {
     );
 }
 
-/** The fields of `spec.storage` with which the sample gets volumes here. */
+/** Returns the fields of `spec.storage` that the sample needs in order to get volumes in this Kubernetes cluster. */
 export function chooseStorage(kubectl: Pick<Kubectl, "get">, wanted: string | undefined): object {
   const classes = kubectl.get<KubeObject & { provisioner: string }>([
     "storageclasses",
@@ -54,7 +54,7 @@ export function chooseStorage(kubectl: Pick<Kubectl, "get">, wanted: string | un
   return { storageClassName: chosen.metadata.name };
 }
 
-/** Flags of the build for nodes whose processor differs from this machine's. */
+/** Returns the build flags that are needed if the nodes have another processor architecture than this machine. */
 export function platformFlags(kubectl: Kubectl): string[] {
   const ofNodes = kubectl
     .get(["nodes"])

@@ -70,7 +70,7 @@ const CUSTOM_RESOURCES: readonly Resource[] = [
   QUORATE_USER,
 ];
 
-/** `subresource`: the rule applies to this subresource only. */
+/** Returns a permission. If `subresource` is given, the permission applies only to that subresource. */
 function rule(
   resources: Resource | readonly Resource[],
   verbs: readonly Verb[],
@@ -152,7 +152,10 @@ export const NAMESPACED_RULES: readonly Permission[] = [
   ),
 ];
 
-/** Permissions on cluster-scoped objects. Without them the operator waits for the user where it would need the information. */
+/**
+ * Permissions on cluster-scoped objects. Without these permissions, the operator waits for the user whenever a decision needs one
+ * of those objects.
+ */
 export const CLUSTER_RULES: readonly Permission[] = [
   rule(NODE, ["get", "list"], "Finds out whether the node of a member still exists, and its zone."),
   rule(PERSISTENT_VOLUME, ["get"], "Finds the nodes of a volume, for repairs and restores."),

@@ -83,7 +83,7 @@ function prepare(script: string, { registry, output: folder }: ReleaseOptions): 
       `Name the registry that will have the image: npm run ${script} -- --registry=HOST/PATH`,
     );
   const image = imageIn(repositoryIn(registry), releaseTag());
-  // kubeadm lets users choose the registry and the tag, but not the name.
+  // kubeadm lets users choose the registry and the tag of etcd's image, but not its name.
   const etcdImage = imageIn(repositoryIn(registry, "etcd"), image.tag);
   const output = outputFolder(folder);
   if (existsSync(output) && readdirSync(output).length > 0)
@@ -108,7 +108,10 @@ function fileIn(output: string, ending: string): string {
   return join(output, `quorate-${QUORATE_VERSION}${ending}`);
 }
 
-/** npm leaves out development dependencies, so it gets a copy of the package in which the bundled ones are ordinary. */
+/**
+ * Writes the SBOM. npm leaves out development dependencies, so npm runs on a copy of the package that lists the bundled
+ * dependencies as ordinary ones.
+ */
 function writeBillOfMaterials(file: string): void {
   const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<
     "dependencies" | "devDependencies",
@@ -140,7 +143,7 @@ function packageChart(image: Image, output: string): void {
   });
 }
 
-/** In the format of `sha256sum --check`. */
+/** Returns the checksums of the folder's files, in the format that `sha256sum --check` reads. */
 function checksums(folder: string): string {
   const lineOf = (name: string): string =>
     `${createHash("sha256")

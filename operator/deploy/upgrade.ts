@@ -18,7 +18,10 @@ const OF_GITOPS = /\.toolkit\.fluxcd\.io\/|^argocd\.argoproj\.io\//;
 
 type Commands = Pick<Kubectl, "name" | "command">;
 
-/** The oldest comes first, since it owns the definitions that the others need. */
+/**
+ * Returns the upgrade instructions for each operator. The oldest operator comes first, because it owns the CRDs that
+ * the others need.
+ */
 export function describeOperatorUpgrades(
   kubectl: Commands,
   operators: readonly Deployment[],
@@ -33,7 +36,7 @@ export function describeOperatorUpgrades(
       if (commands === null)
         return `\nAnother tool manages the ${nameOf(operator)}. Give ${handOver}`;
       const purpose = `To upgrade the ${nameOf(operator)}, which restarts no member:`;
-      // Argo CD can also track objects by a label that any other tool may set.
+      // The warning is needed because Argo CD can also track objects by a label that any other tool may set.
       return `${offer(purpose, commands)}\n\nIf a GitOps tool manages the operator, do not run this. Give ${handOver}`;
     });
 }
@@ -54,7 +57,7 @@ function operatorCommands(
     return [typed(["helm", "upgrade", release, join(ROOT, CHART_PATH), ...flags])];
   }
   if (name !== OPERATOR || namespace !== NAMESPACE || MANAGED_BY in labels) return null;
-  // The rest of the line is the pull policy of the default name.
+  // The pattern also replaces the rest of the line, which has the pull policy for the default image.
   const edit = typed(["sed", `s|${DEFAULT_IMAGE}.*|${image.name}|`, join(ROOT, INSTALL_PATH)]);
   // After `kubectl set image`, the image belongs to another field manager.
   const apply = ["apply", "--server-side", "--force-conflicts", "--filename=-"];
@@ -69,7 +72,10 @@ export function offerMemberUpgrades(kubectl: Kubectl, image: Image): void {
   for (const text of describeMemberUpgrades(kubectl, clusters, image)) say(text);
 }
 
-/** A cluster gets no command that the operator would refuse for skipping a minor version. */
+/**
+ * Returns the upgrade instructions for the members. If the upgrade would skip a minor version, the operator would reject it, so
+ * that cluster gets an explanation instead of a command.
+ */
 export function describeMemberUpgrades(
   kubectl: Commands,
   clusters: readonly QuorateCluster[],

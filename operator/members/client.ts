@@ -31,7 +31,7 @@ const CALL_MS = 4_000;
 const ATTEMPT_MS = 2_000;
 /** Deadline of calls that read or rewrite a database of some gigabytes. */
 const LONG_MS = 600_000;
-/** Deadline of a call for which the leader asks a cluster elsewhere. */
+/** The deadline of a call for which the leader has to ask another cluster. */
 const OTHER_PLACE_MS = 20_000;
 
 interface Entry {
@@ -84,7 +84,7 @@ export class MemberAdmin implements Admin {
     this.#access = access;
   }
 
-  /** Changes the members' addresses. Without members, later calls reject. */
+  /** Changes the members' addresses. If there are no members, later calls reject. */
   locate(access: AdminAccess): void {
     this.#access = access;
     if (access.members.length === 0) this.close();
@@ -311,7 +311,7 @@ export class MemberAdmin implements Admin {
     return address.client;
   }
 
-  /** If the members reject the password, the client is closed, and the next call tries all candidates again. */
+  /** Makes a call. If the members reject the password, the client is closed, and the next call tries all passwords again. */
   async #call<T>(act: (client: Client) => Promise<T>): Promise<T> {
     const client = (this.#client ??= this.#open());
     try {
@@ -323,7 +323,7 @@ export class MemberAdmin implements Admin {
     }
   }
 
-  /** A failed attempt is not kept, so that the next call tries again. */
+  /** Opens a client as root. A failed attempt is not kept, so the next call tries again. */
   #open(): Promise<Client> {
     const opening = openAsRoot(this.#access.rootPasswords, (password) => this.#build(password));
     opening.catch(() => {
@@ -354,7 +354,7 @@ async function enableAuth(auth: Client["auth"], password: string): Promise<void>
   if (!(await auth.roles()).includes("root")) await auth.addRole("root");
   if (!(await auth.rolesOf("root")).includes("root")) await auth.grantRole("root", "root");
   const { enabled } = await auth.status();
-  // Last, because calls with the old password fail from here on.
+  // The password changes last, because calls with the old password fail from here on.
   if (hasRoot) await auth.changePassword("root", password);
   if (!enabled) await auth.enable();
 }

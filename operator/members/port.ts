@@ -1,4 +1,4 @@
-/** Interface to the members of a cluster. `client.ts` implements it over the network, tests in memory. */
+/** Declares the interface to the members of a cluster. `client.ts` implements it over the network, and tests do so in memory. */
 import type { BootReport } from "../../src/api/boot.ts";
 
 /** Ids are lowercase hexadecimal, without leading zeros, as in boot reports. */
@@ -22,28 +22,31 @@ export interface MemberState {
   readonly raftIndex: number;
   readonly appliedIndex: number;
   readonly revision: number;
-  /** Size of the database, bytes in use and quota. A quota of 0 is the server's default. */
+  /** The size of the database, the bytes in use, and the quota. A quota of 0 means the server's default. */
   readonly dbSize: number;
   readonly dbSizeInUse: number;
   readonly dbSizeQuota: number;
   readonly errors: readonly string[];
-  /** These two take further calls. Each is absent if the member was not asked or has not answered, as earlier releases do. */
+  /**
+   * `disk` and `reachedLimits` need additional calls. Each is absent if the member was not asked or did not answer. Members of
+   * earlier releases do not answer these calls.
+   */
   readonly disk?: DiskState;
   readonly reachedLimits?: readonly ReachedLimit[];
 }
 
 export interface DiskState {
-  /** The member rejects writes for lack of disk space. It raises no alarm for that. */
+  /** Whether the member rejects writes for lack of disk space. The member raises no alarm for a full disk. */
   readonly isFull: boolean;
-  /** Null if the file system does not tell. */
+  /** Null if the file system does not report its size. */
   readonly size: { readonly freeBytes: number; readonly totalBytes: number } | null;
-  /** What counts toward the quota; null for a release in which that is `dbSize`. */
+  /** The bytes that count toward the quota. Null for a release in which `dbSize` counts toward the quota. */
   readonly quotaUsedBytes: number | null;
 }
 
 /** A prefix that gets no new keys, because it has reached its size limit. */
 export interface ReachedLimit {
-  /** Printable. */
+  /** The prefix, with unprintable bytes escaped. */
   readonly prefix: string;
   readonly limitBytes: number;
 }
@@ -85,7 +88,7 @@ export interface AdminAccess {
   readonly rootPasswords: readonly string[];
 }
 
-/** A user of the store, with a role that belongs to it alone. */
+/** A user of the store, with a role that no other user has. */
 export interface StoreUser {
   readonly name: string;
   readonly ownRole: string;
@@ -113,79 +116,82 @@ export interface FollowReport {
   /** What is wrong; empty if nothing is. */
   readonly problem: string;
   readonly revision: number;
-  /** How old the data are; null if that is unknown. */
+  /** The age of the data. Null if the age is unknown. */
   readonly lagMs: number | null;
-  /** When the data were last found equal, in milliseconds since 1970; null if never. */
+  /** When the data of both clusters was last found equal, in milliseconds since 1970. Null if that never happened. */
   readonly hashEqualAt: number | null;
-  /** The followed cluster no longer has what is needed next. */
+  /** Whether the followed cluster no longer has the changes that are needed next. */
   readonly needsSeed: boolean;
 }
 
 export interface LargestPrefix {
-  /** Printable. */
+  /** The prefix, with unprintable bytes escaped. */
   readonly name: string;
-  /** Of all keys with their history, from 0 to 1. */
+  /** The prefix's share of the size of all keys and their history, from 0 to 1. */
   readonly share: number;
 }
 
 /**
- * The members of one cluster. Methods without a member go to any that answers. All methods reject if the result is unknown:
- * a failed read never looks like an empty result.
+ * The members of one cluster. A method that names no member calls any member that answers. All methods reject if the result is
+ * unknown, so a failed read never looks like an empty result.
  */
 export interface Admin {
-  /** Linearizable. */
+  /** Resolves to the member list. The read is linearizable. */
   members(): Promise<readonly MemberEntry[]>;
   /** Resolves with the new member's id. Rejects if a member has this peer URL or there is a learner already. */
   addLearner(peerUrl: string): Promise<string>;
   /** Changes a member's peer URL. Rejects if the member does not exist or another member has this URL. */
   updatePeerUrl(id: string, peerUrl: string): Promise<void>;
-  /** Resolves to false if the learner has not caught up yet, and to true if it is a voter already. */
+  /** Promotes a learner. Resolves to false if the learner has not caught up yet, and to true if the member is a voter now. */
   promote(id: string): Promise<boolean>;
-  /** Resolves also if the member was removed before. */
+  /** Removes a member. Also succeeds if the member was already removed. */
   remove(id: string): Promise<void>;
-  /** `from`: name of the pod that leads now. */
+  /** Transfers the leadership. `from` is the name of the current leader's pod. */
   moveLeader(from: string, targetId: string): Promise<void>;
   /** The state that this member itself reports. */
   status(member: string): Promise<MemberState>;
   /** Performs a linearizable read at this member, which shows that it is healthy. Resolves with the revision. */
   linearizableRead(member: string): Promise<number>;
-  /** Free space on the member's volume; null if its file system does not tell. */
+  /** Resolves to the free space on the member's volume, or to null if the file system does not report it. */
   freeBytes(member: string): Promise<number | null>;
-  /** Rejects for a member of a release that does not report its disk. */
+  /** Resolves to the state of the member's disk. Rejects if the member's release does not report its disk. */
   disk(member: string): Promise<DiskState>;
-  /** Rejects for a member of a release without prefix limits. */
+  /** Resolves to the prefixes that have reached their limits. Rejects if the member's release has no prefix limits. */
   reachedLimits(member: string): Promise<readonly ReachedLimit[]>;
   hashKv(member: string, revision: number): Promise<HistoryHash>;
   alarms(): Promise<readonly RaisedAlarm[]>;
-  /** Rejects if the alarm freezes the cluster. */
+  /** Clears an alarm. Rejects if the alarm freezes the cluster. */
   disarm(alarm: RaisedAlarm): Promise<void>;
-  /** Resolves also if the history was compacted to this revision before. */
+  /** Compacts the history. Also succeeds if the history was already compacted to this revision. */
   compact(revision: number): Promise<void>;
   defragment(member: string): Promise<void>;
   authEnabled(): Promise<boolean>;
-  /** The first of these with which root can log in; null if there is none. Without authentication, any will do. */
+  /** Resolves to the first password with which root can log in, or to null if none works. Without authentication, any works. */
   rootPasswordAmong(passwords: readonly string[]): Promise<string | null>;
   /** Creates the user root or changes its password, grants it the role root, and enables authentication. */
   enableAuth(password: string): Promise<void>;
   /**
-   * Creates the user, or changes it until it has exactly these roles and permissions. An existing user keeps its credential
-   * unless `renewsCredential`. Rejects if one of `roles` does not exist.
+   * Creates the user, or changes the user to have exactly these roles and permissions. An existing user keeps its credential
+   * unless `renewsCredential` is true. Rejects if one of `roles` does not exist.
    */
   setUser(user: StoreUser, renewsCredential: boolean): Promise<void>;
-  /** Resolves also if the user or its role does not exist. */
+  /** Removes the user and its own role. Also succeeds if the user or the role does not exist. */
   removeUser(user: Pick<StoreUser, "name" | "ownRole">): Promise<void>;
   /** The names of all roles. */
   roles(): Promise<readonly string[]>;
-  /** Empty if the user does not exist. */
+  /** Resolves to the user's roles, or to an empty list if the user does not exist. */
   rolesOf(user: string): Promise<readonly string[]>;
   /** What the leader says about the cluster that this one follows. */
   following(): Promise<FollowReport>;
   /**
-   * Makes a frozen cluster follow the one that its members' flags name. Rejects unless that one has taken over from it, and has
-   * the same history.
+   * Makes a frozen cluster follow the cluster that its members' flags name. Rejects unless the other cluster has taken over from
+   * the frozen cluster, and has the same history.
    */
   beginFollowing(): Promise<void>;
-  /** What a member has last counted; null if none has yet, or can. Asks this one if that is old, and does not wait for it. */
+  /**
+   * Returns the largest prefix from the latest count, or null if no member has counted recently or is able to count. If the count
+   * is old, asks this member for a new count, but does not wait for the answer.
+   */
   largestPrefix(member: string): LargestPrefix | null;
   /** GET /boot, which a member answers without a quorum too. */
   boot(member: string): Promise<BootReport>;

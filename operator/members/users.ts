@@ -4,20 +4,20 @@ import { PermissionType } from "../../src/client/auth.ts";
 import { toWireRange } from "../../src/client/bytes.ts";
 import type { StorePermission, StoreUser } from "./port.ts";
 
-/** No person gives a role such a name by chance. */
+/** The prefix of the roles that the operator creates. A person is unlikely to choose such a name by chance. */
 const OWN_ROLE_PREFIX = "quorate.io/user/";
 
-/** The role that the operator keeps for a user. It also marks the user as one that the operator made. */
+/** Returns the name of the role that the operator keeps for a user. The role also marks the user as created by the operator. */
 export function roleOf(user: string): string {
   return `${OWN_ROLE_PREFIX}${user}`;
 }
 
-/** Null for a role that the operator has not made. */
+/** Returns the name of the user that this role belongs to, or null for a role that the operator has not created. */
 export function userOfRole(role: string): string | null {
   return role.startsWith(OWN_ROLE_PREFIX) ? role.slice(OWN_ROLE_PREFIX.length) : null;
 }
 
-/** The permissions come first, so that a new user can do what it may from its first login on. */
+/** Creates or updates a user. The role's permissions are set first, so that a new user gets them together with the role. */
 export async function setUser(
   auth: Auth,
   user: StoreUser,
@@ -32,7 +32,8 @@ export async function setUser(
   await setPermissions(auth, ownRole, user.permissions);
   const exists = (await auth.users()).includes(name);
   if (!exists) await auth.addUser(name, password);
-  // An empty password removes the hash, so that none is accepted. Deleting the user would end the calls of its applications.
+  // An empty password removes the hash, so that no password is accepted. Deleting and recreating the user would end the calls of
+  // the user's applications.
   else if (renewsCredential) await auth.changePassword(name, password ?? "");
   await setRoles(auth, name, [ownRole, ...user.roles]);
 }
@@ -56,7 +57,7 @@ async function setPermissions(
     if (held.get(id)?.permType !== PermissionType[access])
       await auth.grantPermission(role, access, range);
   }
-  // New permissions come before old ones go, so that a client keeps what it may do before and after.
+  // Old permissions are revoked last, so that a client never loses access that both the old and the new permissions grant.
   for (const [id, { key, rangeEnd }] of held)
     if (!kept.has(id))
       await auth.revokePermission(role, rangeEnd.length === 0 ? key : { from: key, end: rangeEnd });

@@ -222,13 +222,13 @@ async function runTask(
   session.out(flags["no-wait"] ? `${name}\n` : `${name} is done\n`);
 }
 
-/** A name that is unique for each call: it contains the second, in UTC. */
+/** Returns a name for a task or a backup. The name contains the current time in UTC, to the second, to make it unique. */
 function nameFor(session: Session, cluster: string, word: string): string {
   const stamp = new Date(session.time.wall()).toISOString().slice(0, 19).replaceAll(/[-:T]/g, "");
   const end = `-${word}-${stamp}`;
   const room = REQUEST_NAME_MAX - end.length;
   if (cluster.length <= room) return `${cluster}${end}`;
-  // Other clusters may have the same beginning.
+  // The cluster's name is shortened. The digest tells it apart from other clusters whose names begin in the same way.
   const digest = digestOf(cluster).slice(0, 4);
   return `${cluster.slice(0, room - digest.length)}${digest}${end}`;
 }

@@ -1,6 +1,6 @@
 /**
- * `cancel`: deletes a QuorateTask, and reports what has become of its operation. The operator decides whether that operation can
- * still stop. The task is gone by then, so the outcome is read from the journal.
+ * Implements `cancel`, which deletes a QuorateTask and reports what has become of the task's operation. The operator decides
+ * whether that operation can still stop. The task is gone by then, so the outcome is read from the journal.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import { sleep } from "../../src/process/time.ts";
@@ -15,7 +15,10 @@ import { command } from "./command.ts";
 import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
-/** A reconcile that has read the task before its deletion may still begin the operation. Most end much sooner than this. */
+/**
+ * How long to wait for an operation to appear. A reconcile that read the task before its deletion may still begin the operation.
+ * Most reconciles end much sooner than this.
+ */
 const RECONCILE_MS = 10_000;
 
 export const CANCEL_COMMAND = command({
@@ -31,7 +34,7 @@ export const CANCEL_COMMAND = command({
         "aborted",
         `${name} has already ended with the phase ${task.status?.phase}: ${task.status?.message}`,
       );
-    // Without the permission to read the journal, the command fails before it changes anything.
+    // The journal is read first, so that a user who may not read it gets an error before anything changes.
     if (!flags["no-wait"]) await journalOf(session, cluster);
     await session.api.delete(QUORATE_TASK, refOf(session, name), { preconditions: { uid } });
     session.note(`QuorateTask ${name} deleted`);
@@ -78,7 +81,7 @@ async function chooseTask(
   throw usageError(`specify the task to cancel: ${names}`);
 }
 
-/** Null if the cluster has no journal that can be read. No operation begins then. */
+/** Resolves to the cluster's journal, or to null if there is no readable journal. Without a journal, no operation begins. */
 async function journalOf(session: Session, name: string): Promise<Journal | null> {
   const cluster = await changedCluster(session, name);
   const map = await session.api.get<ConfigMap>(
@@ -96,7 +99,7 @@ async function awaitEnd(
   timeoutMs: number,
 ): Promise<FinishedOperation | null> {
   const { time, signal } = session;
-  // A task that a tool has created again stands for the operation of the first one.
+  // A task that a tool has recreated stands for the operation of the original task.
   const isOwn = ({ id, task }: Pick<FinishedOperation, "id" | "task">): boolean =>
     task === metadata.uid || id === status?.operationID;
   const start = time.now();

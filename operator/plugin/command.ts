@@ -41,7 +41,7 @@ export const GLOBAL_FLAGS = {
 };
 export type Globals = flag.FlagValues<typeof GLOBAL_FLAGS>;
 
-/** These name a target, or data. */
+/** The flags that name a target cluster, or the data to restore. */
 export const NAMING_FLAGS = {
   to: flag.text(null, "the cluster to follow; defaults to the cluster in spec.follow"),
   backup: flag.text(null, "the QuorateBackup to restore", { placeholder: "BACKUP" }),
@@ -59,11 +59,17 @@ interface Declaration<Own extends flag.FlagTable, Usage extends string> extends 
   Own,
   Usage
 > {
-  /** Flags of other commands are ignored with a warning. These are errors: the command would not act on what they name. */
+  /**
+   * The flags of other commands that are errors for this command, because it would not act on what they name. Any other flag of
+   * another command is ignored with a warning.
+   */
   readonly rejects?: readonly (keyof typeof NAMING_FLAGS)[];
-  /** The command of `quorate ctl` with this name gets, and checks, what follows the cluster. That is in the operands. */
+  /**
+   * Set if the words after the cluster are passed to the `quorate ctl` command with the same name, which checks them. `run` gets
+   * those words in its operands.
+   */
   readonly isPassed?: true;
-  /** If the usage has `--`, the words after it follow the operands. */
+  /** Runs the command. If the usage has `--`, the words after `--` are appended to the operands. */
   readonly run: (
     session: Session,
     flags: flag.FlagValues<Own> & Globals,
@@ -76,6 +82,6 @@ export type PluginCommand = Declaration<flag.FlagTable, "">;
 export function command<Own extends flag.FlagTable = NoFlags, Usage extends string = "">(
   declaration: Declaration<Own, Usage>,
 ): PluginCommand {
-  // `readArguments` reads the flags by this table, and counts the operands.
+  // The cast is safe, because `readArguments` reads the flags by this declaration's table, and counts the operands.
   return declaration as unknown as PluginCommand;
 }

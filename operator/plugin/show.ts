@@ -86,12 +86,15 @@ async function listClusters(session: Session, flags: Globals): Promise<void> {
   );
 }
 
-/** There are more pods than the spec asks for while a surge member exists, and during a scale-in. */
+/** Returns the number of members to show. During a surge or a scale-in, there are more pods than the spec asks for. */
 function memberCount({ spec, status }: QuorateCluster): number {
   return Math.max(spec.replicas ?? 3, status?.replicas ?? 0);
 }
 
-/** The unfinished task that moves volumes. A move consists of several operations, so the cluster's status does not show it. */
+/**
+ * Resolves to the unfinished task that moves volumes, if there is one. The tasks are read because a move consists of several
+ * operations, so the cluster's status does not show the move.
+ */
 async function moveOf(
   { api }: Session,
   { metadata }: QuorateCluster,
@@ -169,7 +172,7 @@ function membersText(cluster: QuorateCluster): string {
   return `${readyReplicas} of ${count} ready${desired}, leader ${leader}`;
 }
 
-/** Null if there is neither a move nor an outdated volume. */
+/** Returns the text about a move or about outdated volumes, or null if there is neither. */
 function volumesText(
   { metadata, status }: QuorateCluster,
   move: QuorateTask | undefined,
@@ -198,7 +201,10 @@ function problemTables({ spec, status }: QuorateCluster, width: number | null): 
   ];
 }
 
-/** Between waits, an operation has only the name of a step in the journal. What it is for says more. */
+/**
+ * Returns the text for an operation. Unless the operation is waiting, the status has only the journal's name for the step. The
+ * text then gives the purpose of the operation, which says more.
+ */
 function operationText(
   { type, member, step, startedAt, message }: OperationStatus,
   now: number,
@@ -216,7 +222,7 @@ function versionText({ status }: QuorateCluster): string {
 }
 
 function memberTable(members: readonly MemberStatus[], width: number | null): string {
-  // The status has the ends of the logs only while there is no leader.
+  // The status has each member's last log entry only while there is no leader.
   const hasLogs = members.some(({ raftIndex }) => raftIndex !== undefined);
   const titles = [
     "MEMBER",

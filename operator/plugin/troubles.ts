@@ -2,7 +2,7 @@
 import type { ClusterConditionType, ConditionStatus, Reason } from "../api/conditions.ts";
 import type { Condition } from "../api/gen/types.ts";
 
-/** The status with which each condition reports a problem. Null for one that only reports progress. */
+/** The status with which each condition reports a problem. Null for a condition that only reports progress. */
 const TROUBLED: Readonly<Record<ClusterConditionType, ConditionStatus | null>> = {
   Ready: "False",
   Available: "False",
@@ -23,7 +23,10 @@ const TROUBLED: Readonly<Record<ClusterConditionType, ConditionStatus | null>> =
 /** With these reasons, a condition is False because the user has asked for that. */
 const CHOSEN: ReadonlySet<string> = new Set<Reason>(["Plaintext", "Hibernating", "Done"]);
 
-/** In their order in the status, and without those whose message an earlier one contains. */
+/**
+ * Returns the conditions that need attention, in their order in the status. A condition is left out if the message of an earlier
+ * condition contains its message.
+ */
 export function troublesOf(conditions: readonly Condition[], isHibernating: boolean): Condition[] {
   const troubles = conditions.filter(({ type, status, reason }) => {
     // A newer operator may have more conditions.

@@ -19,10 +19,10 @@ export interface OperatorConfig {
     readonly name: string;
     readonly times: LeaseTimes;
   } | null;
-  /** `host` null: all addresses, IPv4 and IPv6. */
+  /** The address for probes and metrics. A null `host` means all addresses, both IPv4 and IPv6. */
   readonly metrics: { readonly host: string | null; readonly port: number };
   readonly logLevel: string;
-  /** Objects that each controller reconciles at the same time. */
+  /** The number of objects that each controller reconciles at the same time. */
   readonly workers: number;
   /** The image that the operator runs from, also used for Jobs; null outside a container. */
   readonly operatorImage: string | null;
@@ -44,7 +44,10 @@ export interface Environment {
   readonly namespace: string | null;
 }
 
-/** No image is published under this name. It is the default of the chart too, and installations that provide it rely on that. */
+/**
+ * The default repository, which the chart uses too. No image is published under this name, but installations that provide their
+ * own image under it rely on the default.
+ */
 export const DEFAULT_REPOSITORY = "ghcr.io/quorate/quorate";
 const CLUSTER_DOMAIN = "cluster.local";
 const LEVELS = ["trace", "debug", "info", "warn", "error", "fatal", "silent"] as const;
@@ -91,7 +94,9 @@ export function helpText(): string {
   ].join("");
 }
 
-/** Read before the other flags, because the default namespace comes from the credentials. */
+/**
+ * Returns the flags that select the credentials. They are read first, because the default namespace comes from the credentials.
+ */
 export function readCredentialFlags(
   args: readonly string[],
   env: Environment["env"],
@@ -100,7 +105,7 @@ export function readCredentialFlags(
   return { ...(kubeconfig === "" ? {} : { kubeconfig }), ...(context === "" ? {} : { context }) };
 }
 
-/** Throws a `QuorateError` ("configuration") that names the invalid flag. */
+/** Returns the configuration. Throws a `QuorateError` ("configuration") that names the flag if a flag is invalid. */
 export function readConfig(args: readonly string[], environment: Environment): OperatorConfig {
   const { env, resolvConf } = environment;
   const flags = read(args, env);
@@ -158,7 +163,10 @@ export function repositoryOf(image: string): string {
   return colon < 0 ? name : name.slice(0, colon);
 }
 
-/** The policy if a cluster sets none. Anyone could publish an image under the default name, so that name is not pulled. */
+/**
+ * Returns the pull policy for a cluster that sets none. Anyone could publish an image under the default name, so that name is not
+ * pulled unless `pullsDefaultImage` is true.
+ */
 export function defaultPullPolicy(image: string, pullsDefaultImage = false): "IfNotPresent" | "Never" {
   return repositoryOf(image) === DEFAULT_REPOSITORY && !pullsDefaultImage ? "Never" : "IfNotPresent";
 }
@@ -168,7 +176,7 @@ export function ownImage({ operatorImage, repository }: OperatorConfig, version:
   return operatorImage ?? `${repository}:${version}`;
 }
 
-/** The tag under which the default repository of members has the operator's own build. */
+/** Returns the tag of the operator's own build in the members' default repository. */
 export function ownTag({ operatorImage, repository }: OperatorConfig, version: string): string {
   const [name = ""] = (operatorImage ?? "").split("@");
   const tag = name.startsWith(`${repository}:`) ? name.slice(repository.length + 1) : version;

@@ -12,7 +12,7 @@ import { type Outcome, blocked } from "./status.ts";
 /** A name has at most 64 characters, and a ConfigMap at most 1 MiB. Beyond this number, the oldest names are dropped. */
 const NAMES_MAX = 10_000;
 
-/** Resolves to null if the deletion is recorded, and otherwise to what is in the way. */
+/** Records the deletion of a user. Resolves to null on success, and otherwise to the outcome that describes the obstacle. */
 export async function recordDeletion(
   kube: KubeApi,
   cluster: QuorateCluster,
@@ -30,7 +30,10 @@ export async function recordDeletion(
   return null;
 }
 
-/** Call this before a user is made again. Otherwise the new user would be removed even if it is retained later. */
+/**
+ * Removes a user from the record. Call this before the user is recreated. Otherwise the operator would remove the new user once
+ * its QuorateUser is deleted, even with the policy Retain.
+ */
 export async function forgetDeletion(
   kube: KubeApi,
   cluster: QuorateCluster,
@@ -48,7 +51,7 @@ async function readRecord(kube: KubeApi, cluster: QuorateCluster): Promise<Confi
   return await kube.get<ConfigMap>(CONFIG_MAP, ref);
 }
 
-/** Rejects if the reconcile of another user has written the record since it was read. */
+/** Writes the record. Rejects if the reconcile of another user has written the record since it was read. */
 async function writeRecord(
   kube: KubeApi,
   cluster: QuorateCluster,

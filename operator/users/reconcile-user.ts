@@ -42,10 +42,12 @@ const NOT_ENFORCED = "NotEnforced";
 /** In `status.credentialID`, in place of the ID of a password. */
 const BY_CERTIFICATE = "certificate";
 const FINALIZER = "quorate.io/user";
-/** Neither Secrets nor the users in the cluster are watched. */
+/**
+ * The time between reconciles of a ready user. Polling is needed, because neither Secrets nor the cluster's users are watched.
+ */
 const READY_MS = 300_000;
 const RETRY_MS = 10_000;
-/** While the cluster does not check users. It may do so soon. */
+/** The time between reconciles while the cluster has authentication off. Authentication may be turned on soon. */
 const OPEN_MS = 60_000;
 
 /** A user with everything that its decisions need. */
@@ -87,13 +89,13 @@ export async function reconcileUser(
   return { afterMs: outcome.reason === NOT_ENFORCED ? OPEN_MS : READY_MS };
 }
 
-/** Whether the user and its Secret are as the present spec asks, as far as the operator knows. */
+/** Whether the user and its Secret match the current spec, as far as the operator knows. */
 function isProvided({ metadata, status }: QuorateUser): boolean {
   const ready = findCondition(status?.conditions, "Ready");
   return ready?.status === "True" && status?.observedGeneration === metadata.generation;
 }
 
-/** Resolves to null if the status stays as it is. */
+/** Creates or updates the user and its Secret. Resolves to the outcome, or to null if the status should stay unchanged. */
 async function provide(
   context: UserContext,
   subject: Subject,
@@ -115,7 +117,7 @@ async function provide(
     return waiting("ClusterNotReady", `the cluster ${name} has not started yet`);
   const login = await loginFor(context, subject, cluster, endpoint);
   if ("reason" in login) return login;
-  // A hibernating cluster keeps its users. Tools that wait for them would wait for ever otherwise.
+  // A hibernating cluster keeps its users, so the user stays ready. Otherwise tools that wait for the user would wait forever.
   if (cluster.spec.replicas === 0 && isProvided(user)) return null;
   const admin = await connectAsRoot(kube, admins, cluster);
   if (admin === null)
@@ -144,14 +146,14 @@ async function provide(
   };
 }
 
-/** Resolves to whether the cluster checks users, or to why the members did not answer. */
+/** Creates or updates the user in the cluster. Resolves to whether authentication is on, or to the outcome if a call fails. */
 async function setUser(
   admin: Admin,
   user: StoreUser,
   credentialID: { readonly known: string; readonly wanted: string },
 ): Promise<boolean | Outcome> {
   try {
-    // A user that was added without a password can never get one.
+    // A user that was added without a password can never get one, so the user is recreated.
     if (user.password !== null && credentialID.known.startsWith(BY_CERTIFICATE))
       await admin.removeUser(user);
     await admin.setUser(user, credentialID.known !== credentialID.wanted);
@@ -166,7 +168,9 @@ function refused(thrown: unknown): Outcome {
   return waiting("MembersRefused", `could not update the cluster's users: ${thrown.message}`);
 }
 
-/** Writes the Secret unless it is up to date, and returns what it says. */
+/**
+ * Writes the Secret unless it is up to date. Resolves to the login in the Secret, or to the outcome that describes an obstacle.
+ */
 async function loginFor(
   { kube, wall }: UserContext,
   subject: Subject,
@@ -228,7 +232,7 @@ async function loginFor(
   return login;
 }
 
-/** After `secretName` was changed. */
+/** Deletes the user's previous Secret after `secretName` has changed. */
 async function deleteFormerSecret(kube: KubeApi, { user, secretName }: Subject): Promise<void> {
   const former = user.status?.secretName;
   if (former === undefined || former === secretName) return;
@@ -254,7 +258,7 @@ function permissionOf({ key, prefix, range, access }: DefaultedUserPermission): 
   return { access: ACCESS[access], range: place };
 }
 
-/** Other objects for the same user of the same cluster. */
+/** Resolves to the other QuorateUsers that name the same user of the same cluster. */
 async function namesakes(kube: KubeApi, { user, userName }: Subject): Promise<QuorateUser[]> {
   const { namespace = "", uid } = user.metadata;
   const { items } = await kube.list<QuorateUser>(QUORATE_USER, { namespace });
@@ -271,7 +275,7 @@ function isOlder({ metadata: one }: QuorateUser, { metadata: other }: QuorateUse
   return a === b ? one.name < other.name : a < b;
 }
 
-/** Removes the user from the cluster, unless another object stands for it, and lets the object go. */
+/** Removes the user from the cluster, unless the user is retained or another QuorateUser names it. Then removes the finalizer. */
 async function release(
   context: UserContext,
   subject: Subject,

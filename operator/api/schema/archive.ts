@@ -1,9 +1,9 @@
-/** The archive of a cluster's log, in its spec and in its status. */
+/** Declares the fields for the archive of a cluster's log, in the cluster's spec and status. */
 import { choice, int64, list, object, string, time } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
 import { ARCHIVE_PLACE, archivePlaceRule, duration, isDuration } from "./shared.ts";
 
-/** Both rules accept a text that is no duration, which the pattern rejects. */
+/** Returns the rule that keeps a duration within bounds. The rule accepts other text, which the field's pattern rejects. */
 function between(least: string, most: string): readonly Rule[] {
   return [
     {

@@ -99,7 +99,10 @@ export function backupSpec(doc: string): ObjectNode {
 }
 
 const BACKUP = backupSpec("What to back up, and where to store it. Cannot be updated.");
-/** 0.1.0 stored a deadline of 900 as the default. `kubectl replace` with the same manifest removes it, which is no change. */
+/**
+ * Version 0.1.0 stored a default deadline of 900. `kubectl replace` with the same manifest removes that value, and the removal
+ * must not count as a change.
+ */
 const DROPS_STORED_DEADLINE =
   "!has(self.activeDeadlineSeconds) && oldSelf.activeDeadlineSeconds == 900";
 

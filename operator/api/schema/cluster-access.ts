@@ -1,4 +1,4 @@
-/** Fields of a cluster's spec about clients: further Services for them, and which may connect. */
+/** Declares the fields of a cluster's spec for client access: additional Services, and which clients may connect. */
 import { choice, list, object, opaque, string } from "./node.ts";
 import type { ListNode } from "./node.ts";
 import { SERVICE_FIELDS, addedAnnotations } from "./cluster-templates.ts";

@@ -1,4 +1,4 @@
-/** Fields of a cluster's spec for the image, the volumes, the members' settings and the first data. */
+/** Declares the fields of a cluster's spec for the image, the volumes, the members' settings, and the initial data. */
 import { OWNED_FLAGS } from "../owned-flags.ts";
 import { choice, list, map, object, quantity, string } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
@@ -36,7 +36,7 @@ function sizeRules(atLeast: string, why: string): readonly Rule[] {
 
 export const ACCESS_MODES = ["ReadWriteOncePod", "ReadWriteOnce"] as const;
 
-/** For the whole resource: a mode that is added to the spec must be the one that the volumes have. */
+/** Requires that an access mode that is added to the spec is the mode of the volumes. The rule is for the whole resource. */
 export const accessModeStays: Rule = {
   rule:
     "!has(self.spec.storage.accessMode) || has(oldSelf.spec.storage.accessMode) || " +
@@ -135,7 +135,7 @@ export const storage: ObjectNode = object(
     required: true,
     rules: [
       {
-        // Earlier releases stored a default, which `kubectl replace` with the same manifest removes.
+        // The field may be removed. Earlier releases stored a default, which `kubectl replace` with the same manifest removes.
         rule: "!has(self.accessMode) || !has(oldSelf.accessMode) || self.accessMode == oldSelf.accessMode",
         message:
           "storage.accessMode cannot be changed: volumes keep their mode; restore a backup into a new cluster",
@@ -178,7 +178,7 @@ const autoCompaction: ObjectNode = object(
   },
 );
 
-/** A smaller limit is reached at once. */
+/** The smallest size limit for a prefix. A smaller limit would be reached at once. */
 export const PREFIX_LIMIT_BYTES_MIN = 1024;
 
 const prefixLimits: ReturnType<typeof list> = list(
@@ -191,7 +191,8 @@ const prefixLimits: ReturnType<typeof list> = list(
         required: true,
         minLength: 1,
         maxLength: 512,
-        // A comma would end the item of the flag, and the kubelet expands `$(NAME)` in arguments.
+        // The pattern excludes "," and "$". Commas separate the items of the flag, and the kubelet expands
+        // `$(NAME)` in arguments.
         pattern: {
           regex: "^[!-#%-+.-~-]+$",
           says: "must be printable ASCII without spaces, commas, or dollar signs",

@@ -17,7 +17,7 @@ const CONDITION_NAMES = Object.entries(CLUSTER_CONDITIONS).map(([type, row]) =>
   "onlyWith" in row ? `${type} with ${row.onlyWith}` : type,
 );
 
-/** The phases that members report. The type makes the compiler find a missing one. */
+/** The phases that members report. This is a record so that the compiler notices a missing phase. */
 const REPORTED: Readonly<Record<BootPhase, true>> = {
   AwaitingTicket: true,
   Fenced: true,

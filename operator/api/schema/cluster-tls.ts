@@ -11,7 +11,10 @@ import {
   localReference,
 } from "./shared.ts";
 
-/** The bound is that of cert-manager, whose own message would appear only later, in a condition. */
+/**
+ * Returns the schema of an optional duration. `least` is cert-manager's own minimum. Without this rule, the user would see
+ * cert-manager's error only later, in a condition.
+ */
 function optionalDuration(doc: string, least: string): StringNode {
   return string(doc, {
     pattern: DURATION,
@@ -115,7 +118,10 @@ function certManager(): ObjectNode {
   );
 }
 
-/** The default is not stored, because the API server would merge it with the user's later choice and reject both. */
+/**
+ * Returns the schema of an issuer. The default issuer is not stored. Otherwise the API server would merge the default with the
+ * user's later choice, and reject the spec for having two issuers.
+ */
 function issuer(): ObjectNode {
   return object(
     "IssuerSpec",
@@ -181,7 +187,7 @@ const peer: ObjectNode = object(
   { implied: {} },
 );
 
-/** Absent means the same as an empty object, unless `unsafe.plaintext` is true. */
+/** Omitting `tls` means the same as an empty object, unless `unsafe.plaintext` is true. */
 export const tls: ObjectNode = object(
   "TLSSpec",
   "TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You can change these settings while the cluster runs.",

@@ -1,4 +1,4 @@
-/** A cluster that copies another one and stays up to date with it, in its spec and in its status. */
+/** Declares the fields of the spec and the status for a cluster that copies another cluster and stays up to date with it. */
 import { choice, int64, list, object, string, time } from "./node.ts";
 import type { Node, ObjectNode, Pattern } from "./node.ts";
 import { dnsSubdomain, duration, exactlyOne, localReference } from "./shared.ts";
@@ -16,7 +16,7 @@ function endpoints(options: { readonly required?: true } = {}): Node {
   );
 }
 
-/** How to log in, which both kinds of clusters have. */
+/** The fields for logging in to the source cluster. They are the same for an etcd source and for a Quorate source. */
 const ACCESS: Readonly<Record<string, Node>> = {
   tlsSecretRef: localReference(
     "A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.",

@@ -44,7 +44,7 @@ export function dnsSubdomain(doc: string, options: StringOptions = {}): StringNo
   return string(doc, { pattern, maxLength: 253, minLength: 1, ...options });
 }
 
-/** `rules`: additional rules, which must accept strings that are not durations. */
+/** Returns the schema of a duration. Any additional `rules` must accept strings that are not durations. */
 export function duration(
   doc: string,
   options: { readonly value: string; readonly rules?: readonly Rule[] },
@@ -67,7 +67,10 @@ export function exactlyOne(fields: readonly string[]): string {
   return `[${fields.map((field) => `has(self.${field})`).join(", ")}].filter(given, given).size() == 1`;
 }
 
-/** CEL expression for the parent: an optional field is unchanged. Rules on the field itself miss its addition and removal. */
+/**
+ * Returns a CEL expression that requires an optional field to be unchanged. The expression belongs on the parent, because a rule
+ * on the field itself does not run when the field is added or removed.
+ */
 export function unchanged(field: string): string {
   return (
     `has(self.${field}) == has(oldSelf.${field}) && ` +
@@ -248,7 +251,7 @@ export function conditions(doc: string): ListNode {
   return list(doc, condition, { maxItems: 32, keys: ["type"] });
 }
 
-/** Readers compare it with `metadata.generation`. */
+/** Returns the schema of `status.observedGeneration`, which readers compare with `metadata.generation`. */
 export function observedGeneration(): IntegerNode {
   return int64("Generation of the spec that this status describes.", { minimum: 0 });
 }

@@ -105,7 +105,7 @@ const ACTIONS: Readonly<Record<string, Node>> = {
 
 const ONE_OF = Object.keys(ACTIONS).join(", ");
 
-/** Rejects pods of another cluster. Their names begin with the cluster's name. */
+/** Returns a rule that rejects the pods of another cluster. The name of a pod begins with the name of its cluster. */
 function ofThisCluster(action: string, field: string, each = false): Rule {
   const path = `self.${action}.${field}`;
   const prefix = "(self.clusterRef.name + '-')";

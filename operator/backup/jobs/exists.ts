@@ -32,7 +32,7 @@ export function buildExistsJob({ schedule, place, keys, ...rest }: ExistsJobInpu
   });
 }
 
-/** The keys that the Job checks, in the order to which its result refers. */
+/** Returns the keys that the Job checks. The Job's result refers to the keys by their position in this list. */
 export function checkedKeys({ spec }: Job): string[] {
   const container = spec.template.spec.containers.find(({ name }) => name === TRANSFER_CONTAINER);
   const flag = container?.args.find((arg) => arg.startsWith(KEYS_FLAG));

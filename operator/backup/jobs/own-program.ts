@@ -17,7 +17,10 @@ const IGNORES_ID = encodeResult({
   reason: "Misconfigured",
   message: "the program in this image ignores clusterID: use a newer version",
 });
-/** Runs the image's program, unless it is from the release that accepts `--cluster-id` for an archive and ignores it. */
+/**
+ * Runs the image's program, but fails if that program is from the release that accepts `--cluster-id` for an archive and then
+ * ignores the flag.
+ */
 const SELECTING_COMMAND: readonly string[] = [
   "sh",
   "-c",
@@ -44,17 +47,20 @@ export function withProgram(job: Job, program: Program): Job {
   return { ...job, spec: { ...job.spec, template: { metadata, spec: { ...pod, containers } } } };
 }
 
-/** Adds an init container that copies the program. It needs no network, which a service mesh would not give it. */
+/**
+ * Returns the Job with an init container that copies the operator's program. The copy needs no network, which matters because a
+ * service mesh gives init containers no network.
+ */
 function withOwnProgram(job: Job, { programImage, pull, programPull }: Program): Job {
   const { metadata, spec: pod } = job.spec.template;
   const transfer = pod.containers.find(({ name }) => name === TRANSFER_CONTAINER);
   if (transfer === undefined || transfer.image === programImage) return job;
-  // Quotas and admission policies ask the same of every container.
+  // The init container gets the same settings, because quotas and admission policies apply to every container.
   const { imagePullPolicy, resources, securityContext, volumeMounts = [] } = transfer;
   const copy: Container = {
     name: "copy-operator",
     image: programImage,
-    // Any other policy comes from `jobTemplate`.
+    // A policy that differs from `pull` was set in `jobTemplate`, and is kept.
     imagePullPolicy: imagePullPolicy === pull.pullPolicy ? programPull.pullPolicy : imagePullPolicy,
     command: ["cp"],
     args: ["-Rf", INSTALLED, MOUNT.mountPath],

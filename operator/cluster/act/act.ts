@@ -1,6 +1,6 @@
 /**
- * Carries out one action. Destructive ones first read the cluster, the journal and the StatefulSet again. If those have changed
- * since the plan was made, the action fails with a "conflict".
+ * Carries out one action. A destructive action first reads the cluster, the journal, and the StatefulSet again. If any of them
+ * has changed since the plan was made, the action fails with a "conflict".
  */
 import type { Admin } from "../../members/port.ts";
 import { roleOf } from "../../members/users.ts";
@@ -39,7 +39,7 @@ import { journalText } from "../model/stored-journal.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 import { buildClaim } from "../objects/stateful-set.ts";
 
-/** Rejects with any error of the action; the next reconcile decides again. */
+/** Carries out the action, and rejects if the action fails. The next reconcile then decides again. */
 export async function act<Kind extends keyof Actions>(
   { kube, restores }: Observer,
   admin: Admin,
@@ -201,7 +201,10 @@ function rootSecretName({ journal }: ObservedState): string {
   return journal?.document.accepted.spec.auth?.rootSecretRef.name ?? "";
 }
 
-/** operator-5: the list has no member at this URL, which would use the disk, or vote. Throws if the list cannot be read. */
+/**
+ * Throws if the member list has a member at this URL, or cannot be read (operator-5). Such a member could still use
+ * the disk, or vote.
+ */
 async function assertVacated(admin: Admin, peerUrl: string): Promise<void> {
   const members = await admin.members();
   if (members.some(({ peerUrls }) => peerUrls.some((url) => isSameAddress(url, peerUrl))))
@@ -211,7 +214,7 @@ async function assertVacated(admin: Admin, peerUrl: string): Promise<void> {
     );
 }
 
-/** operator-4: the cluster, its journal and its StatefulSet are still those that the plan was made from. */
+/** Throws if the cluster, its journal, or its StatefulSet has changed since the plan was made (operator-4). */
 async function assertUnchanged({ kube, observed }: Actor): Promise<void> {
   const { cluster, journal, statefulSet } = observed;
   const { name } = cluster.metadata;
@@ -250,8 +253,9 @@ async function savePasswords(actor: Actor, passwords: readonly string[]): Promis
 }
 
 /**
- * With these preconditions an operator that was delayed cannot apply an old template: a member that restarts with it might not
- * reach the others. Nor can it lower a disruption budget that its successor has raised.
+ * Returns the object with the observed UID and resourceVersion as preconditions. They keep a delayed operator from applying an
+ * old template, with which a restarted member might not reach the others. They also keep that operator from lowering a disruption
+ * budget that its successor has raised.
  */
 function withPreconditions({ owned }: ObservedState, object: KubeObject): KubeObject {
   const { uid, resourceVersion } =
@@ -260,7 +264,7 @@ function withPreconditions({ owned }: ObservedState, object: KubeObject): KubeOb
   return { ...object, metadata: { ...object.metadata, uid, resourceVersion } };
 }
 
-/** Replaces the journal only if it is still the one that was read. */
+/** Writes the journal, but only if the stored journal has not changed since it was read. */
 async function writeJournal({ kube, observed }: Actor, document: Journal): Promise<void> {
   const { cluster, journal } = observed;
   const object: ConfigMap = {
@@ -278,8 +282,8 @@ async function writeJournal({ kube, observed }: Actor, document: Journal): Promi
 }
 
 /**
- * The boot ConfigMap was read before the journal, and is replaced only if it is still the one that was read. So an operator that
- * was delayed cannot restore a revoked ticket.
+ * Writes the boot ConfigMap, but only if that ConfigMap has not changed since it was read. The ConfigMap was read before the
+ * journal, so a delayed operator cannot restore a revoked ticket.
  */
 async function writeBootFiles({ kube, observed }: Actor): Promise<void> {
   const { cluster, journal, bootFiles } = observed;
@@ -338,7 +342,7 @@ async function writeTaskStatus(
   { task: name, changes }: Actions["taskStatus"],
 ): Promise<void> {
   const task = await kube.get<QuorateTask>(QUORATE_TASK, refTo(observed, name));
-  // A task that was created again meanwhile must not get the result of the earlier one.
+  // A task that has been recreated in the meantime must not get the result of the earlier task.
   if (task === null || !observed.tasks.some(({ metadata }) => metadata.uid === task.metadata.uid))
     return;
   const object = {

@@ -1,4 +1,7 @@
-/** The access mode of the members' volumes. The accepted spec has it, whether the user or the operator has chosen it. */
+/**
+ * Reads and sets the access mode of the members' volumes. The accepted spec always has the mode, whether the user or the
+ * operator chose it.
+ */
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import { ACCESS_MODES } from "../../api/schema/cluster-server.ts";
 import { belongsTo } from "./drift.ts";
@@ -14,14 +17,15 @@ export function withAccessMode(
   return { ...spec, storage: { ...spec.storage, accessMode } };
 }
 
-/** Undefined if the claim has neither mode, which a claim that a person has made may do. */
+/** Returns the claim's access mode, or undefined if it has neither supported mode. That can happen if a user made the claim. */
 export function accessModeOf(claim: Claim | undefined): AccessMode | undefined {
   return ACCESS_MODES.find((mode) => claim?.spec?.accessModes?.includes(mode));
 }
 
 /**
- * The mode of a cluster without a journal, if the operator has no choice. The StatefulSet outlives a lost journal, and the
- * volumes outlive a deleted cluster. A claim that is not bound does not count, because its mode may be the reason.
+ * Returns the access mode that a cluster without a journal must use, or undefined if the operator is free to choose. The mode
+ * comes from the spec, from a StatefulSet that has outlived a lost journal, or from volumes that have outlived a deleted cluster.
+ * An unbound claim does not count, because its mode may be the reason why it is unbound.
  */
 export function givenAccessMode({
   cluster,

@@ -15,7 +15,7 @@ import type { ClaimChange } from "./volumes.ts";
 export interface AppliedObject {
   readonly resource: Resource;
   readonly object: KubeObject;
-  /** The field in which the live object differs, although this one was applied last; absent if it was not. */
+  /** The field of the live object that has changed since `object` was applied. Absent if `object` was not applied last. */
   readonly changedField?: string;
 }
 
@@ -27,7 +27,7 @@ export interface ObjectMetadata {
 }
 
 export type Action =
-  /** Writes the journal if it is still the one that was read. */
+  /** Writes the journal, unless the stored journal has changed since it was read. */
   | { readonly kind: "journal"; readonly document: Journal }
   /** Applies owned objects that differ from the desired ones. Objects of other owners are refused. */
   | { readonly kind: "apply"; readonly objects: readonly AppliedObject[] }
@@ -38,11 +38,14 @@ export type Action =
       readonly name: string;
       readonly uid: string;
     }
-  /** Creates the claim of an ordinal before its pod exists; `copy`: from a VolumeSnapshot, null if it is empty. */
+  /** Creates the claim of an ordinal before its pod exists. `copy` is the VolumeSnapshot to copy, or null for an empty volume. */
   | { readonly kind: "createClaim"; readonly ordinal: number; readonly copy: VolumeCopy | null }
   /** Creates the claim of an ordinal with the settings of the newest spec, which may not be accepted yet. */
   | { readonly kind: "createNewVolume"; readonly ordinal: number }
-  /** Creates the Job that verifies a snapshot while the members serve. `node`: the first member's, if its volume matters. */
+  /**
+   * Creates the Job that verifies a snapshot while the members serve. `node` is the first member's node. It is set if the Job
+   * must run where that member's volume can be mounted.
+   */
   | { readonly kind: "checkJob"; readonly origin: SnapshotLocation; readonly node?: string }
   | { readonly kind: "deleteCheckJob" }
   | { readonly kind: "relayJob"; readonly place: BackupStorage }
@@ -55,9 +58,9 @@ export type Action =
   /** Creates the Secret of the operator's CA. */
   | { readonly kind: "createCa" }
   | { readonly kind: "issue"; readonly leaf: ManagedCertificate }
-  /** Trusts a new CA as well; signs with it; trusts only the new one. */
+  /** Changes the CAs. "introduce" adds trust in a new CA, "promote" signs with the new CA, and "retire" drops the old CA. */
   | { readonly kind: "rotateCa"; readonly stage: "introduce" | "promote" | "retire" }
-  /** Renders the boot ConfigMap, if the journal is newer than it. */
+  /** Renders the boot ConfigMap, if the journal is newer than the ConfigMap. */
   | { readonly kind: "bootFiles" }
   | {
       readonly kind: "labelPod";
@@ -67,7 +70,7 @@ export type Action =
       readonly labels: Readonly<Record<string, string | null>>;
       readonly annotations: Readonly<Record<string, string | null>>;
     }
-  /** The owner, or labels and annotations from the spec, on objects that are not applied again when these change. */
+  /** Sets the owner, or the labels and annotations from the spec, on objects that are not applied again for such a change. */
   | { readonly kind: "metadata"; readonly changes: readonly ObjectMetadata[] }
   /** Changes CPU and memory of a running pod. */
   | {
@@ -77,7 +80,7 @@ export type Action =
       readonly containers: readonly Container[];
     }
   | { readonly kind: "scale"; readonly replicas: number; readonly resourceVersion: string }
-  /** Deletes the StatefulSet without its pods, to create it again with another claim template. */
+  /** Deletes the StatefulSet but not its pods, so that the StatefulSet can be recreated with another claim template. */
   | { readonly kind: "orphanStatefulSet"; readonly uid: string }
   /** Deletes the StatefulSet with its pods, because the cluster is deleted. */
   | { readonly kind: "deleteStatefulSet"; readonly uid: string }
@@ -85,17 +88,19 @@ export type Action =
       readonly kind: "deletePod";
       readonly name: string;
       readonly uid: string;
-      /** Set if the pod must not have changed since it was read: it is deleted because nothing runs in it. */
+      /**
+       * Set if the pod is deleted because nothing runs in it. The deletion then fails if the pod has changed since it was read.
+       */
       readonly resourceVersion?: string;
       /**
-       * Set if the pod is deleted although its node has not confirmed that it has stopped. Refused while the current member list
-       * has a member at this peer URL, which might still vote.
+       * Set to the member's peer URL if the pod is deleted before its node has confirmed that the pod has stopped. The action
+       * fails while the current member list has a member at this URL, because that member might still vote.
        */
       readonly vacated?: string;
     }
   /**
-   * Refused while the current member list has a member at the peer URL `vacated`; null if the administrator has acknowledged the
-   * loss.
+   * Deletes a claim. The action fails while the current member list has a member at the peer URL `vacated`. `vacated` is null if
+   * no check is needed, for example because the administrator has acknowledged the loss.
    */
   | {
       readonly kind: "deleteClaim";
@@ -111,16 +116,16 @@ export type Action =
   | { readonly kind: "memberRemove"; readonly id: string }
   | { readonly kind: "moveLeader"; readonly from: string; readonly targetId: string }
   | { readonly kind: "disarm"; readonly alarm: RaisedAlarm }
-  /** Makes a frozen cluster follow the one that has taken over from it. */
+  /** Makes a frozen cluster follow the cluster that has taken over. */
   | { readonly kind: "beginFollowing" }
   /**
-   * These leave no trace in the cluster, so the journal records them afterwards. If that fails they are repeated, which does no
-   * harm.
+   * The next three actions leave no trace in the cluster, so the journal records them afterwards. If that write fails, the action
+   * is repeated, which does no harm.
    */
   | { readonly kind: "compact"; readonly revision: number; readonly afterwards: Journal }
   | { readonly kind: "defragment"; readonly member: string; readonly afterwards: Journal }
   | { readonly kind: "enableAuth"; readonly afterwards: Journal }
-  /** Of the passwords that the user's Secret may mean, keeps the one that root has, or else the most likely one. */
+  /** Chooses among the passwords that the user's Secret may mean. Keeps the one that root has, or else the most likely one. */
   | { readonly kind: "choosePassword" }
   /** Saves the passwords that root may have, for later logins of the operator. */
   | { readonly kind: "savePasswords"; readonly passwords: readonly string[] }
@@ -146,7 +151,7 @@ export interface Wait {
   readonly stalled: boolean;
 }
 
-/** An action that the plan goes on without, and why. */
+/** An action that the plan skips, with the reason. */
 export interface Setback {
   readonly action: Action;
   readonly wait: Wait;
@@ -155,7 +160,7 @@ export interface Setback {
 export interface TaskProgress {
   readonly phase: "Pending" | "Running" | "Complete" | "Failed";
   readonly message: string;
-  /** Of the conditions; absent: the phase. */
+  /** The reason of the task's conditions. If absent, the phase is the reason. */
   readonly reason?: "NotRepeated";
   readonly operationID?: string;
   readonly revision?: number;

@@ -39,7 +39,10 @@ import {
 
 /** A member may be this many log entries behind and still count as healthy, or be promoted. */
 const LAG_MAX = 1_000;
-/** Longer than an election, a few calls that time out, and the probes that make a pod ready again. */
+/**
+ * How long a voter must be unhealthy before it counts as down. This is longer than an election, a few calls that time out, and
+ * the probes that make a pod ready again.
+ */
 const DOWN_AFTER_MS = 60_000;
 
 /** One ordinal of the StatefulSet, with its pod, claim and member. */
@@ -47,19 +50,22 @@ export interface MemberSlot {
   readonly ordinal: number;
   /** Name of the pod and of the member. */
   readonly name: string;
-  /** The URL in the member list; for a new member the one that it will get. */
+  /** The peer URL in the member list. For a new member, the URL that the member will get. */
   readonly peerUrl: string;
   readonly pod: Pod | null;
   /** How the running pod serves; null if there is no pod. */
   readonly transport: Transport | null;
   readonly claim: Claim | null;
-  /** Null if the member list has none at this peer URL, or could not be read. */
+  /** The entry in the member list. Null if the list has no member at this peer URL, or could not be read. */
   readonly member: MemberEntry | null;
   readonly boot: BootReport | null;
   readonly state: MemberState | null;
   /** A voter with a ready pod that knows a leader, answers linearizable reads and is not far behind. */
   readonly isHealthy: boolean;
-  /** The member reports that it is much slower than its peers. It can be healthy all the same, since a quorum can rely on it. */
+  /**
+   * Whether the member reports that it is much slower than its peers. An impaired member can still be healthy, because a
+   * quorum can rely on it.
+   */
   readonly isImpaired: boolean;
 }
 
@@ -69,7 +75,7 @@ export interface ClusterView {
   readonly spec: DefaultedClusterSpec;
   /** Every ordinal below the journal's size, or with a pod, a claim or a member. */
   readonly slots: readonly MemberSlot[];
-  /** Null if it could not be read. */
+  /** Null if the member list could not be read. */
   readonly memberList: readonly MemberEntry[] | null;
   readonly voters: readonly MemberEntry[];
   readonly learners: readonly MemberEntry[];
@@ -133,8 +139,8 @@ function ordinalOfUrls(
 }
 
 /**
- * The peer URL of a new member. An existing one may still have the other scheme while the cluster moves to TLS or away from it:
- * host and port identify a member.
+ * Returns the peer URL for a new member. An existing member may still have the other scheme while the cluster moves to TLS or
+ * away from it. So only the host and the port identify a member.
  */
 export function peerUrlOf(observed: ObservedState, journal: Journal, ordinal: number): string {
   const { name, namespace } = observed.cluster.metadata;
@@ -172,7 +178,8 @@ function buildSlot(
     state.memberId === member.id &&
     state.leader !== null &&
     state.appliedIndex + LAG_MAX >= lastIndex &&
-    // A frozen cluster refuses such reads, and one that follows another one asks that one.
+    // The read may fail in two cases: a frozen cluster rejects linearizable reads, and a following cluster needs its
+    // source for them.
     (found?.linearizableRead.known === true || isFollowing(observed) || isFrozen(observed));
   // The member knows its state several seconds before the kubelet's probes do.
   const counts = isActive && traitsOf(boot).counts;
@@ -191,7 +198,7 @@ function buildSlot(
   };
 }
 
-/** Releases before 0.3.0 report only whether they are impaired. */
+/** Returns the traits of the member's state. Releases before 0.3.0 report no state, only whether the member is impaired. */
 function traitsOf(boot: BootReport | null): StateTraits {
   const assumed = boot?.isImpaired === true ? "impaired" : "serving";
   return MEMBER_STATES[toMemberState(boot?.state ?? "") ?? assumed];
@@ -247,8 +254,8 @@ export function healthyVoters(view: ClusterView, without: string | null = null):
 }
 
 /**
- * Whether this voter is healthy, or may only seem unhealthy. `isHealthy` is one observation: enough to hold up an action, but not
- * to give up a copy of the data.
+ * Whether this voter is healthy, or may only seem unhealthy. `isHealthy` is a single observation. That is enough to delay an
+ * action, but not enough to give up a copy of the data.
  */
 export function mayServe({ observed, journal }: ClusterView, slot: MemberSlot): boolean {
   const { member, pod, boot, name } = slot;
@@ -259,14 +266,17 @@ export function mayServe({ observed, journal }: ClusterView, slot: MemberSlot): 
   return (observed.unhealthyMs?.get(member.id) ?? 0) < DOWN_AFTER_MS;
 }
 
-/** operator-2: whether the healthy voters that remain are a quorum without this one. */
+/** Whether the remaining healthy voters form a quorum once this member is removed (operator-2). */
 export function canRemove(view: ClusterView, slot: MemberSlot): boolean {
   if (view.memberList === null) return false;
   const remaining = view.voters.filter(({ id }) => id !== slot.member?.id).length;
   return remaining > 0 && healthyVoters(view, slot.name) >= quorumOf(remaining);
 }
 
-/** Whether a quorum remains while this pod restarts. Fewer than three voters never have one, and must restart all the same. */
+/**
+ * Whether this pod may restart, which requires that a quorum remains. With fewer than three voters, no restart leaves a quorum.
+ * Those pods must still be able to restart, so the requirement does not apply to them.
+ */
 export function canRestart(view: ClusterView, slot: MemberSlot): boolean {
   const voters = view.voters.length;
   return (
@@ -281,10 +291,10 @@ export function isCaughtUp(view: ClusterView, slot: MemberSlot): boolean {
   return slot.state.appliedIndex + LAG_MAX >= leader.state.raftIndex;
 }
 
-/** Time on top of a limit, for a member that opens its data or receives them from its leader; 0 for any other. */
+/** Returns the extra time that a member gets while it opens its data or receives data from the leader. Otherwise returns 0. */
 export function catchUpMs({ slots, leader }: ClusterView, { boot, member }: MemberSlot): number {
   if (boot === null) return 0;
-  // After a restore the log is short, however much a learner has to copy.
+  // A learner always counts as behind. After a restore the log is short, however much data the learner has to copy.
   const isBehind =
     member?.isLearner === true ||
     (boot.appliedIndex ?? 0) + LAG_MAX < (leader?.state?.raftIndex ?? 0);
@@ -300,7 +310,7 @@ export function bootFileOf(view: ClusterView, name: string): BootFile {
   return view.journal.boot[name] ?? { ticket: null, fence: null };
 }
 
-/** Whether a user has fenced this member. It serves nothing then, and is neither repaired nor restarted. */
+/** Whether a user has fenced this member. Such a member serves nothing, and the operator neither repairs nor restarts it. */
 export function isFencedByUser({ boot }: Pick<Journal, "boot">, member: string): boolean {
   return boot[member]?.fencedByUser === true;
 }
@@ -310,7 +320,7 @@ export function revisionOf(pod: Pod): string | null {
   return pod.metadata.labels?.[REVISION_LABEL] ?? null;
 }
 
-/** The revision of the newest template; null until the StatefulSet controller has seen it. */
+/** Returns the revision of the newest template, or null until the StatefulSet controller has seen that template. */
 export function updateRevision(view: ClusterView): string | null {
   const set = view.observed.statefulSet;
   if (set === null || set.status?.updateRevision === undefined) return null;
@@ -326,7 +336,7 @@ export function isOutdated(view: ClusterView, { pod }: MemberSlot): boolean {
   );
 }
 
-/** Claims of members and of those that join or sleep, without what removed members have left. */
+/** Returns the claims of current, joining, and hibernating members. Claims that removed members have left are not included. */
 export function memberClaims({ slots, journal }: ClusterView): Claim[] {
   const size = journal.wakeSize ?? journal.size;
   return slots.flatMap(({ claim, pod, member, ordinal }) =>

@@ -15,7 +15,7 @@ export interface OrphanedUsers {
   readonly others: readonly string[];
 }
 
-/** Another program may have a ConfigMap with the record's name. */
+/** Whether the ConfigMap is this cluster's record. Another program may own a ConfigMap with the same name. */
 export function isRecordOf({ metadata }: ConfigMap, cluster: string): boolean {
   return metadata.labels?.[CLUSTER_LABEL] === cluster;
 }

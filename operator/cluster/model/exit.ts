@@ -5,10 +5,10 @@ import type { Action } from "./action.ts";
 import type { Journal } from "./journal.ts";
 
 /**
- * The causes of an interruption, the most pressing first. An operation that yields to one cause also yields to those before it.
+ * The causes of an interruption, the most urgent first. An operation that yields to a cause also yields to all earlier causes.
  */
 export const CAUSES = [
-  /** The cluster takes no writes, and the administrator has asked to recover it, to restore it, or to stop it. */
+  /** The cluster takes no writes, and the administrator has asked to recover, restore, or stop the cluster. */
   "outage",
   /** The next step is refused or unsafe, or it waits for something that a newer spec may provide. */
   "deadEnd",
@@ -19,9 +19,12 @@ export const CAUSES = [
 export type Cause = (typeof CAUSES)[number];
 
 export interface Exit {
-  /** The least pressing cause for which the operation ends now. Null if the operation ends for none. */
+  /** The least urgent cause that interrupts the operation now. Null if no cause interrupts the operation. */
   readonly yieldsTo: Cause | null;
-  /** What the journal must record so that the work begins again later. Most operations leave their traces in the cluster. */
+  /**
+   * What the journal must record so that the work begins again later. Most operations need no record, because the state of the
+   * cluster shows what is left to do.
+   */
   readonly beside?: Partial<Journal>;
   /** Begins to remove what the operation has added, if that would be in the way of the next operation. */
   readonly undo?: (why: string) => Action;

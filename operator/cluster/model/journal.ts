@@ -1,7 +1,9 @@
 /**
- * The operator's memory of one cluster: a JSON document in a ConfigMap, written with a precondition on its resourceVersion, and
- * before the action that it announces. An operation says what was intended. Whether it was done is read from the cluster.
- * Property names, operation types and step names are stored, and operators of other versions read them. To rename a property,
+ * Declares the journal, which is the operator's memory of one cluster. The journal is a JSON document in a ConfigMap. Each write
+ * has a precondition on the resourceVersion, and comes before the action that it announces. So an operation in the journal says
+ * only what was intended. The operator reads from the cluster whether that was done.
+ *
+ * Property names, operation types, and step names are stored, and operators of other versions read them. To rename a property,
  * keep its stored name in `stored-journal.ts`.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
@@ -11,21 +13,21 @@ import type { RestoreStage, SnapshotLocation } from "./backup-port.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
 
-/** Settings that a newer operator does not change: they follow the spec, not the operator's defaults. */
+/** Settings that an upgrade of the operator does not change. They follow the spec, and not the operator's defaults. */
 export interface PinnedSettings {
-  /** The image's tag: a version, or one of its builds. */
+  /** The image's tag, which names a version or one build of a version. */
   readonly version: string;
-  /** The image without a tag. Used if the spec names none. */
+  /** The image without a tag. Used if the spec names no repository. */
   readonly repository: string;
   readonly layoutRevision: string;
   readonly clusterDomain: string;
-  /** What the members' template says: a member that restarts serves like this. */
+  /** The transport in the members' template. A member that restarts uses this transport. */
   readonly transport: Transport;
-  /** The quota of the databases while the volumes have no room for the one that the spec asks for; absent: that one. */
+  /** The database quota while the volumes are too small for the quota in the spec. If absent, the spec's quota applies. */
   readonly quotaBytes?: number;
-  /** Kubernetes assigns the user and group ids of pods, as OpenShift does. Absent: they are those of the image. */
+  /** Set if Kubernetes assigns the user and group IDs of pods, as OpenShift does. If absent, pods use the IDs of the image. */
   readonly assignsIds?: true;
-  /** The cluster that `spec.follow` names, as it was last found; absent: none. */
+  /** The cluster that `spec.follow` names, as it was last found. Absent if this cluster follows no other. */
   readonly follow?: FollowedCluster;
 }
 
@@ -33,7 +35,7 @@ export interface PinnedSettings {
 export interface AcceptedSpec {
   readonly generation: number;
   readonly spec: DefaultedClusterSpec;
-  /** Which part is not followed, and why; null if all of it is. */
+  /** Which part of the spec the operator rejects, and why. Null if the whole spec is accepted. */
   readonly refusal: string | null;
 }
 
@@ -43,11 +45,14 @@ export interface TemplateSource {
   readonly pinned: PinnedSettings;
 }
 
-/** The last template in which a majority was healthy. A failed rollout goes back to it. */
+/** The last template with which a majority was healthy. A failed rollout goes back to this template. */
 export interface LastGoodTemplate extends TemplateSource {
   /** The StatefulSet's revision of this template, which its pods have as a label. */
   readonly revision: string;
-  /** Members with a disk on which a newer minor version may have written since, so that this version may not read it. */
+  /**
+   * The members whose disks a newer minor version may have written since. The version in this template may be unable to
+   * read those disks.
+   */
   readonly upgradedDisks: readonly string[];
 }
 
@@ -57,10 +62,10 @@ export interface FailedRollout {
   readonly revision: string;
   /** Digest of that template. A new spec that results in the same template is not tried again. */
   readonly template: string;
-  /** The pod that failed; null if it could not be created. */
+  /** The UID of the pod that failed. Null if the pod could not be created. */
   readonly podUid: string | null;
   readonly message: string;
-  /** Value of the annotation `quorate.io/retry-roll` at that time. Another value starts the rollout again. */
+  /** The value of the annotation `quorate.io/retry-roll` when the rollout failed. A different value restarts the rollout. */
   readonly retry: string | null;
 }
 
@@ -73,58 +78,58 @@ interface OperationHead {
   readonly startedAt: string;
   /** The operation is reported as stalled after this time; null if never. */
   readonly deadline: string | null;
-  /** UID of the QuorateTask that asked for it; null if the operator started it itself. */
+  /** The UID of the QuorateTask that asked for the operation. Null if the operator started the operation on its own. */
   readonly task: string | null;
 }
 
-/** Why a member is replaced. All but the last two mean that its data are lost. */
+/** Why a member is replaced. All reasons but the last two mean that the member's data is lost. */
 export type MemberReplacement =
-  /** It is in the member list and its disk is empty. */
+  /** The member is in the member list, and its disk is empty. */
   | "DiskEmpty"
-  /** Its disk belongs to a member that was removed, or an abandoned restore may have changed it. */
+  /** The disk belongs to a member that was removed, or an abandoned restore may have changed the disk. */
   | "DiskOfAnother"
-  /** Its claim is being deleted. */
+  /** The member's claim is being deleted. */
   | "ClaimDeleted"
-  /** The node of its local volume does not exist any more. */
+  /** The node of the member's local volume no longer exists. */
   | "NodeGone"
-  /** It reports damaged data. */
+  /** The member reports damaged data. */
   | "DiskCorrupt"
-  /** Its history differs from that of the majority. */
+  /** The member's history differs from that of the majority. */
   | "Diverged"
-  /** Its process still fails in new pods. */
+  /** The member's process still fails after its pod was recreated. */
   | "KeepsFailing"
-  /** A QuorateTask asked for it, or a surge member had its place. */
+  /** A QuorateTask asked for the replacement, or a surge member had taken the member's place in a zone or on a node. */
   | "Asked";
 
 export type RotationPhase = "TrustBoth" | "SignWithNew" | "TrustNewAlone";
 
-/** `refusal`: why the snapshot cannot be restored; null if it can. */
+/** `refusal` says why the snapshot cannot be restored. It is null if the snapshot can be restored. */
 export interface RestoreCheckResult {
   readonly refusal: string | null;
 }
 
-/** Where the data of a restore come from: what the user names, or the cluster that this one follows. */
+/** The source of a restore's data: either the source that the user names, or the cluster that this cluster follows. */
 export interface DataSource extends RestoreSource {
-  /** `clusterId`: hexadecimal; null if it is not known yet. */
+  /** `clusterId` is the hexadecimal ID of the followed cluster, or null if the ID is not known yet. */
   readonly followed?: { readonly clusterId: string | null };
 }
 
-/** What each operation stores beside its head. */
+/** The properties that each type of operation stores in addition to `OperationHead`. */
 interface OperationStates {
   Bootstrap: {
     /** UIDs of claims that existed before the cluster. Each must be known to be empty before the first member gets its ticket. */
     readonly priorClaims: readonly string[];
-    /** Of the only bootstrap ticket; null before it is issued. */
+    /** The nonce of the only bootstrap ticket. Null before the ticket is issued. */
     readonly nonce: string | null;
-    /** The namespace from which the claims were copied; absent if they are no copies, or if that is not known. */
+    /** The namespace from which the claims were copied. Absent if the claims are not copies, or if that is not known. */
     readonly copyOf?: string;
   };
   AddMember: {
     readonly member: string;
-    /** The member id in the ticket; null before it is issued. */
+    /** The member ID in the ticket. Null before the ticket is issued. */
     readonly memberId: string | null;
     readonly nonce: string | null;
-    /** Why the join is being undone: the learner and its disk are removed. Null if it is not. */
+    /** Why the join is being undone, which removes the learner and its disk. Null if the join is not being undone. */
     readonly abandoned: string | null;
   };
   RemoveMember: {
@@ -135,7 +140,10 @@ interface OperationStates {
   ReplaceMember: {
     readonly member: string;
     readonly reason: MemberReplacement;
-    /** The member to remove; null if there was none at this peer URL. A member with another id there is its successor. */
+    /**
+     * The ID of the member to remove, or null if no member had this peer URL. A member that has the same URL and another ID
+     * is the successor.
+     */
     readonly memberId: string | null;
     /** Claim and pod to delete; null if they did not exist. */
     readonly claimUid: string | null;
@@ -149,13 +157,16 @@ interface OperationStates {
     readonly revision: string;
     /** The pod that is being replaced. */
     readonly current: { readonly member: string; readonly podUid: string } | null;
-    /** When its member was first seen healthy again. */
+    /** When the member of the current pod was first seen healthy again. */
     readonly seenAt: string | null;
-    /** Pods of this revision differ from the new one only in CPU and memory, and change without a restart. Absent: none do. */
+    /**
+     * A revision that differs from the new revision only in CPU and memory. Its pods change without a restart. Absent if no pods
+     * can change in that way.
+     */
     readonly resizeFrom?: string;
   };
   GrowVolumes: {
-    /** The StatefulSet to delete without its pods. It is created again with a larger claim template. */
+    /** The StatefulSet to delete without its pods. The StatefulSet is then recreated with a larger claim template. */
     readonly statefulSetUid: string;
   };
   Hibernate: object;
@@ -189,7 +200,7 @@ interface OperationStates {
   MovePeers: {
     /** Scheme of the new peer URLs. */
     readonly scheme: Scheme;
-    /** The member that gets its new URL, until all members were seen healthy with it. */
+    /** The member that is getting its new URL. The name stays here until all members were seen healthy after the change. */
     readonly current: string | null;
     /** When all members were first seen healthy again. */
     readonly seenAt: string | null;
@@ -199,19 +210,25 @@ interface OperationStates {
   };
   Restore: {
     readonly source: DataSource;
-    /** Whether a running cluster goes back to the snapshot, and not a new one begins with it. */
+    /** True if an existing cluster goes back to the snapshot, and false if a new cluster begins with the snapshot. */
     readonly inPlace: boolean;
-    /** Identifies this restore, also in names on the volume. */
+    /** Identifies this restore. The nonce is also part of the names of directories on the volume. */
     readonly nonce: string;
     /** Number of pods afterwards. */
     readonly size: number;
     /** Claims of all members but the first. The administrator has acknowledged their loss. */
     readonly claimUids: readonly string[];
-    /** In place: where the snapshot was found. The objects that led there may be deleted later. Null before it is found. */
+    /**
+     * For a restore in place, where the snapshot was found. The location is stored because the objects that point to it may be
+     * deleted later. Null before the snapshot is found.
+     */
     readonly origin: SnapshotLocation | null;
-    /** Result of the check that runs before the members stop; null before it ends, or if no member runs. */
+    /** The result of the check that runs before the members stop. Null before the check ends, or if no member runs. */
     readonly verdict: RestoreCheckResult | null;
-    /** Absent if one Job does both: in a new cluster, or if an earlier release has stopped the members or runs the Job. */
+    /**
+     * Absent if one Job both builds and replaces the data. That is the case in a new cluster, and if an earlier release has
+     * stopped the members or runs the Job.
+     */
     readonly stage?: RestoreStage | undefined;
     /** Whether the other members were a quorum without the first one when they stopped. */
     readonly isFirstSpare?: boolean;
@@ -246,29 +263,34 @@ export interface FinishedOperation {
   readonly message: string;
 }
 
-/** A task that destroys data, and must not run again. */
+/** The record of a task that destroys data, and therefore must not run again. */
 export interface TaskRecord {
-  /** UID of the only object that may run; null if none may. */
+  /** The UID of the only QuorateTask that may run. Null if none may run. */
   readonly uid: string | null;
-  /** When that object was created. */
+  /** When that QuorateTask was created. */
   readonly at: string;
-  /** Absent before it has ended. */
+  /** Absent until the task has ended. */
   readonly phase?: "Complete" | "Failed";
 }
 
-/** A member beyond `spec.replicas` while healthy ones are replaced. Earlier releases remove it as in a scale-in. */
+/**
+ * An extra member beyond `spec.replicas`, which exists while healthy members are replaced. Earlier releases remove the extra
+ * member as in a scale-in.
+ */
 export interface Surge {
   readonly ordinal: number;
   readonly since: string;
-  /** Whether it is to leave, or has left. */
+  /** Whether the surge member is due to leave, or has left. */
   readonly isOver: boolean;
-  /** ID of the member that is replaced once more afterwards, to take the place that becomes free; null if none is. */
+  /**
+   * The ID of the member that is replaced a second time, to take the place that the surge member frees. Null if there is none.
+   */
   readonly displaced: string | null;
   /** Set if the member has joined for a move to other volumes: the StorageClass that the members are leaving. */
   readonly formerClass?: string;
 }
 
-/** A task `moveVolumes` that has begun. Earlier releases let the task fail, and remove its surge member. */
+/** A `moveVolumes` task that has begun. Earlier releases let the task fail, and remove its surge member. */
 export interface VolumeMove {
   /** UID of the QuorateTask. */
   readonly task: string;
@@ -281,7 +303,10 @@ export interface Journal {
   readonly version: 1;
   /** Increases with every write. An older journal never overwrites the boot ConfigMap of a newer one. */
   readonly revision: number;
-  /** Where it was written. Found elsewhere, it is a copy. Absent in journals of earlier releases. */
+  /**
+   * The namespace in which the journal was written. A journal in any other namespace is a copy. Absent in journals of
+   * earlier releases.
+   */
   readonly namespace?: string;
   readonly pinned: PinnedSettings;
   readonly accepted: AcceptedSpec;
@@ -293,9 +318,9 @@ export interface Journal {
   readonly clusterId: string | null;
   /** Number of pods that the StatefulSet is scaled to. */
   readonly size: number;
-  /** Absent if there is none. */
+  /** Absent if no surge is in progress. */
   readonly surge?: Surge | undefined;
-  /** Absent if there is none. */
+  /** Absent if no move is in progress. */
   readonly volumeMove?: VolumeMove | undefined;
   /** Number of pods before hibernation; null if the cluster does not hibernate. */
   readonly wakeSize: number | null;
@@ -307,21 +332,27 @@ export interface Journal {
   /** Number of operations so far. */
   readonly counter: number;
   readonly recreates: Readonly<Record<string, { readonly count: number; readonly since: string }>>;
-  /** `UID/resourceVersion` of the Secret that root's password was last set from; null if it never was. */
+  /** The `UID/resourceVersion` of the Secret from which root's password was last set. Null if the password was never set. */
   readonly rootPassword: string | null;
-  /** The version that a QuorateTask has allowed to go down to; null if none. */
+  /** The version to which a QuorateTask has allowed a downgrade. Null if no downgrade is allowed. */
   readonly downgradeTo: string | null;
-  /** Which of the builds named 0.1.0 this image held when the cluster left it. Absent if that was not seen. */
+  /**
+   * The image that the cluster was upgraded from, with its commit, because several builds are named 0.1.0. Absent if the
+   * commit was not seen.
+   */
   readonly upgradedFrom?: { readonly image: string; readonly commit: string };
-  /** Older versions that may have written each member's disk last, without the pinned minor version. Absent if there are none. */
+  /**
+   * For each member, the earlier versions that may have been the last to write its disk. The pinned minor version is not listed.
+   * Absent if there are no such versions.
+   */
   readonly versionsLeft?: Readonly<Record<string, readonly string[]>>;
   /** The last handled value of the annotation `quorate.io/rotate-authority`; null if there was none. */
   readonly rotated: string | null;
   /** The last compaction for the alarm NOSPACE. Absent if there was none. */
   readonly compacted?: { readonly revision: number; readonly at: string };
-  /** By the task's name and a digest of its action. Absent if there are none. */
+  /** The records of tasks that destroy data, keyed by the task's name and a digest of its action. Absent if there are none. */
   readonly tasks?: Readonly<Record<string, TaskRecord>>;
-  /** The last 20, the newest at the end. */
+  /** The last 20 finished operations, with the newest at the end. */
   readonly history: readonly FinishedOperation[];
 }
 
@@ -336,8 +367,8 @@ export function templateSource(journal: Journal): TemplateSource {
 }
 
 /**
- * The last good template, with the current TLS settings: while the cluster moves to TLS or away from it, they decide what is safe
- * for a member that restarts.
+ * Returns the last good template with the current TLS settings. While the cluster moves to TLS or away from it, only the current
+ * settings are safe for a member that restarts.
  */
 export function rollbackSource(
   { accepted, pinned }: Pick<Journal, "accepted" | "pinned">,
@@ -377,7 +408,7 @@ export function finished(
   return { operation: null, history: appendHistory(journal, entry) };
 }
 
-/** The history with another entry, without its oldest ones. */
+/** Returns the history with the entry appended, and without the oldest entries beyond `HISTORY_MAX`. */
 export function appendHistory(
   { history }: Journal,
   entry: FinishedOperation,
@@ -385,7 +416,7 @@ export function appendHistory(
   return [...history, entry].slice(-HISTORY_MAX);
 }
 
-/** The boot files with one of them replaced; null removes it. */
+/** Returns the boot files with this member's file replaced. If `file` is null, the member's file is removed. */
 export function withBootFile(
   journal: Journal,
   member: string,
@@ -403,7 +434,10 @@ export function isBeforeStop(
   return inPlace && restored === null && size > 0;
 }
 
-/** Whether an abandoned restore may have replaced this member's data. Only then is a fence ahead of the cluster. */
+/**
+ * Whether an abandoned restore may have replaced this member's data. That is the only case in which a fence has a higher
+ * incarnation than the cluster.
+ */
 export function isDiskInDoubt({ boot, incarnation }: Journal, member: string): boolean {
   return (boot[member]?.fence?.incarnation ?? 0) > incarnation;
 }

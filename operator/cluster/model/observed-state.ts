@@ -55,7 +55,7 @@ export interface UnusableJournal {
 
 export interface StoredBootFiles {
   readonly files: Readonly<Record<string, BootFile>>;
-  /** Revision of the journal that they were rendered from. */
+  /** The revision of the journal from which the files were rendered. */
   readonly journalRevision: number;
   readonly resourceVersion: string;
 }
@@ -77,15 +77,15 @@ export interface ObservedState {
   /** Why `journal` is null although its ConfigMap exists. */
   readonly unusableJournal?: UnusableJournal;
   readonly bootFiles: StoredBootFiles | null;
-  /** The ConfigMaps of the journal and of the boot files, as far as they exist. */
+  /** The ConfigMaps of the journal and of the boot files, if they exist. */
   readonly configMaps: readonly KubeObject[];
   readonly statefulSet: StatefulSet | null;
-  /** By name. Only pods with a name of this cluster. */
+  /** The pods by name. Includes only pods that are named like the members of this cluster. */
   readonly pods: ReadonlyMap<string, Pod>;
   readonly claims: ReadonlyMap<string, Claim>;
   /** By pod name. */
   readonly members: ReadonlyMap<string, ObservedMember>;
-  /** For how long each unhealthy voter has been so, by member ID. Absent: it is not known to have been so before. */
+  /** How long each unhealthy voter has been unhealthy, by member ID. A voter has no entry if it was not seen unhealthy before. */
   readonly unhealthyMs?: ReadonlyMap<string, number>;
   readonly memberList: Read<readonly MemberEntry[]>;
   readonly alarms: Read<readonly RaisedAlarm[]>;
@@ -93,7 +93,7 @@ export interface ObservedState {
   readonly accessMode?: DefaultedClusterSpec["storage"]["accessMode"] | undefined;
   /** Claims with a volume on a node that does not exist any more. */
   readonly strandedClaims: ReadonlySet<string>;
-  /** Changes of claims that Kubernetes refuses, with its message, by `changeKey`. */
+  /** For each change of a claim that Kubernetes rejects, the message from Kubernetes. The key is `changeKey`. */
   readonly refusedClaimChanges: ReadonlyMap<string, string>;
   /** Pods whose CPU and memory Kubernetes refuses to change. */
   readonly refusedResizes: ReadonlySet<string>;
@@ -101,19 +101,19 @@ export interface ObservedState {
   readonly hashes: ReadonlyMap<string, Read<HistoryHash>>;
   /** Progress of a restore; null if there is none, or while its snapshot is being checked. */
   readonly restore: RestoreProgress | null;
-  /** Jobs of the cluster whose transfer has ended, and whose pod still runs or keeps a deleted claim. */
+  /** The cluster's Jobs whose transfer has ended, but whose pod still runs or holds a deleted claim. */
   readonly heldJobs: readonly string[];
-  /** Why Kubernetes does not create a pod, by its name. */
+  /** Why Kubernetes does not create a pod, by pod name. */
   readonly rejectedPods: ReadonlyMap<string, string>;
-  /** Progress of that check; null if there is none. */
+  /** The progress of the check of a restore's snapshot. Null if there is no check. */
   readonly check: CheckProgress | null;
   /** Absent unless a restore reads through a relay. */
   readonly relay?: RelayProgress;
   /** Names of the cluster's Jobs, without those that are being deleted. */
   readonly jobs: readonly string[];
-  /** Nodes of members that accept no new pods. Empty if nodes cannot be read. */
+  /** The members' nodes that accept no new pods. Empty if nodes cannot be read. */
   readonly cordonedNodes: ReadonlySet<string>;
-  /** By node name. Empty if nodes cannot be read. */
+  /** The zone of each node, by node name. Empty if nodes cannot be read. */
   readonly zones: ReadonlyMap<string, string>;
   /** Names of the nodes that report to Kubernetes. Empty if nodes cannot be read. */
   readonly readyNodes: ReadonlySet<string>;
@@ -135,11 +135,11 @@ export interface ObservedState {
   readonly archive: ArchiveState | null;
   /** The cluster that the spec asks to follow; null if none. */
   readonly followed: Read<FollowedCluster> | null;
-  /** What the members say about following; null if they have nothing to follow. */
+  /** What the members report about following another cluster. Null if there is no cluster to follow. */
   readonly following: Read<FollowReport> | null;
-  /** Null or absent if the members have not told their users. */
+  /** Null or absent if the users could not be read from the members. */
   readonly orphanedUsers?: OrphanedUsers | null;
-  /** Null unless space is low and a member has told it. */
+  /** Null unless space is low and a member has reported its largest prefix. */
   readonly largestPrefix: LargestPrefix | null;
   /** Pinned when the cluster is created. */
   readonly defaults: OperatorDefaults;
@@ -151,17 +151,17 @@ export interface OperatorDefaults {
   readonly repository: string;
   /** The operator's own image, with its tag. */
   readonly image: string;
-  /** Whether pods may pull from the repository that the project does not own. Absent: they may not. */
+  /** Whether pods may pull from the default repository, which the project does not own. If absent, they may not. */
   readonly pullsDefaultImage?: boolean;
   readonly layoutRevision: string;
   readonly clusterDomain: string;
   /** The namespace in which the operator runs. */
   readonly namespace: string;
-  /** Its Lease as `namespace/name`; absent without leader election. */
+  /** The operator's Lease, as `namespace/name`. Absent without leader election. */
   readonly lease?: string;
 }
 
-/** Whether a backup reads from a member now. One that is a VolumeSnapshot does so only until the storage has taken it. */
+/** Whether a backup is reading from a member now. A VolumeSnapshot counts only until the storage system has taken it. */
 export function isBackupReading({ backups, idleBackups }: ObservedState): boolean {
   return backups.some(
     ({ metadata, status }) =>
@@ -178,8 +178,8 @@ export function isFollowing({ following }: Pick<ObservedState, "following">): bo
 }
 
 /**
- * Whether members refuse reads, since their data are older than `maxStaleness` allows. They are not ready then, and nothing is
- * wrong with them.
+ * Whether the members reject reads because their data is older than `maxStaleness` allows. Such members are not ready, although
+ * nothing is wrong with them.
  */
 export function isOutdatedReplica(
   observed: Pick<ObservedState, "following">,
@@ -191,7 +191,7 @@ export function isOutdatedReplica(
   return lagMs === null || lagMs > durationMs(maxStaleness);
 }
 
-/** The spec with all defaults. The API server may not know the newest ones. */
+/** Returns the spec with all defaults filled in. The API server may not know the newest defaults. */
 export function specOf(cluster: QuorateCluster): DefaultedClusterSpec {
   return withDefaults(cluster.spec);
 }

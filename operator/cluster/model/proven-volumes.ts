@@ -1,6 +1,6 @@
 /**
- * Holds back another StorageClass or a smaller size until it is proven, which means that a member has such a volume. Until then,
- * the accepted spec keeps the earlier settings, so a mistake in the new ones affects neither repairs nor the quota.
+ * Holds back a new StorageClass or a smaller size until the setting is proven, which means that a member has such a volume. Until
+ * then, the accepted spec keeps the earlier settings. So a mistake in the new settings affects neither repairs nor the quota.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
@@ -12,13 +12,16 @@ import { SPACE_LOW, isDiskLow } from "./space.ts";
 import { isSurge } from "./surge.ts";
 import { type Storage, capacityOf, changeKey, withClass, withEarlierVolumes } from "./volumes.ts";
 
-/** What only a new volume can provide. An absent field asks for nothing. */
+/** The settings that only a new volume can provide. An absent field is not required. */
 interface Demand {
   readonly storageClassName?: string | undefined;
   readonly size?: string | number | undefined;
 }
 
-/** Providers round the capacity up, and a request that could not be met may be larger than the capacity. */
+/**
+ * Whether the claim has the demanded class, and at most the demanded size. The smaller of the claim's capacity and request
+ * counts, because providers round the capacity up, and a request that could not be met may exceed the capacity.
+ */
 export function meets(claim: Claim, { storageClassName, size }: Demand): boolean {
   const bytes = Math.min(
     capacityOf(claim),
@@ -30,7 +33,7 @@ export function meets(claim: Claim, { storageClassName, size }: Demand): boolean
   );
 }
 
-/** Null if the volumes can get from `before` to `asked` in place. */
+/** Returns the settings in `asked` that need new volumes, or null if the volumes can be changed from `before` in place. */
 function demandOf(asked: Storage, before: Storage): Demand | null {
   const { storageClassName = before.storageClassName, size } = asked;
   const isOtherClass = storageClassName !== before.storageClassName;
@@ -44,7 +47,10 @@ export function awaitsProof({ observed, spec }: ClusterView): boolean {
   return demandOf(specOf(observed.cluster).storage, spec.storage) !== null;
 }
 
-/** The part of `asked` that can be accepted. `claims` are those that can prove it. Without any volume, nothing is at risk. */
+/**
+ * Returns the part of `asked` that can be accepted. `claims` are the claims that can prove the new settings. If no claim is
+ * bound, nothing is at risk, and all of `asked` is accepted.
+ */
 export function withProvenVolumes(
   asked: DefaultedClusterSpec,
   before: DefaultedClusterSpec,
@@ -57,12 +63,15 @@ export function withProvenVolumes(
   const isWayBack = demand?.size === undefined && demand?.storageClassName === fallbackClass;
   if (demand !== null && !isWayBack && !bound.some((claim) => meets(claim, demand)))
     return withEarlierVolumes(asked, before);
-  // Nobody knows whether the default class works, so a spec without a class keeps the one that does.
+  // The default class is not known to work, so a spec without a class keeps the current class.
   const { storageClassName = before.storage.storageClassName } = asked.storage;
   return { ...asked, storage: withClass(asked.storage, storageClassName) };
 }
 
-/** The class from before a move, while a member waits for a volume. The last volume of that class may be gone by then. */
+/**
+ * Returns the StorageClass from before a move if a member is waiting for a volume, and otherwise undefined. That class needs no
+ * proof, because its last volume may already be gone.
+ */
 export function fallbackClassOf({ journal, slots }: ClusterView): string | undefined {
   const isWaiting = slots.some(
     ({ ordinal, claim }) =>
@@ -71,7 +80,10 @@ export function fallbackClassOf({ journal, slots }: ClusterView): string | undef
   return isWaiting ? journal.surge?.formerClass : undefined;
 }
 
-/** The claims of the voters. The claim of a surge member counts only during a move, and while the data fit. */
+/**
+ * Returns the claims that can prove new settings, which are the claims of the voters. The claim of a surge member counts only
+ * during a move, and only while the data fits.
+ */
 export function provingClaims(view: ClusterView): Claim[] {
   const { journal, memberList, slots } = view;
   const proves = (slot: MemberSlot): boolean => {
@@ -96,7 +108,7 @@ export function isMoveWanted({ journal: { volumeMove }, observed }: ClusterView)
   );
 }
 
-/** The size of the database, if the newest spec would lower the quota so far that space is low. Otherwise null. */
+/** Returns the size of the database if the newest spec would lower the quota so far that space is low, and otherwise null. */
 export function sizeOfExcessData({ observed, slots }: ClusterView): number | null {
   const quota = quotaBackendBytes(specOf(observed.cluster));
   const states = slots.flatMap(({ state }) => state ?? []);
@@ -105,7 +117,10 @@ export function sizeOfExcessData({ observed, slots }: ClusterView): number | nul
   return isLowered && bytes >= SPACE_LOW * quota ? bytes : null;
 }
 
-/** A member whose new volume is nearly full, while a larger old volume still has the data. The log needs space too. */
+/**
+ * Returns a member whose new volume is nearly full while a larger old volume still has the data. This checks the disk and not the
+ * quota, because the log needs space too.
+ */
 export function crampedMember(view: ClusterView): MemberSlot | undefined {
   const outdated = onOutdatedVolumes(view);
   const largest = Math.max(0, ...outdated.map(({ claim }) => (claim ? capacityOf(claim) : 0)));
@@ -117,7 +132,10 @@ export function crampedMember(view: ClusterView): MemberSlot | undefined {
   });
 }
 
-/** The members whose volumes have another class than the newest spec asks for, are larger, or are smaller and cannot grow. */
+/**
+ * Returns the members whose volumes do not match the newest spec. Such a volume has another class, is too large, or is too small
+ * and cannot grow.
+ */
 export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
   const { cluster, refusedClaimChanges } = view.observed;
   const asked = specOf(cluster).storage;

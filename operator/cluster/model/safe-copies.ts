@@ -6,10 +6,13 @@ import { type Wait, wait } from "./action.ts";
 import { type ClusterView, type MemberSlot, mayServe } from "./cluster-view.ts";
 import { isTerminating } from "./kube-types.ts";
 
-/** The fewest voters of which one can go while two copies remain. */
+/** The smallest number of voters that leaves two copies of the data when one voter is removed. */
 const VOTERS_WITH_SPARE = 3;
 
-/** Whether this is a voter whose data go with its pod. Without a member list, each pod of the cluster may be a voter. */
+/**
+ * Whether this is a voter whose claim is being deleted, so that its data is lost when its pod stops. Without a member list, any
+ * pod of the cluster may be a voter.
+ */
 export function isOnDeletedClaim(view: ClusterView, slot: MemberSlot): boolean {
   const { claim, pod, member, ordinal } = slot;
   const isVoter =
@@ -18,7 +21,7 @@ export function isOnDeletedClaim(view: ClusterView, slot: MemberSlot): boolean {
   return isVoter && pod !== null && hasVolume && isTerminating(claim);
 }
 
-/** Whether only a user replaces a member whose data are lost. */
+/** Whether the operator leaves it to the user to replace a member that has lost its data. */
 export function isReplacementManual({ spec: { repair } }: ClusterView): boolean {
   return repair.mode === "Manual" || repair.onDataLoss === "Manual";
 }
@@ -28,8 +31,9 @@ export function votersOnDeletedClaims(view: ClusterView): MemberSlot[] {
 }
 
 /**
- * The number of members that the cluster needs now. While claims are being deleted it may be more than `replicas`: the data of a
- * single member must be copied before it is replaced, and a cluster hibernates only afterwards. A surge member counts too.
+ * Returns the number of members that the cluster needs now, including a surge member. While claims are being deleted, the number
+ * may exceed `replicas`. The data of a single member must be copied before that member is replaced, and a cluster hibernates only
+ * after the replacement.
  */
 export function neededMembers(view: ClusterView, replicas: number = view.spec.replicas): number {
   const { size, surge } = view.journal;
@@ -39,17 +43,20 @@ export function neededMembers(view: ClusterView, replicas: number = view.spec.re
   return Math.max(wanted, Math.min(votersOnDeletedClaims(view).length + 1, VOTERS_WITH_SPARE));
 }
 
-/** A member that serves is removed only when no other one is missing. Null if this one need not wait. */
+/**
+ * Returns a wait if this member may not be removed yet, and otherwise null. A member that serves is removed only while no other
+ * member is missing.
+ */
 export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | null {
   const { voters, journal } = view;
   const isDeleted = isOnDeletedClaim(view, slot);
-  // The member list cannot be read without both of two voters, whatever else this one has failed to answer.
+  // With two voters, the member list is readable only if both answer. So this voter runs, even if other calls to it failed.
   if (!mayServe(view, slot) && !(isDeleted && voters.length <= 2)) return null;
   const { surge } = journal;
   const extra = view.slots.find(
     ({ ordinal }) => ordinal === surge?.ordinal && ordinal < journal.size,
   );
-  // The pod of a surge member that was given up would take the node that this member frees.
+  // The pod of an abandoned surge member would take the node that this member frees.
   if (surge?.isOver === true && extra?.member === null)
     return wait(
       "AwaitPodGone",
@@ -64,7 +71,10 @@ export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | nu
   );
 }
 
-/** A voter whose copy is safe is removed only when the others have one too. Null if it may go. */
+/**
+ * Returns why this voter may not be removed yet, or null if it may be removed. A voter with a safe copy is removed only when all
+ * other voters have a safe copy too.
+ */
 export function unsafeWithout(view: ClusterView, slot: MemberSlot): string | null {
   if (slot.member?.isLearner !== false || isUnsafe(view, slot)) return null;
   const other = view.slots.find((each) => isUnsafe(view, each));

@@ -7,7 +7,7 @@ export const SPACE_LOW = 0.8;
 /** The member's default quota, for members that report none. */
 const DEFAULT_QUOTA = 2 * 2 ** 30;
 
-/** By default, the share of the quota that the member itself counts as used. */
+/** Returns `bytes` as a share of the member's quota. `bytes` defaults to what the member itself counts toward the quota. */
 export function shareOf(
   { dbSize, dbSizeQuota, disk }: MemberState,
   bytes: number = disk?.quotaUsedBytes ?? dbSize,
@@ -16,8 +16,8 @@ export function shareOf(
 }
 
 /**
- * Whether the room for writes is small compared with the volume. The member's work space is no such room. A volume may be a
- * folder on a much larger file system, so `volumeBytes` is the size that its claim has.
+ * Whether the space that is left for writes is small compared with the volume. The member's work space does not count as free.
+ * `volumeBytes` is the size of the claim, which is needed because a volume may be a folder on a much larger file system.
  */
 export function isDiskLow({ disk, dbSizeInUse }: MemberState, volumeBytes: number): boolean {
   if (disk?.size == null) return false;

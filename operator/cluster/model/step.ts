@@ -1,4 +1,4 @@
-/** Starts, continues and ends operations, as writes of the journal. */
+/** Starts, continues, and ends operations. Each of these changes is a write of the journal. */
 import type { Action } from "./action.ts";
 import {
   type FinishedOperation,
@@ -11,7 +11,7 @@ import {
 } from "./journal.ts";
 import { type ClusterView, type MemberSlot, catchUpMs } from "./cluster-view.ts";
 
-/** A step that takes longer is reported as stalled. It continues all the same. */
+/** The time that a step may take. A step that takes longer is reported as stalled, but continues. */
 export const STEP_MS = 600_000;
 
 /** The properties of a new operation that its type adds. */
@@ -70,7 +70,7 @@ function deadline(now: number): string {
   return new Date(now + STEP_MS).toISOString();
 }
 
-/** Goes to the next step. `beside`: other changes of the journal in the same write. */
+/** Returns the write that goes to the next step. `beside` has other changes of the journal for the same write. */
 export function proceed<One extends Operation>(
   view: ClusterView,
   operation: One,
@@ -87,8 +87,8 @@ export function proceed<One extends Operation>(
 }
 
 /**
- * Moves the deadline while the member that the operation waits for catches up; null if it stays. It does so when half of the time
- * is left, so that the operation does not depend on a single observation.
+ * Returns the write that extends the deadline while the awaited member catches up, or null if the deadline stays. The deadline is
+ * extended as soon as half of the time has passed, so that the operation does not depend on a single observation.
  */
 export function extendDeadline(
   view: ClusterView,
@@ -128,7 +128,7 @@ export function endTask(
   return write(view, { ...beside, history, counter });
 }
 
-/** The boot files without the ticket of this member. Its fence stays. */
+/** Returns the boot files without this member's ticket. The member's fence stays. */
 export function revoked(view: ClusterView, name: string): Journal["boot"] {
   const file = view.journal.boot[name];
   if (file === undefined || file.ticket === null) return view.journal.boot;

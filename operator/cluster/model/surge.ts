@@ -1,7 +1,7 @@
 /**
- * Manages the surge member, which is one member more than the spec asks for. It joins before a healthy member is replaced, and
- * leaves afterward. A move to other volumes requires a surge member. A repair does not, because there may be no room for another
- * pod.
+ * Manages the surge member, which is one member more than the spec asks for. The surge member joins before a healthy member is
+ * replaced, and leaves afterward. A move to other volumes requires a surge member. A repair can do without one, because there may
+ * be no room for another pod.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import type { Action } from "./action.ts";
@@ -11,15 +11,15 @@ import { valueOf } from "./observed-state.ts";
 import { write } from "./step.ts";
 import type { Journal, Surge } from "./journal.ts";
 
-/** Adds the pod of a surge member. Null if the replacement goes ahead without a new one. */
+/** Returns the write that adds the pod of a surge member, or null if the replacement goes ahead without a new surge member. */
 export function beginSurge(view: ClusterView): Action | null {
   const { journal, spec, voters, slots, observed } = view;
   const { size } = journal;
   if (journal.surge !== undefined || journal.operation !== null) return null;
   if (spec.replicas !== size || voters.length !== size) return null;
-  // A claim that was retained after a scale-in is the user's.
+  // A claim with the next ordinal was retained after a scale-in, and belongs to the user.
   if (slots.some(({ ordinal }) => ordinal === size)) return null;
-  // What this reconcile has failed to read is no reason to do without it: its join waits, and is given up if that lasts.
+  // A failed read in this reconcile is no reason to skip the surge member. The join waits, and is abandoned if the wait lasts.
   if (slots.filter((slot) => mayServe(view, slot)).length < quorumOf(size + 1)) return null;
   if ((valueOf(observed.alarms) ?? []).length > 0) return null;
   // Without the right to read nodes, `displacedMember` would not see that two members end up in one zone.
@@ -42,15 +42,15 @@ export function isSurge({ journal }: ClusterView, { ordinal }: MemberSlot): bool
   return journal.surge?.ordinal === ordinal;
 }
 
-/** For how long the pod has found no node; 0 if it has one. */
+/** Returns how long the pod has been waiting for a node, or 0 if the pod has a node. */
 export function unscheduledMs({ observed }: ClusterView, { pod }: MemberSlot): number {
   const since = pod === null || pod.spec?.nodeName !== undefined ? null : unreadySince(pod);
   return since === null ? 0 : observed.now - since;
 }
 
 /**
- * Whether this is a surge member that may have taken the only place for the pod of a replacement. During a move, a replacement
- * that is not scheduled usually lacks a volume instead, and the cluster would lose a voter for nothing.
+ * Whether this is a surge member that may have taken the only place for the pod of a replacement. Always false during a move.
+ * Then an unscheduled replacement usually lacks a volume, and removing the surge member would cost a voter for nothing.
  */
 export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
   const patienceMs = durationMs(view.spec.repair.notReadyAfter);
@@ -63,9 +63,9 @@ export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
 }
 
 /**
- * With layout v1, the scheduler counts the surge member when it spreads pods, and with any layout that one may fill a node. So a
- * replacement may get into the zone or onto the node of another member, where its volume would keep it for good. Returns such a
- * replacement; null if there is none.
+ * Returns a replacement that the surge member has pushed into the zone or onto the node of another member, or null if there is
+ * none. The replacement's volume would keep it there permanently. This happens because the surge member may fill a node, and
+ * because with layout v1 the scheduler counts the surge member when it spreads pods.
  */
 export function displacedMember(view: ClusterView, surge: MemberSlot): MemberSlot | null {
   const { hosts, zones } = view.spec.scheduling;

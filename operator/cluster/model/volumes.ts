@@ -16,12 +16,12 @@ export type ClaimChange =
   | { readonly kind: "expandClaim"; readonly name: string; readonly size: string }
   | { readonly kind: "modifyClaim"; readonly name: string; readonly attributesClass: string };
 
-/** Identifies a change among those of a cluster. */
+/** Returns the key that identifies a change within its cluster. */
 export function changeKey({ kind, name }: Pick<ClaimChange, "kind" | "name">): string {
   return `${kind} ${name}`;
 }
 
-/** As a merge patch. */
+/** Returns the change as a merge patch for the claim. */
 export function claimPatch(change: ClaimChange): object {
   return change.kind === "expandClaim"
     ? { spec: { resources: { requests: { storage: change.size } } } }
@@ -33,7 +33,7 @@ export function withClass(storage: Storage, name: string | undefined): Storage {
   return name === undefined ? rest : { ...rest, storageClassName: name };
 }
 
-/** The spec without the changes that need new volumes, and without the lower quota that goes with a smaller size. */
+/** Returns `asked` without the changes that need new volumes, and without the lower quota that goes with a smaller size. */
 export function withEarlierVolumes(
   asked: DefaultedClusterSpec,
   before: DefaultedClusterSpec,
@@ -41,7 +41,7 @@ export function withEarlierVolumes(
   const { storageClassName, volumeAttributesClassName: attributes, size } = before.storage;
   let { storage, server } = asked;
   if ((storage.storageClassName ?? storageClassName) !== storageClassName) {
-    // The attributes belong to the driver of a class.
+    // An attributes class belongs to the driver of a StorageClass, so the attributes class is held back too.
     const { volumeAttributesClassName: _asked, ...rest } = storage;
     storage = attributes === undefined ? rest : { ...rest, volumeAttributesClassName: attributes };
   }
@@ -55,7 +55,10 @@ export function withEarlierVolumes(
   return { ...asked, server, storage: withClass(storage, storageClassName) };
 }
 
-/** What existing claims are changed to. They follow the newest spec at once, because an operation may wait for a full disk. */
+/**
+ * Returns the spec that existing claims are changed to match. Claims follow the newest spec without waiting for its acceptance,
+ * because the current operation may be blocked by a full disk.
+ */
 export function specForClaims(
   cluster: QuorateCluster,
   journal: Journal | undefined,
@@ -64,10 +67,10 @@ export function specForClaims(
   return withEarlierVolumes(asked, journal?.accepted.spec ?? asked);
 }
 
-/** A claim can only be lowered to more than its volume has. */
+/** When a claim's request is lowered, the request must stay above the volume's capacity. This is the margin. */
 const LEAST_GROWTH_BYTES = 2 ** 20;
 
-/** What to change about a claim. Kubernetes changes only bound ones. */
+/** Returns the changes that a claim needs. Kubernetes changes only claims that are bound. */
 export function claimChanges(
   claim: Claim,
   { storage }: DefaultedClusterSpec,
@@ -86,8 +89,9 @@ export function claimChanges(
 }
 
 /**
- * A claim that asks for less than the spec is raised. One that asks for more is lowered if the operator raised it for an earlier
- * spec, which the claim template shows, and the volume has not grown yet: a size that could not be reached is taken back.
+ * Returns the claim's new request, or null if the request stays. A request below the spec's size is raised. A larger request is
+ * lowered only to take back a size that could not be reached. That is the case if the claim template shows that the operator
+ * raised the request for an earlier spec, and the volume has not grown yet.
  */
 function changedSize(
   claim: Claim,
@@ -109,12 +113,12 @@ export function templateOf(statefulSet: StatefulSet | null): Claim["spec"] {
   return statefulSet?.spec.volumeClaimTemplates?.[0]?.spec;
 }
 
-/** Size of the volume in bytes; before it is bound, what the claim asks for. */
+/** Returns the size of the volume in bytes, or the claim's request if the claim is not bound yet. */
 export function capacityOf({ spec, status }: Claim): number {
   return quantityOf(status?.capacity?.storage ?? spec?.resources?.requests?.storage ?? 0);
 }
 
-/** Size in bytes that every volume has; null without volumes. */
+/** Returns the size of the smallest volume in bytes, or null if there are no volumes. */
 export function smallestVolume(claims: Iterable<Claim>): number | null {
   const sizes = Array.from(claims, capacityOf);
   return sizes.length === 0 ? null : Math.min(...sizes);
@@ -126,8 +130,9 @@ export function quotaOf({ spec, pinned }: TemplateSource): number {
 }
 
 /**
- * The pinned settings with the quota for this spec. It rises when every volume has room for it, and falls only with the spec.
- * `smallest`: size in bytes that every volume has; null without volumes. `current`: the members' quota; 0 without members.
+ * Returns the pinned settings with the quota for this spec. The quota rises only when every volume has room for it, and falls
+ * only when the spec lowers it. `smallest` is the size of the smallest volume in bytes, or null without volumes. `current` is the
+ * members' quota, or 0 without members.
  */
 export function withQuota(
   { spec, pinned }: TemplateSource,
@@ -141,12 +146,12 @@ export function withQuota(
   const share = quotaBackendBytes({ storage: { size } });
   if (spec.server.quotaBackend === undefined)
     return share >= wanted ? rest : { ...rest, quotaBytes: Math.max(share, current) };
-  // As in the rule of the resource: a defragmentation writes a second copy of the database.
+  // The CRD has the same rule. A defragmentation writes a second copy of the database.
   if (size > 2 * wanted) return rest;
   return { ...rest, quotaBytes: current === 0 ? share : current };
 }
 
-/** The same for a running cluster. */
+/** Returns the result of `withQuota` for the volumes and the current quota of a running cluster. */
 export function withPossibleQuota(view: ClusterView, source: TemplateSource): PinnedSettings {
   const { accepted, pinned } = view.journal;
   const current = quotaOf({ spec: accepted.spec, pinned });

@@ -52,12 +52,15 @@ export function buildArguments(
   ];
 }
 
-/** A member of an older release would not start with the flag. */
+/** Whether this version supports `--prefix-limits`. A member of an older release would not start with that flag. */
 export function knowsPrefixLimits(version: string): boolean {
   return releasesOf(version)[0]?.series !== "0.1";
 }
 
-/** The API server cannot check this for a string. "100m" is a tenth of a byte, and would block all writes to the prefix. */
+/**
+ * Whether a prefix limit is below the minimum. The API server cannot check the minimum if the size is a string. For example,
+ * "100m" is a tenth of a byte, and would block all writes to the prefix.
+ */
 export function isTooSmall({ size }: { readonly size: string | number }): boolean {
   return quantityOf(size) < PREFIX_LIMIT_BYTES_MIN;
 }
@@ -81,8 +84,8 @@ function tlsArguments({ tls }: DefaultedClusterSpec, transport: Transport): stri
     `--peer-key-file=${PEER_TLS_DIR}/tls.key`,
     `--peer-trusted-ca-file=${PEER_TLS_DIR}/ca.crt`,
     "--peer-client-cert-auth=true",
-    // A peer is accepted if the peer CA signed its certificate. Its names cannot be checked against its address: a pod has no
-    // reverse DNS entry before it is ready.
+    // A peer is accepted if the peer CA signed its certificate. The names in the certificate cannot be checked against the peer's
+    // address, because a pod has no reverse DNS entry before it is ready.
     "--peer-skip-client-san-verification=true",
     ...(servesClients(transport, "http") ? [ACCEPT_CLIENTS] : []),
     ...(servesPeers(transport, "http") ? [ACCEPT_PEERS] : []),

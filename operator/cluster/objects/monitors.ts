@@ -26,7 +26,7 @@ export function buildPodMonitor(
   );
 }
 
-/** The alerts for calls that fail, or soon will. The chart has the others. */
+/** Returns the PrometheusRule with the alerts for calls that fail, or soon will. The chart has the other alerts. */
 export function buildRules(
   cluster: QuorateCluster,
   { replicas, monitoring }: DefaultedClusterSpec,

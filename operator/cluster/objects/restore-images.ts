@@ -14,7 +14,10 @@ export interface RestoreImages {
   readonly programImage: string;
 }
 
-/** Jobs have the image that members run now. After a failed rollout the new one may be the reason for the restore. */
+/**
+ * Returns the images for a restore's Jobs. The Jobs use the image that the members run now. After a failed rollout that is the
+ * last good image, because the new image may be the reason for the restore.
+ */
 export function restoreImagesOf(
   { cluster, defaults }: ObservedState,
   journal: Journal,
@@ -27,7 +30,10 @@ export function restoreImagesOf(
   return { image, programImage: lacksOperatorImage ? image : defaults.image };
 }
 
-/** Without a policy in the spec, each image has its own default, because the operator's image may be in another repository. */
+/**
+ * Returns the settings for pulling `image`. If the spec has no pull policy, each image gets its own default, because the
+ * operator's image may be in another repository.
+ */
 export function pullOf(
   { cluster, defaults }: ObservedState,
   journal: Journal,

@@ -17,7 +17,7 @@ const DEFAULT_CLASS_ANNOTATIONS = [
   "storageclass.kubernetes.io/is-default-class",
   "storageclass.beta.kubernetes.io/is-default-class",
 ];
-/** The provisioner of a class whose volumes an administrator makes. */
+/** The provisioner of a StorageClass whose volumes an administrator creates by hand. */
 const NO_PROVISIONER = "kubernetes.io/no-provisioner";
 const ALL = { namespace: null } as const;
 
@@ -32,8 +32,9 @@ export async function firstAccessMode(
 }
 
 /**
- * ReadWriteOncePod if the class is known to support it. Otherwise ReadWriteOnce, which every provisioner supports. That includes
- * a class that does not exist yet, and an operator that may not read classes. `className` undefined: the default class.
+ * Resolves to ReadWriteOncePod if the class is known to support that mode. Otherwise resolves to ReadWriteOnce, which every
+ * provisioner supports. That is also the result if the class does not exist yet, or if the operator may not read classes. An
+ * undefined `className` means the default class.
  */
 export async function chooseAccessMode(
   kube: KubeApi,
@@ -56,7 +57,7 @@ async function supportsOnePod(kube: KubeApi, className: string | undefined): Pro
     const { items: drivers } = await kube.list(CSI_DRIVER, ALL);
     return drivers.some(({ metadata }) => metadata.name === provisioner);
   }
-  // An existing volume binds only a claim for a mode that it lists.
+  // An existing volume binds to a claim only if the volume lists the claim's access mode.
   const { items: volumes } = await kube.list<Volume>(PERSISTENT_VOLUME, ALL);
   return volumes.some(
     ({ spec, status }) =>
@@ -66,7 +67,10 @@ async function supportsOnePod(kube: KubeApi, className: string | undefined): Pro
   );
 }
 
-/** Of several default classes, Kubernetes takes the newest, and among those the first by name. A list is sorted by name. */
+/**
+ * Returns the default class. If there are several, Kubernetes takes the newest, and breaks a tie by name. `classes` is already
+ * sorted by name, like every list from the API server.
+ */
 function defaultOf(classes: readonly StorageClass[]): StorageClass | undefined {
   const created = ({ metadata }: StorageClass): string => metadata.creationTimestamp ?? "";
   return classes

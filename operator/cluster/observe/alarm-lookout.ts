@@ -10,10 +10,13 @@ import { type SpaceState, askSpace } from "./space.ts";
 type Lookout = NonNullable<Awaited<ReturnType<Reconcile>>["lookout"]>;
 
 const EVERY_MS = 2_000;
-/** All members are asked about their space once in so many turns. That answer costs a member about as much as a scrape. */
+/** The number of turns between two checks of all members' space. A check costs a member about as much as a scrape. */
 const SPACE_TURNS = 8;
 
-/** Requests a reconcile when a member reports other errors or rejections than during the last one, or has stopped answering. */
+/**
+ * Returns a lookout that requests a reconcile when a member stops answering, or when the errors or rejections that a member
+ * reports have changed since the last reconcile.
+ */
 export function alarmLookout(
   admin: Admin,
   { members, pods }: Pick<ObservedState, "members" | "pods">,

@@ -8,10 +8,12 @@ import { POD } from "../../kube/resources.ts";
 import type { Pod } from "../model/kube-types.ts";
 import { JOB_NAME_LABEL } from "../model/transfer-pod.ts";
 
-/** A backup counts as reading for this long in any case, so that no member restarts just as its pod starts. */
+/**
+ * A backup always counts as reading for this long after it starts, so that no member restarts just as the backup's pod starts.
+ */
 const START_MS = 60_000;
 
-/** Returns their names. */
+/** Resolves to the names of the idle backups. */
 export async function findIdleBackups(
   kube: KubeApi,
   backups: readonly QuorateBackup[],

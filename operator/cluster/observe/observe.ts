@@ -85,15 +85,17 @@ export interface Observation {
   readonly admin: Admin;
 }
 
-/** Rejects with a `KubeError` if the API server does not answer. */
+/**
+ * Resolves to the observed state and a connection to the members. Rejects with a `KubeError` if the API server does not answer.
+ */
 export async function observe(observer: Observer, cluster: QuorateCluster): Promise<Observation> {
   const { kube } = observer;
   const { name, namespace = "" } = cluster.metadata;
   const names = clusterNames(name);
   const at = (object: string): { namespace: string; name: string } => ({ namespace, name: object });
   const labeled = { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` };
-  // Boot files are read before the journal, so that they are never newer than it: a write from this journal cannot restore a
-  // revoked ticket.
+  // The boot files are read before the journal, so they are never newer than the journal. That keeps a write from this journal
+  // from restoring a revoked ticket.
   const bootMap = await kube.get<ConfigMap>(CONFIG_MAP, at(names.boot));
   const journalMap = await kube.get<ConfigMap>(CONFIG_MAP, at(names.journal));
   const stored = readJournal(journalMap, cluster);
@@ -109,7 +111,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const rejectedPods = await readRejectedPods(kube, statefulSet, ownPods);
   const access = accessOf(cluster, journal, statefulSet, ownPods, secrets);
   const admin = observer.admins.connect(`${namespace}/${name}`, access);
-  // Where ids come from is decided once, when the cluster is created.
+  // Whether Kubernetes assigns the user and group IDs is decided only once, when the cluster is created.
   const optional = journal === null ? [...OPTIONAL, SECURITY_CONTEXT_CONSTRAINTS] : OPTIONAL;
   const served = await servedKinds(kube, optional);
   const [members, owned, nodes, backups, tasks] = await Promise.all([
@@ -204,7 +206,7 @@ export function readBootFiles(map: ConfigMap | null): StoredBootFiles | null {
   };
 }
 
-/** An invalid file differs from the journal, and is written again. */
+/** Parses a boot file. An invalid file is read as empty, so that it differs from the journal and is written again. */
 function parseBootFile(text: string): BootFile {
   try {
     return JSON.parse(text) as BootFile;
@@ -262,7 +264,7 @@ async function readOwned(
   return new Map(found);
 }
 
-/** The nodes of these pods. Nothing is known if the operator may not read nodes. */
+/** Reads the zone and the state of these pods' nodes. The result is empty if the operator may not read nodes. */
 async function readNodes(
   kube: KubeApi,
   pods: readonly Pod[],
@@ -342,7 +344,7 @@ async function askMembers(
   }
   const asked = addresses.map(async ({ name }): Promise<[string, ObservedMember]> => {
     const boot = await attempt(admin.boot(name));
-    // Other phases serve no requests; they would only time out.
+    // A member in any other phase serves no requests, so the calls would only time out.
     if (!boot.known || boot.value.phase !== "Running") {
       const why = boot.known ? `it is ${boot.value.phase}` : boot.why;
       return [name, { boot, state: unknown(why), linearizableRead: unknown(why) }];
@@ -366,7 +368,10 @@ async function askMembers(
   return { members, memberList, alarms };
 }
 
-/** The term and the indexes of a wrong disk say nothing about the cluster, and would make healthy members seem behind. */
+/**
+ * Resolves to a member's state. The state counts as unknown if the member has a wrong disk. The term and the indexes of such a
+ * disk say nothing about the cluster, and would make healthy members seem behind.
+ */
 async function askState(
   admin: Admin,
   name: string,
@@ -381,7 +386,7 @@ async function askState(
   return problem === undefined ? known({ ...state.value, ...space }) : unknown(problem);
 }
 
-/** Null if the cluster has nothing to do with another one. */
+/** Resolves to the members' report about following, or to null if neither the spec nor the journal names a cluster to follow. */
 async function askFollowing(
   admin: Admin,
   { spec }: QuorateCluster,
@@ -394,7 +399,7 @@ async function askFollowing(
     : unknown(whyNone(members));
 }
 
-/** Only when space is low, since a member has to look at every key. */
+/** Returns the largest prefix if space is low, and otherwise null. To find the prefix, a member has to look at every key. */
 function findLargestPrefix(
   admin: Admin,
   { members, alarms }: MemberAnswers,
@@ -406,7 +411,7 @@ function findLargestPrefix(
   return low === undefined ? null : admin.largestPrefix(low[0]);
 }
 
-/** Why no member answered: the first error of one that runs. */
+/** Returns why no member reported its state. This is the error of the first running member, if any member runs. */
 function whyNone(members: ReadonlyMap<string, ObservedMember>): string {
   for (const [name, { boot, state }] of members)
     if (boot.known && boot.value.phase === "Running" && !state.known)
@@ -414,7 +419,10 @@ function whyNone(members: ReadonlyMap<string, ObservedMember>): string {
   return "no member is running";
 }
 
-/** Only while members are compared, since each has to read its whole history. */
+/**
+ * Resolves to the members' hashes during a comparison, and otherwise to an empty map. For a hash, a member has to read
+ * its whole history.
+ */
 async function askHashes(
   admin: Admin,
   journal: StoredJournal | null,

@@ -7,13 +7,13 @@ import { PREFIX_LIMITS_FLAG } from "../objects/arguments.ts";
 
 export type SpaceState = Pick<MemberState, "disk" | "reachedLimits">;
 
-/** Never rejects. A member that lacks these calls is not unhealthy. */
+/** Resolves to what the member reports about its space. Never rejects, because a healthy member may lack these calls. */
 export async function askSpace(
   admin: Admin,
   name: string,
   pod: Pod | undefined,
 ): Promise<SpaceState> {
-  // The pod has the limits that are in force. Those of the spec may be waiting for a rollout.
+  // The pod has the limits that are in force. The limits in the spec may still be waiting for a rollout.
   const hasLimits = argumentsOf(pod, CONTAINER)?.some((arg) => arg.startsWith(PREFIX_LIMITS_FLAG));
   const [disk, reachedLimits] = await Promise.all([
     admin.disk(name).catch(() => null),

@@ -12,13 +12,13 @@ import { type ObservedState, isFollowing } from "../model/observed-state.ts";
 
 const NONE: OrphanedUsers = { deleted: [], others: [] };
 
-/** Resolves to null if the members do not answer. */
+/** Resolves to the orphaned users, or to null if the members do not answer or the cluster is frozen. */
 export async function findOrphanedUsers(
   kube: KubeApi,
   admin: Admin,
   observed: ObservedState,
 ): Promise<OrphanedUsers | null> {
-  // A cluster that follows another one has the users of that one.
+  // The users of a following cluster are copies of the source cluster's users.
   if (isFollowing(observed)) return NONE;
   if (!observed.memberList.known || isFrozen(observed)) return null;
   const roles = await admin.roles().catch(() => null);
@@ -30,7 +30,7 @@ export async function findOrphanedUsers(
   for (const name of made.filter((each) => !managed.has(each)).toSorted()) {
     const held = await admin.rolesOf(name).catch(() => null);
     if (held === null) return null;
-    // Without the role, this is a user that a person has made under the same name.
+    // A user without the role was created by a person, and only has the same name.
     if (held.includes(roleOf(name))) orphans.push(name);
   }
   if (orphans.length === 0) return NONE;
@@ -62,8 +62,8 @@ async function recordedDeletions(
 }
 
 /**
- * The name of the cluster whose data has just been restored, if the source tells it. The record of that cluster counts only
- * until the restore ends, because the two clusters are independent from then on.
+ * Resolves to the name of the cluster whose data has just been restored, if the restore's source names that cluster. That
+ * cluster's record of deleted users counts only until the restore ends, because the two clusters are independent afterward.
  */
 async function restoredCluster(
   kube: KubeApi,

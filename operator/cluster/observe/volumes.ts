@@ -1,4 +1,4 @@
-/** Finds out which nodes can mount a volume, whether they still exist, and which changes of volumes Kubernetes refuses. */
+/** Finds out which nodes can mount a volume, whether those nodes still exist, and which changes of volumes Kubernetes rejects. */
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import { NODE, PERSISTENT_VOLUME, PERSISTENT_VOLUME_CLAIM } from "../../kube/resources.ts";
 import { type KubeApi, KubeError, type KubeErrorCode, type KubeObject } from "../../kube/api.ts";
@@ -19,8 +19,8 @@ interface Volume extends KubeObject {
 const HOST = "kubernetes.io/hostname";
 
 /**
- * Names of claims on nodes that do not exist any more. Only pending pods are checked. Nothing is found if the operator may not
- * read volumes or nodes.
+ * Resolves to the names of the claims whose volumes are on nodes that no longer exist. Only the claims of pending pods are
+ * checked. The result is empty if the operator may not read volumes or nodes.
  */
 export async function strandedClaims(
   kube: KubeApi,
@@ -41,7 +41,10 @@ export async function strandedClaims(
   return found;
 }
 
-/** Selects the nodes that can mount the volume. Empty if all can, and null if the volume is missing or may not be read. */
+/**
+ * Resolves to the terms that select the nodes that can mount the volume. The list is empty if every node can mount it. Resolves
+ * to null if the volume is missing, or if the operator may not read it.
+ */
 export async function readReach(
   kube: KubeApi,
   volume: string,
@@ -73,8 +76,8 @@ async function isStranded(kube: KubeApi, volume: string): Promise<boolean> {
 }
 
 /**
- * Changes of claims that Kubernetes refuses, with its message, by `changeKey`. A dry run tells: the reason may be the storage
- * class, a quota or a policy, and the operator may not be allowed to read them.
+ * Resolves to the message for each change of a claim that Kubernetes rejects, by `changeKey`. Each change is tested with a dry
+ * run. The cause may be the StorageClass, a quota, or a policy, and the operator may not be allowed to read those objects.
  */
 export async function refusedClaimChanges(
   kube: KubeApi,
@@ -100,7 +103,7 @@ export async function refusedClaimChanges(
       if (!isChanged(patched, change))
         refused.set(changeKey(change), "this Kubernetes cluster does not support the field");
     } catch (thrown) {
-      // Any other error, such as of a webhook, is reported when the change itself fails.
+      // Any other error from Kubernetes, such as that of a webhook, is reported when the real change fails.
       if (!(thrown instanceof KubeError)) throw thrown;
       if (REFUSALS.has(thrown.code)) refused.set(changeKey(change), thrown.message);
     }
@@ -110,7 +113,7 @@ export async function refusedClaimChanges(
 
 const REFUSALS: ReadonlySet<KubeErrorCode> = new Set(["forbidden", "invalid", "notFound"]);
 
-/** An API server drops fields that it does not know. */
+/** Whether the patched claim has the change. An API server silently drops fields that it does not know. */
 function isChanged({ spec }: Claim, change: ClaimChange): boolean {
   return (
     change.kind === "expandClaim" || spec?.volumeAttributesClassName === change.attributesClass

@@ -52,7 +52,8 @@ export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMe
 export function exitOfJoin(view: ClusterView, operation: Operation<"AddMember">): Exit {
   if (operation.abandoned !== null) return { yieldsTo: "outage" };
   if (slotOf(view, operation.member)?.member == null) return { yieldsTo: "otherWork" };
-  // A learner that makes progress will be promoted soon. One that got a later deadline must not hold up repairs for longer.
+  // A learner that makes progress will be promoted soon. But a learner whose deadline was extended must not delay repairs any
+  // longer than the original deadline allowed.
   const isSlow = view.observed.now - Date.parse(operation.startedAt) > STEP_MS;
   if (!isSlow && !isLate(view, operation)) return { yieldsTo: "outage" };
   return {
@@ -61,7 +62,10 @@ export function exitOfJoin(view: ClusterView, operation: Operation<"AddMember">)
   };
 }
 
-/** A join can be abandoned until the promotion. The newest spec counts, not the accepted one. */
+/**
+ * Returns why the join should be abandoned, or null if it should continue. A join can be abandoned until the promotion. The
+ * decision uses the newest spec, and not the accepted spec.
+ */
 function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): string | null {
   const ordinal = slotOf(view, operation.member)?.ordinal ?? 0;
   const wanted = view.observed.cluster.spec.replicas ?? view.spec.replicas;
@@ -121,11 +125,11 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   }
   if (boot === null || boot.phase !== "AwaitingTicket")
     return wait("AwaitIdle", `${slot.name} is not ready to join: ${describePod(view, slot)}`);
-  // The pod would look for its old URL in the member list.
+  // The pod still advertises the old scheme, and would look for its old URL in the member list.
   const { transport } = slot;
   if (transport !== null && !slot.peerUrl.startsWith(`${advertisedBy(transport)}:`))
     return { kind: "deletePod", name: slot.name, uid: slot.pod?.metadata.uid ?? "" };
-  // The members would refuse otherwise, since they count the new one as failed.
+  // The members would reject the addition otherwise, because they count the new member as failed.
   const quorum = quorumOf(view.voters.length + 1);
   if (view.voters.length > 1 && healthyVoters(view) < quorum)
     return wait("AwaitQuorum", `${quorum} healthy members are needed before ${slot.name} is added`);
@@ -207,7 +211,7 @@ function planJoinRollback(
   reason: string,
 ): Action {
   if (slot?.member != null) {
-    // Another client has promoted it, so it stays a voter.
+    // Another client has promoted the learner, so the member stays a voter.
     if (!slot.member.isLearner) return proceed(view, operation, { step: "Join", abandoned: null });
     return { kind: "memberRemove", id: slot.member.id };
   }

@@ -25,7 +25,7 @@ import { hasCertificates } from "../model/transport.ts";
 import { type ClusterView, isWithTls } from "../model/cluster-view.ts";
 import type { Exit } from "../model/exit.ts";
 
-/** On the cluster: another value starts a rotation. */
+/** An annotation of the QuorateCluster. A change of its value starts a rotation. */
 export const ROTATE_ANNOTATION = "quorate.io/rotate-authority";
 
 export function planCaRotationStart(view: ClusterView): Action | null {
@@ -49,13 +49,13 @@ export function planCaRotationStart(view: ClusterView): Action | null {
   return begin(view, { type: "RotateAuthority", step: "TrustBoth" }, { rotated: asked });
 }
 
-/** A requested rotation that has not created a new CA yet is requested again. */
+/** Returns how a rotation is interrupted. If the rotation has not created a new CA yet, its request becomes pending again. */
 export function exitOfCaRotation(view: ClusterView): Exit {
   const beside = nextRotationPhase(view) === null ? { rotated: null } : {};
   return { yieldsTo: "otherWork", beside };
 }
 
-/** The next phase of a rotation and when it may start; null if none is in progress. */
+/** Returns the next phase of a rotation and the time at which that phase may start, or null if no rotation is in progress. */
 export function nextRotationPhase(
   view: ClusterView,
 ): { readonly step: RotationPhase; readonly at: number } | null {
@@ -120,7 +120,9 @@ function awaitTrustIn(view: ClusterView, authority: string | null): Action | nul
     : awaitTrust(view, "does not trust the new CA yet", (trusted) => trusted.includes(print));
 }
 
-/** Pods that are being deleted do not count: the next ones start with the new certificates. */
+/**
+ * Returns the boot report of each pod. Terminating pods are left out, because their successors start with the new certificates.
+ */
 function reportsOf(
   view: ClusterView,
 ): { readonly name: string; readonly boot: BootReport | null }[] {
@@ -129,7 +131,7 @@ function reportsOf(
     .map(({ name, boot }) => ({ name, boot }));
 }
 
-/** Waits until every pod reports for both listeners what `holds` checks; null if all do. */
+/** Returns a wait until the CAs that every pod reports for both listeners pass the check `holds`, and then null. */
 function awaitTrust(view: ClusterView, what: string, holds: TrustCheck): Action | null {
   const [server, peer] = managedCertificatesOf(view);
   for (const { name, boot } of reportsOf(view)) {

@@ -21,7 +21,10 @@ import { QUOTA_FLAG, smallestVolume, templateOf, withClass, withQuota } from "..
 import { withProvenVolumes } from "../model/proven-volumes.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 
-/** Existing claims may hold data of an earlier cluster. So there are at first as many pods as it takes to look at all of them. */
+/**
+ * Returns the next action for a cluster without a journal. Existing claims may hold the data of an earlier cluster, so the
+ * cluster starts with enough pods to inspect every claim.
+ */
 export function planClusterCreation(observed: ObservedState): Action {
   const { unusableJournal } = observed;
   if (unusableJournal !== undefined)
@@ -55,7 +58,7 @@ export function planClusterCreation(observed: ObservedState): Action {
     failed: null,
     incarnation: 1,
     clusterId: null,
-    // A restore needs the disk without a pod.
+    // A restore starts without pods, because its Job needs the disk.
     size: start.type === "Restore" ? 0 : size,
     wakeSize: null,
     boot: {},
@@ -64,14 +67,17 @@ export function planClusterCreation(observed: ObservedState): Action {
     recreates: {},
     rootPassword: null,
     downgradeTo: null,
-    // A request from before this journal was handled by an earlier one, or the CA is new.
+    // An existing request for a rotation counts as handled. Either an earlier journal has handled it, or the CA is new.
     rotated: observed.cluster.metadata.annotations?.[ROTATE_ANNOTATION] ?? null,
     history: [],
   };
   return { kind: "journal", document };
 }
 
-/** What is left of a restore whose cluster or journal was deleted. A pod would start the member of another cluster from it. */
+/**
+ * Deletes a claim that is left from a restore whose cluster or journal was deleted. Returns null if there is no such claim. A pod
+ * with that claim would start a member of another cluster.
+ */
 function planUnfinishedCopy({ claims }: ObservedState): Action | null {
   for (const claim of claims.values()) {
     const { name, uid = "", annotations } = claim.metadata;
@@ -83,7 +89,10 @@ function planUnfinishedCopy({ claims }: ObservedState): Action | null {
   return null;
 }
 
-/** After the loss of a journal, members keep their image unless the spec asks for a version that may follow theirs. */
+/**
+ * Returns the accepted spec and the pinned settings for a new journal. After the loss of a journal, the members keep their image,
+ * unless the spec asks for a version to which they are allowed to change.
+ */
 function acceptFirstSpec(
   observed: ObservedState,
   generation: number,
@@ -97,7 +106,7 @@ function acceptFirstSpec(
   const version = isKept ? running.version : wanted.version;
   const { repository, digest, ...rest } = spec.image;
   const refusal = refuseVersion(running.version, version, null);
-  // The repository of a refused version may not have the current one, and its digest would run the refused version.
+  // The repository of a rejected version may lack the current version, and the digest would run the rejected version.
   if (refusal !== null) {
     const image = digest === undefined ? rest : { ...rest, ...runningDigest(observed) };
     return acceptSpec({ ...spec, image }, generation, { ...wanted, ...running }, refusal);
@@ -106,7 +115,7 @@ function acceptFirstSpec(
   return acceptSpec(spec, generation, { ...wanted, repository: kept.repository, version }, null);
 }
 
-/** After the loss of a journal, the claim template still has the settings that were proven. */
+/** Returns the spec without unproven volume settings. After the loss of a journal, the claim template has the proven settings. */
 function withExistingVolumes({
   cluster,
   claims,
@@ -128,7 +137,7 @@ function existingPod({
   return statefulSet?.spec.template ?? [...pods.values()][0];
 }
 
-/** Null if no members exist, or if `spec.podTemplate` names the image. */
+/** Returns the image of the existing members. Returns null if no members exist, or if `spec.podTemplate` names the image. */
 function runningImage(
   observed: ObservedState,
 ): Pick<PinnedSettings, "repository" | "version"> | null {
@@ -168,7 +177,10 @@ function templateQuota(statefulSet: StatefulSet | null): number {
   return Number(arg?.slice(QUOTA_FLAG.length) ?? 0);
 }
 
-/** How existing members serve, in case the journal was lost. If they differ, the state that works with both. */
+/**
+ * Returns the transport of the existing members, in case the journal was lost, or null if there are no members. If the pods
+ * differ, returns the transport that works with all of them.
+ */
 function existingTransport({ statefulSet, pods }: ObservedState): Transport | null {
   const template = transportOf(statefulSet?.spec.template, CONTAINER);
   if (template !== null) return template;
@@ -178,7 +190,7 @@ function existingTransport({ statefulSet, pods }: ObservedState): Transport | nu
   return found.has("Plaintext") || found.has("MixedHttp") ? "MixedHttp" : "MixedHttps";
 }
 
-/** A snapshot is only restored into a cluster without data, so existing disks are examined first. */
+/** Returns the first operation. A snapshot is restored only into a cluster without data, so existing disks are examined first. */
 function firstOperation(
   observed: ObservedState,
   priorClaims: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Handles the alarm CORRUPT. It may name the wrong member, so all members are compared at one revision, and those that differ
- * from the majority are replaced.
+ * Handles the alarm CORRUPT. The alarm may name the wrong member, so all members are compared at one revision. The members that
+ * differ from the majority are replaced.
  */
 import { type Action, wait } from "../model/action.ts";
 import { isFreeze } from "../model/freeze.ts";
@@ -15,10 +15,10 @@ import { REMEDIES } from "../model/remedies.ts";
 import type { Operation } from "../model/journal.ts";
 import type { Exit } from "../model/exit.ts";
 
-/** Time until the next comparison after one without a majority, if the members have not changed. */
+/** The delay before a comparison that found no majority is repeated, if the members have not changed. */
 const RETRY_MS = 600_000;
 
-/** Without those that freeze the cluster, which say nothing about its data. */
+/** Returns the CORRUPT alarms, except for the alarms that freeze the cluster. A freeze says nothing about the data. */
 export function corruptAlarms(view: ClusterView): readonly RaisedAlarm[] {
   const raised = valueOf(view.observed.alarms) ?? [];
   return raised.filter((each) => each.alarm === "CORRUPT" && !isFreeze(each));
@@ -31,7 +31,7 @@ export function planCorruptionRepairStart(view: ClusterView): Action | null {
   return begin(view, { type: "RepairCorruption", step: "Compare", revision: null });
 }
 
-/** Whether the last comparison found no majority, and the members have not changed since. The administrator must decide then. */
+/** Whether a recent comparison found no majority, and the members have not changed since. Then the administrator must decide. */
 function isUndecided({ journal: { history }, observed }: ClusterView): boolean {
   const at = history.findLastIndex(({ type }) => type === "RepairCorruption");
   const last = history[at];
@@ -120,8 +120,8 @@ function compareHistories(
 }
 
 /**
- * A member named by a CORRUPT alarm stops serving reads. If the alarm names a healthy member, the divergent one is recorded in
- * the journal first, and then the alarm is cleared.
+ * Replaces the divergent member, after clearing any alarm that prevents this. A member that a CORRUPT alarm names stops serving
+ * reads. So if the alarm names a healthy member, the divergent member is recorded in the journal, and then the alarm is cleared.
  */
 function planDivergentMember(
   view: ClusterView,
@@ -144,7 +144,10 @@ function planDivergentMember(
     : proceed(view, operation, { step: "Acquit", divergentId: id });
 }
 
-/** Only the operation knows the divergent member once the alarms that named other members are cleared. */
+/**
+ * Returns how the repair is interrupted. Once a divergent member is recorded, the repair yields only to an outage. The alarms
+ * that named other members are cleared then, so only the operation knows which member is divergent.
+ */
 export function exitOfCorruptionRepair(
   _view: ClusterView,
   { divergentId = null }: Operation<"RepairCorruption">,

@@ -1,4 +1,7 @@
-/** What each operation does next, and how it can be interrupted. Only `interrupt` ends an operation from the outside. */
+/**
+ * Maps each type of operation to its next step, and to the way in which it can be interrupted. Only `interrupt` ends an operation
+ * from the outside.
+ */
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { OperationType } from "../../api/operations.ts";
 import type { Action } from "../model/action.ts";
@@ -27,7 +30,7 @@ interface Plan<Type extends OperationType> {
   readonly exit: (view: ClusterView, operation: Operation<Type>) => Exit;
 }
 
-/** For an operation whose answer is the same at every step. */
+/** Returns the `exit` of an operation that yields to the same cause at every step. */
 function yieldsTo(cause: Cause | null): () => Exit {
   return () => ({ yieldsTo: cause });
 }

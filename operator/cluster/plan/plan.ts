@@ -1,10 +1,10 @@
 /**
- * Decides the next action from the observed state. The functions below are asked in order of importance. The first action that
- * one of them returns is carried out, then everything is read and decided again.
+ * Decides the next action from the observed state. The decisions below are asked in order of importance. The first action that a
+ * decision returns is carried out, and then everything is read and decided again.
  *
- * Nothing that waits may hold up repairs, scaling or passwords for ever. So a decision that waits lets the next ones act, an
- * operation begins only when its first step is possible, and one that waits for too long makes room for others. An action that
- * does not work (`model/setbacks.ts`) is left out in the same way, together with what depends on it.
+ * Nothing that waits may block repairs, scaling, or passwords forever. So a decision that waits lets the later decisions act. An
+ * operation begins only when its first step is possible, and makes room for others if it waits too long. An action that does not
+ * work (`model/setbacks.ts`) is skipped, together with everything that depends on that action.
  */
 import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
@@ -88,25 +88,25 @@ import { planImageFallback } from "./restore-fallback.ts";
 import { planHeldJob, planLeftoverJobs } from "./restore-job.ts";
 import { planStrandedJoin, planSurgeClaim, planVolumeMoveEnd } from "./volume-move.ts";
 
-/** `held`: why there may be no disruptions; null if there may. */
+/** `held` is the reason why disruptions are not allowed now, or null if they are allowed. */
 type Decision<Result = Action> = (view: ClusterView, held: Wait | null) => Result | null;
 
 /**
- * What must not happen while a decision is stuck. "disruptions": a pod that starts may not get its template, its certificates or
- * its peers, so members that work are left alone. Repairs, scaling and recovery go on.
+ * What is blocked while a decision is stuck. With "disruptions", working members are left alone, because a pod that starts might
+ * lack its template, its certificates, or its peers. Repairs, scaling, and recovery still continue.
  */
 type Reach = "nothing" | "disruptions" | "everything";
 
 interface Upkeep {
-  /** It may return several actions, of which none depends on another. */
+  /** May return several actions, which must not depend on each other. */
   readonly decide: Decision<Action | readonly Action[]>;
   readonly holdsUp: Reach | ((view: ClusterView) => Reach);
 }
 
-/** Returns what can be done of an action, or why it has to wait. */
+/** Returns the part of an action that can be done now, or the reason why the action has to wait. */
 export type Admit = (action: Action) => Action;
 
-/** Asked first, also during an operation. */
+/** The decisions that are asked first, even during an operation. */
 const ALWAYS: readonly Upkeep[] = [
   { decide: planPodObjects, holdsUp: startingPods },
   { decide: planOwnedObjects, holdsUp: "nothing" },
@@ -122,7 +122,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: disruptive(planCertificateCleanup), holdsUp: "nothing" },
   {
     decide: (view) => planSurgeClaim(view) ?? planStatefulSetReplicas(view),
-    // A restore relies on it that no pod starts.
+    // A restore relies on no pod starting.
     holdsUp: ({ journal }) => (journal.size === 0 ? "everything" : "nothing"),
   },
   { decide: planDeletedUsers, holdsUp: "nothing" },
@@ -140,7 +140,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: planInheritedMetadata, holdsUp: "nothing" },
 ];
 
-/** Asked while there is no operation, the most important first. If one has to wait, the next ones are asked all the same. */
+/** The decisions for when no operation runs, the most important first. If a decision waits, the later ones are still asked. */
 const BETWEEN_OPERATIONS: readonly Decision[] = [
   planHibernationStart,
   planRecoveryTask,
@@ -164,11 +164,13 @@ const BETWEEN_OPERATIONS: readonly Decision[] = [
   planRootPassword,
   planTask,
   planScalingWithAbsentMembers,
-  // It comes last, because it may have been abandoned to make room for one of the others.
+  // This comes last, because the replacement may have been abandoned to make room for one of the decisions above.
   planUnfinishedReplacement,
 ];
 
-/** Asked when none of the above acts or waits. These need a cluster at rest, so one that waits holds up the next ones. */
+/**
+ * The decisions for when no decision above acts or waits. They need a cluster at rest, so one that waits blocks the later ones.
+ */
 const AT_REST: readonly Decision[] = [
   disruptive(planTlsMigrationStart),
   planPreconditions,
@@ -181,12 +183,15 @@ const AT_REST: readonly Decision[] = [
   planTlsMigrationWait,
 ];
 
-/** The reach of what a pod needs to start. */
+/** Returns what is blocked while an object that pods need in order to start cannot be written. */
 function startingPods(view: ClusterView): Reach {
   return isNew(view) ? "everything" : "disruptions";
 }
 
-/** A decision that relies on the StatefulSet and the Secrets being what the journal says. */
+/**
+ * Wraps a decision that relies on the StatefulSet and the Secrets matching the journal. The decision is skipped while disruptions
+ * are not allowed.
+ */
 function disruptive<Result>(decide: Decision<Result>): Decision<Result> {
   return (view, held) => (held === null ? decide(view, held) : null);
 }
@@ -195,9 +200,9 @@ function disruptive<Result>(decide: Decision<Result>): Decision<Result> {
 interface Walk {
   readonly view: ClusterView;
   readonly admit: Admit;
-  /** Why something was left out; null if nothing was. */
+  /** Why an action was skipped. Null if no action was skipped. */
   skipped: Wait | null;
-  /** Why there may be no disruptions; null if there may. */
+  /** Why disruptions are not allowed. Null if they are allowed. */
   held: Wait | null;
 }
 
@@ -245,14 +250,14 @@ function planUpkeep(walk: Walk): Action | null {
 function planStep(walk: Walk, operation: Operation): Action {
   const { view } = walk;
   const wanted = keepingCopies(view, operation, planOperation(view, operation));
-  // A disruption that is held may still come to its end.
+  // While disruptions are not allowed, a disruptive operation may still write the journal, so that the operation can end.
   const isHeld = hasTrait(operation, "disruptive") && !["journal", "wait"].includes(wanted.kind);
   const next = (isHeld ? walk.held : null) ?? attempt(walk.admit, wanted);
   if (next.kind !== "wait") return next;
   const isStuck = wanted.kind !== "wait";
-  // What is done while the operation waits, also in its place.
+  // The decisions that may act while the operation waits. Some of them end the operation.
   const meanwhile: readonly Decision[] = [
-    // The journal counts the attempts at a transfer that does not work.
+    // Counts a failed leadership transfer as an attempt in the journal.
     () =>
       wanted.kind === "moveLeader" && hasTrait(operation, "transferIsOptional")
         ? proceed(view, operation, { step: operation.step })
@@ -271,21 +276,23 @@ function planStep(walk: Walk, operation: Operation): Action {
   return first(meanwhile, walk) ?? withDeadline(view, operation, next);
 }
 
-/** Why this action has to wait, if it begins a disruption; null if it need not. */
+/** Returns a wait if this action would begin a disruption while disruptions are not allowed, and otherwise null. */
 function heldFor({ view, held }: Walk, action: Action): Wait | null {
   const next = action.kind === "journal" ? action.document.operation : null;
   const begins = next !== null && next.id !== view.journal.operation?.id;
   return begins && (hasTrait(next, "disruptive") || replacesSoundMember(view, next)) ? held : null;
 }
 
-/** Whether a member with a safe copy would go, although its successor may not be able to start. */
+/**
+ * Whether the operation would remove a member that has a safe copy. That is a disruption, because the successor may not start.
+ */
 function replacesSoundMember(view: ClusterView, operation: Operation): boolean {
   if (operation.type !== "ReplaceMember" || operation.reason !== "Asked") return false;
   const slot = slotOf(view, operation.member);
   return slot !== null && mayServe(view, slot) && !isOnDeletedClaim(view, slot);
 }
 
-/** The result of a decision; null also if its action is left out. */
+/** Returns the result of a decision. Returns null if the decision has nothing to do, or if its action is skipped. */
 function ask(decide: Decision, walk: Walk): Action | null {
   const wanted = decide(walk.view, walk.held);
   if (wanted === null || wanted.kind === "wait") return wanted;
@@ -303,7 +310,7 @@ function first(decisions: readonly Decision[], walk: Walk): Action | null {
   return null;
 }
 
-/** The first decision that can act now. Otherwise the first one that waits, if possible for the administrator. */
+/** Returns the first action that can be done now. Otherwise returns the first wait, and prefers a wait for the administrator. */
 function firstAction(decisions: readonly Decision[], walk: Walk): Action | null {
   let waiting: Wait | null = null;
   for (const decide of decisions) {
@@ -315,7 +322,7 @@ function firstAction(decisions: readonly Decision[], walk: Walk): Action | null 
   return waiting;
 }
 
-/** After its deadline a waiting operation is reported as stalled. It continues to wait. */
+/** Returns the wait, marked as stalled if the operation is past its deadline. The operation continues to wait. */
 function withDeadline(view: ClusterView, operation: Operation, action: Wait): Wait {
   if (!isLate(view, operation)) return action;
   return {

@@ -16,7 +16,7 @@ import { planJoinStart, planScalingWithAbsentMembers } from "./scaling.ts";
 import { planSpaceRepairStart } from "./space-repair.ts";
 import { planRecoveryTask, planTask, planUrgentReplacement, recoveryTaskOf } from "./tasks.ts";
 
-/** Reasons for which an operation waits, if a newer spec may help. */
+/** The reasons for a wait that a newer spec may end. */
 const SOLVABLE: ReadonlySet<WaitReason> = new Set([
   "AwaitQuorum",
   "AwaitMemberList",
@@ -25,14 +25,14 @@ const SOLVABLE: ReadonlySet<WaitReason> = new Set([
   "AwaitResize",
 ]);
 
-/** Whatever else an operation waits for, a newer spec ends it after this time. Most waits end by themselves before. */
+/** For any other wait, a newer spec interrupts the operation after this time. Most waits end sooner on their own. */
 const PATIENCE_MS = 30_000;
 
 function hasNewerSpec({ observed, journal }: ClusterView): boolean {
   return (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation;
 }
 
-/** A spec is accepted only between operations, so an operation that may wait forever must end for it. */
+/** Interrupts a waiting operation for a newer spec. A spec is accepted only between operations, and the wait might never end. */
 export function planSpecPreemption(
   view: ClusterView,
   operation: Operation,
@@ -47,8 +47,9 @@ export function planSpecPreemption(
 }
 
 /**
- * An operation that waits for lost members would wait forever, and keep a recovery task waiting. It ends at once for a task that
- * was created without a quorum. An older task waits for `QuorumLost`, or any election would start it.
+ * Interrupts a waiting operation for a recovery task. An operation that waits for lost members would otherwise block the task
+ * forever. A task that was created during the outage interrupts the operation at once. An older task waits for `QuorumLost`,
+ * because otherwise any election would start that task.
  */
 export function planRecoveryPreemption(
   view: ClusterView,
@@ -69,7 +70,8 @@ export function planRecoveryPreemption(
 }
 
 /**
- * An operation that waits for a member, a pod, or the administrator would delay a repair, and the cluster might refuse writes.
+ * Interrupts a waiting operation for an urgent repair. An operation that waits for a member, a pod, or the administrator would
+ * otherwise delay the repair, and the cluster might reject writes in the meantime.
  */
 export function planRepairPreemption(
   view: ClusterView,
@@ -89,7 +91,10 @@ export function planRepairPreemption(
   return interrupt(view, operation, "otherWork", why);
 }
 
-/** A recovery whose survivor does not start gives way to another one, or to a restore, in one write: its fences stay raised. */
+/**
+ * Replaces a recovery whose survivor does not start with another recovery, or with a restore. The change takes a single write, so
+ * the fences of the first recovery stay raised.
+ */
 function planOtherRecovery(view: ClusterView, message: string): Action | null {
   if (view.memberList !== null) return null;
   const { journal, observed } = view;
@@ -108,8 +113,9 @@ const OTHERS = [
 ] as const;
 
 /**
- * After its deadline, an operation makes room for a newer spec, or for another operation that can begin. It begins again when it
- * is its turn. `isStuck` says that its next action does not work, so that there is no reason to wait for the deadline.
+ * Interrupts an operation that is past its deadline, to make room for a newer spec or for another operation that can begin. The
+ * interrupted operation begins again when its turn comes. `isStuck` means that the operation's next action does not work, so
+ * there is no reason to wait for the deadline.
  */
 export function planTurnOfAnother(
   view: ClusterView,
@@ -138,7 +144,7 @@ export function planTurnOfAnother(
   return null;
 }
 
-/** A repair is not abandoned for the same repair. */
+/** Returns the operation's type and member. Comparing these keeps a repair from being abandoned for the same repair. */
 function subjectOf(operation: Operation): string {
   return `${operation.type} ${"member" in operation ? operation.member : ""}`;
 }

@@ -9,7 +9,10 @@ import type { TemplateSource } from "../model/journal.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { buildOf } from "./formats.ts";
 
-/** `before`: the members' container so far, if there is one. Members that pull from a repository continue to do so. */
+/**
+ * Returns the spec with its pull policy. `before` is the members' current container, if there is one. Members that already pull
+ * from a repository continue to do so.
+ */
 export function withPullPolicy(
   { cluster, defaults }: ObservedState,
   source: TemplateSource,
@@ -28,7 +31,7 @@ export function withPullPolicy(
   return { ...spec, image: { ...spec.image, pullPolicy } };
 }
 
-/** For a spec that is to follow the accepted one. */
+/** Returns the result of `withPullPolicy` for a spec that is about to replace the accepted spec. */
 export function withNextPullPolicy(
   { observed, journal: { accepted, pinned } }: ClusterView,
   spec: DefaultedClusterSpec,

@@ -20,7 +20,7 @@ import { describePod } from "./pod-diagnosis.ts";
 import { isQuotaRaised } from "./space-repair.ts";
 import type { Exit } from "../model/exit.ts";
 
-/** After this many attempts to transfer leadership the leader is removed all the same. */
+/** After this many attempts to transfer leadership, the leader is removed anyway. */
 const TRANSFERS_MAX = 3;
 
 export function planRemoveMemberStep(
@@ -33,7 +33,10 @@ export function planRemoveMemberStep(
   return deletePodAndDisk(view, operation, slot);
 }
 
-/** A removal cannot be undone once the member has left the list. What remains are a pod and a claim, which hold up nothing. */
+/**
+ * Returns how a removal is interrupted. A removal cannot be undone once the member has left the list. Only a pod and a claim
+ * remain then, and they block nothing.
+ */
 export function exitOfRemoval(view: ClusterView, { member }: { readonly member: string }): Exit {
   return { yieldsTo: slotOf(view, member)?.member == null ? "deadEnd" : "otherWork" };
 }
@@ -61,7 +64,10 @@ function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: Me
   return transferLeadership(view, operation, slot) ?? { kind: "memberRemove", id: member.id };
 }
 
-/** A restart would cost two voters their quorum, so one leaves before the rollout of a larger quota ends NOSPACE. */
+/**
+ * Returns the alarm that prevents a removal, or null if there is none. NOSPACE does not prevent a removal if there are two voters
+ * and a larger quota is waiting for its rollout. A restart would cost two voters their quorum, so one voter leaves first.
+ */
 export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
   if (view.voters.length === 2 && isQuotaRaised(view)) return null;
   return valueOf(view.observed.alarms)?.[0] ?? null;
@@ -78,7 +84,10 @@ function transferLeadership(
   return targetId === undefined ? null : { kind: "moveLeader", from: slot.name, targetId };
 }
 
-/** Cannot be undone from here on. Pod and claim go later if something keeps them, and hold up no other operation. */
+/**
+ * Stops the pod and deletes the claim. The removal can no longer be undone. If something holds the pod or the claim, the
+ * operation ends without waiting for them, so that it blocks no other operation.
+ */
 function deletePodAndDisk(
   view: ClusterView,
   operation: Operation<"RemoveMember">,

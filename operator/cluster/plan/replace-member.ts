@@ -25,7 +25,7 @@ export function planReplaceMemberStep(
   if (view.memberList === null) return awaitMemberList();
   const slot = slotOf(view, operation.member);
   if (slot === null) return finish(view, "Done", `${operation.member} does not exist`);
-  // A member with the same peer URL and another id has already replaced it.
+  // A member with the same peer URL and another ID is already the replacement.
   if (slot.member !== null && slot.member.id === operation.memberId)
     return remove(view, operation, slot, slot.member.id);
   if (slot.member !== null) return finish(view, "Done", `${slot.name} was already replaced`);
@@ -67,8 +67,9 @@ function remove(
 }
 
 /**
- * Cannot be undone from here on. The claim is deleted before the pod, or the new pod would use the old volume again. What else
- * keeps them is reported when the new pod is to join, so this operation ends and holds up no other.
+ * Deletes the claim and the pod. The replacement can no longer be undone. The claim is deleted first, because otherwise the new
+ * pod would use the old volume again. If something else holds the claim or the pod, this operation ends anyway, so that it blocks
+ * no other operation. The obstacle is reported when the new pod is due to join.
  */
 function deleteDiskAndPod(
   view: ClusterView,
@@ -94,7 +95,7 @@ function deleteDiskAndPod(
     if (!isGivenUp)
       return wait("AwaitDiskGone", `the claim ${claim.metadata.name} is still being deleted`);
   }
-  // A pod that never ran does not protect its claim, and would wait for it for ever.
+  // A pod that never ran does not protect its claim, and would wait forever for the deleted claim.
   if (pod !== null && pod.metadata.uid === operation.podUid) {
     if (!isTerminating(pod))
       return { kind: "deletePod", name: pod.metadata.name, uid: operation.podUid };

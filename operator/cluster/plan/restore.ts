@@ -1,7 +1,7 @@
 /**
- * Restores a snapshot into a new cluster, or into a running one. A Job writes it to the disk of the first member while no member
- * runs. The first member starts with these data, and the others join it. Old data are not deleted before the Job has succeeded,
- * and running members stop only after another Job has verified the snapshot. DESIGN.md has the stages.
+ * Restores a snapshot into a new cluster, or into a running one. A Job writes the snapshot to the disk of the first member while
+ * no member runs. The first member starts with that data, and the others join it. The old data is not deleted before the Job has
+ * succeeded, and running members stop only after another Job has verified the snapshot. DESIGN.md has the stages.
  */
 import type { ArchivedMoment, QuorateCluster, RestoreSource } from "../../api/gen/types.ts";
 import { isSameJson } from "../../base/json.ts";
@@ -18,8 +18,9 @@ import { firstMemberOf } from "./restore-cancel.ts";
 import { planRestoreJob } from "./restore-job.ts";
 
 /**
- * An archive is that of the same cluster unless it names another one. `clusterId`: null if the cluster has no data yet. Its own
- * folder may also have the data of a cluster with the same name elsewhere.
+ * Returns the source with the defaults for an archive filled in. The archived cluster defaults to this cluster. For the cluster's
+ * own archive, the ID defaults to `clusterId`, because the folder may also have the data of a cluster with the same name
+ * elsewhere. `clusterId` is null if the cluster has no data yet.
  */
 export function completeSource(
   source: RestoreSource,
@@ -40,7 +41,7 @@ export function completeSource(
   return { archive: isOwn && clusterId !== null ? { clusterID: clusterId, ...archive } : archive };
 }
 
-/** Where the first data of a new cluster come from; null if it begins empty. */
+/** Returns the source of a new cluster's initial data, or null if the cluster begins empty. */
 export function firstSource(cluster: QuorateCluster): DataSource | null {
   const { follow, bootstrap } = cluster.spec;
   if (follow !== undefined) return { followed: { clusterId: null } };
@@ -72,7 +73,7 @@ export function restoreInPlace(
   };
 }
 
-/** The restore of a new cluster. `size`: its number of pods. */
+/** Returns the operation that restores into a new cluster. `size` is the cluster's number of pods. */
 export function firstRestore(
   { entropy: nonce }: Pick<ObservedState, "entropy">,
   source: DataSource,
@@ -92,7 +93,7 @@ export function firstRestore(
   };
 }
 
-/** Progress, for the status of the task. */
+/** Returns a description of the restore's progress, for the status of the task. */
 export function restoreStage({ journal }: ClusterView, operation: Operation<"Restore">): string {
   if (operation.restored !== null) return "the cluster is starting with the restored data";
   if (operation.stage === "Replace") return "the old data is being replaced with the restored data";
@@ -103,7 +104,7 @@ export function restoreStage({ journal }: ClusterView, operation: Operation<"Res
 
 export function planRestoreStep(view: ClusterView, operation: Operation<"Restore">): Action {
   if (operation.restored !== null) return planRestoredStart(view, operation, operation.restored);
-  // A running cluster is no file that could be missing or damaged.
+  // Only a file is checked first, because only a file can be missing or damaged. A followed cluster is not a file.
   const isFile = operation.source.followed === undefined;
   if (isFile && isBeforeStop(view.journal, operation)) return planSnapshotCheck(view, operation);
   return view.journal.size > 0 ? stopMembers(view, operation) : planRestoreJob(view, operation);

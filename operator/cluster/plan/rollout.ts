@@ -1,7 +1,7 @@
 /**
- * Gives outdated pods the new template, one at a time. If only CPU and memory differ they change in place. Others restart:
- * unhealthy and impaired members first, then followers, the leader last. The next restart waits until the previous member was
- * seen healthy twice, and while it is impaired.
+ * Gives outdated pods the new template, one at a time. If only CPU and memory differ, a pod changes in place. Other pods restart:
+ * unhealthy and impaired members first, then followers, and the leader last. The next restart waits until the previous member was
+ * seen healthy twice and is not impaired.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -39,9 +39,9 @@ import { isQuotaRaised, spaceAlarms } from "./space-repair.ts";
 import { isWindowOpen } from "./update-windows.ts";
 import { awaitLargerQuota } from "./volume-growth.ts";
 
-/** Minimum time between the two observations. */
+/** The minimum time between the two observations of a healthy member after its restart. */
 const HEALTHY_MS = 3_000;
-/** After this many attempts to transfer leadership the leader is restarted all the same: it tries again at SIGTERM. */
+/** After this many attempts to transfer leadership, the leader is restarted anyway. The leader tries again on SIGTERM. */
 const TRANSFERS_MAX = 3;
 
 export function planRolloutStart(view: ClusterView): Action | null {
@@ -84,8 +84,8 @@ function mayRestartNow({ spec, observed }: ClusterView): boolean {
 }
 
 /**
- * A pod that is recreated for another reason also gets the new template. If it cannot start, or its peers refuse it, the rollout
- * has failed before it came to this pod.
+ * Rolls the template back if a pod has failed before the rollout reached it. A pod that is recreated for another reason also gets
+ * the new template. If that pod cannot start, or its peers reject it, the rollout has failed.
  */
 export function planEarlyRolloutFailure(view: ClusterView): Action | null {
   const revision = updateRevision(view);
@@ -119,7 +119,7 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
     return finish(view, "Done", `every pod has revision ${revision}`, {
       lastGood: lastGoodNow(view),
     });
-  // It began outside a window, which only restarts need.
+  // A rollout that resizes pods may have begun outside an update window, but a restart needs a window.
   if (operation.resizeFrom !== undefined && !mayRestartNow(view))
     return finish(
       view,
@@ -199,8 +199,8 @@ function isInTime({ observed }: ClusterView, { deadline }: Operation<"Roll">): b
 }
 
 /**
- * The first failure ends the rollout: for a newer spec, which may solve the problem, or to go back to the last good template.
- * Null if a majority could not run with that.
+ * Ends the rollout at its first failure. If there is a newer spec, the rollout makes way for that spec, which may solve the
+ * problem. Otherwise the pods go back to the last good template. Returns null if a majority could not run with that template.
  */
 function planRolloutFailure(view: ClusterView, slot: MemberSlot, why: string): Action | null {
   return hasNewerSpec(view) ? finish(view, "Failed", why) : planTemplateRollback(view, slot, why);
@@ -227,7 +227,10 @@ function replacePod(
     : proceed(view, operation, { step: "MoveLeader" });
 }
 
-/** Unhealthy members first, then impaired ones, then followers from the highest ordinal, the leader last. */
+/**
+ * Returns the next pod to restart, or null if no pod is outdated. Unhealthy members come first, then impaired members, then
+ * followers from the highest ordinal down, and the leader last.
+ */
 function choosePod(view: ClusterView): MemberSlot | null {
   const outdated = view.slots.filter(
     (slot) => isOutdated(view, slot) && slot.pod !== null && !isTerminating(slot.pod),
@@ -242,7 +245,7 @@ function choosePod(view: ClusterView): MemberSlot | null {
   return sorted[0] ?? null;
 }
 
-/** Why this pod must not be stopped now; null if it may. A pod in which nothing runs may always be deleted. */
+/** Returns a wait if this pod must not be stopped now, and otherwise null. A pod in which nothing runs may always be deleted. */
 function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
   const { observed } = view;
   if (isDown(next)) return null;
@@ -258,7 +261,7 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
       "AwaitParticipating",
       `${lagging.name} is not healthy: ${describePod(view, lagging)}`,
     );
-  // Without a healthy member, every write would wait for the impaired one.
+  // While a healthy member restarts, every write would have to wait for the impaired member.
   const impaired = view.slots.find(({ isImpaired }) => isImpaired);
   if (impaired !== undefined && next.isHealthy && !next.isImpaired)
     return wait(
@@ -281,7 +284,7 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
       "AwaitQuorum",
       `the cluster needs ${next.name} for its quorum, so ${next.name} cannot restart yet`,
     );
-  // With a local volume, its next pod could start nowhere.
+  // If the member has a local volume on a cordoned node, its next pod could not start anywhere.
   const node = next.pod?.spec?.nodeName ?? "";
   if (view.voters.length < 3 && observed.cordonedNodes.has(node))
     return wait(

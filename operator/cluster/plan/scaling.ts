@@ -18,8 +18,8 @@ import {
 import { REMEDIES } from "../model/remedies.ts";
 
 /**
- * A pod that is not a voter yet joins the cluster. The operation begins when its first step is possible, since nothing else would
- * begin before its end.
+ * Begins the join of a pod that is not a voter yet. The operation begins only when its first step is possible, because no other
+ * operation can begin until the join ends.
  */
 export function planJoinStart(view: ClusterView): Action | null {
   if (view.memberList === null) return awaitMemberList();
@@ -57,16 +57,16 @@ function beginJoin(view: ClusterView, { name }: MemberSlot): Action {
 }
 
 /**
- * An even number of voters tolerates no more failures than one fewer. So pods are not restarted before the next member has joined
- * or left.
+ * Scales the cluster if the number of voters is even, so that the next member joins or leaves before any pod restarts. An even
+ * number of voters tolerates no more failures than one voter fewer.
  */
 export function planOddVoterCount(view: ClusterView): Action | null {
   return view.voters.length % 2 === 0 ? planScaling(view) : null;
 }
 
 /**
- * Scales although members are missing for long, as far as the quorum allows it. Otherwise a lost machine would hold up the change
- * that makes up for it.
+ * Scales the cluster although members have been missing for a long time, if the quorum allows that. Otherwise a lost machine
+ * would block the very change that makes up for the loss.
  */
 export function planScalingWithAbsentMembers(view: ClusterView): Action | null {
   const { spec, journal, voters, observed } = view;
@@ -106,10 +106,10 @@ export function planScaling(view: ClusterView): Action | null {
   const slot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
   if (slot === undefined || unsafeWithout(view, slot) !== null) return null;
   if (neededMembers(view) >= journal.size) return null;
-  // It stands in for one that cannot join yet.
+  // This member stays, because it stands in for a member that cannot join yet.
   if (slot.member !== null && view.voters.length <= spec.replicas && !isInTheWay(view, slot))
     return null;
-  // The removal would be abandoned and begun again forever, and keep out the rollout that ends the alarm.
+  // During an alarm, the removal would be abandoned and restarted forever. That would block the rollout that ends the alarm.
   if (slot.member !== null && alarmAgainstRemoval(view) !== null) return null;
   const isDeleted = spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
   return begin(view, {

@@ -1,6 +1,6 @@
 /**
- * Handles the alarm NOSPACE: compacts the history, defragments the members one by one, the leader last, and clears the alarm when
- * there is space again. If the live data is too large, it compacts again when keys have been deleted.
+ * Handles the alarm NOSPACE. The repair compacts the history, defragments the members one by one with the leader last, and clears
+ * the alarm when there is space again. If the live data is too large, the operator compacts again after keys have been deleted.
  */
 import { type Action, wait } from "../model/action.ts";
 import type { FinishedOperation, Journal, Operation } from "../model/journal.ts";
@@ -19,10 +19,12 @@ import { isWindowOpen } from "./update-windows.ts";
 
 /** Share of the quota above which the alarm would soon be raised again. */
 const FULL = 0.9;
-/** Time until the next attempt after a failed repair: `ROOM_MS` if the data in use fit into the quota by now, else `RETRY_MS`. */
+/** The delay after a failed repair is `ROOM_MS` if the data in use now fits into the quota, and otherwise `RETRY_MS`. */
 const ROOM_MS = 600_000;
 const RETRY_MS = 3_600_000;
-/** Time between compactions while keys are being deleted. Each one ends the watches and paginated reads that are behind. */
+/**
+ * The time between compactions while keys are being deleted. A compaction ends the watches and paginated reads that are behind.
+ */
 const COMPACTION_PAUSE_MS = 30_000;
 
 export function spaceAlarms(view: ClusterView): readonly RaisedAlarm[] {
@@ -31,7 +33,7 @@ export function spaceAlarms(view: ClusterView): readonly RaisedAlarm[] {
 
 export function planSpaceRepairStart(view: ClusterView): Action | null {
   if (spaceAlarms(view).length === 0 || view.spec.repair.mode === "Manual") return null;
-  // Its history is that of the other cluster, so only that one can be compacted.
+  // A following cluster copies the history of its source, so only the source can be compacted.
   if (isFollowing(view.observed)) return null;
   // Members refuse to compact while CORRUPT is raised.
   if (corruptAlarms(view).length > 0 || lostMember(view) !== null) return null;
@@ -39,7 +41,7 @@ export function planSpaceRepairStart(view: ClusterView): Action | null {
   return begin(view, { type: "RepairSpace", step: "Compact", defragmented: [] });
 }
 
-/** Whether a repair with this spec has failed recently, and nothing shows that another one would succeed. */
+/** Whether a repair with this spec has failed recently, and nothing suggests that another repair would succeed. */
 function hasFailedRecently(view: ClusterView): boolean {
   const { journal, observed } = view;
   const last = journal.history.findLast(({ type }) => type === "RepairSpace");
@@ -56,13 +58,14 @@ function isCompactedSince({ compacted }: Journal, { finishedAt }: FinishedOperat
 }
 
 /**
- * During NOSPACE only deletes create revisions, and their keys take space until a compaction. This is no operation: expiring
- * leases delete keys all the time, and a whole repair would defragment every member for each of them.
+ * Returns a compaction if one is due after deletes, and otherwise null. During NOSPACE only deletes create revisions, and the
+ * deleted keys take space until a compaction. This is a single action and not a repair operation. Expiring leases delete keys all
+ * the time, and a whole repair would defragment every member after each delete.
  */
 function planCompactionOfDeletes(view: ClusterView): Action | null {
   const { journal, observed } = view;
   const revision = view.leader?.state?.revision ?? null;
-  // An operation that waits asks only whether a repair should take its place.
+  // During an operation, the caller asks only whether a repair should take that operation's place.
   if (revision === null || journal.operation !== null) return null;
   const { compacted } = journal;
   const isDue =
@@ -131,7 +134,7 @@ type Next =
   | { readonly kind: "wait"; readonly wait: Action }
   | { readonly kind: "member"; readonly slot: MemberSlot };
 
-/** One member at a time, and only while all others are healthy. The leader is the last. */
+/** Returns the next member to defragment, or a wait unless all members are healthy. The leader comes last. */
 function nextToDefragment(
   view: ClusterView,
   done: readonly string[],
@@ -166,9 +169,7 @@ export function quotaShare(
   return Math.max(0, ...shares);
 }
 
-/**
- * Whether a rollout will raise the quota, so that it may continue while NOSPACE is raised. After a failed rollout it will not.
- */
+/** Whether a rollout will raise the quota. Such a rollout may continue while NOSPACE is raised. False after a failed rollout. */
 export function isQuotaRaised({ observed, slots, journal }: ClusterView): boolean {
   if (journal.failed !== null) return false;
   if ((valueOf(observed.alarms) ?? []).some(({ alarm }) => alarm !== "NOSPACE")) return false;
@@ -194,7 +195,7 @@ export function spaceRefusal(view: ClusterView): string | null {
   return `live data fills the database: ${spaceRemedy(view)}. Alternatively, ${REMEDIES.deleteKeys()}`;
 }
 
-/** A quota that the spec names does not follow the volumes. */
+/** Returns the advice for getting more space. A quota that the spec sets explicitly does not grow with the volumes. */
 export function spaceRemedy({ spec }: ClusterView): string {
   return spec.server.quotaBackend === undefined
     ? REMEDIES.raiseVolumeSize()

@@ -35,8 +35,9 @@ import {
 import { isSameJson } from "../../base/json.ts";
 
 /**
- * A spec is accepted between operations, and during those that a wrong spec may have stopped before they changed anything. If a
- * container cannot start it is accepted at any time, since a newer spec may be the solution.
+ * Whether a new spec may be accepted now. A spec is accepted between operations. It is also accepted during operations that a
+ * wrong spec may have blocked before they changed anything. If a container cannot start, a spec is accepted at any time, because
+ * the newer spec may be the solution.
  */
 export function mayAccept({ journal: { operation }, slots }: ClusterView): boolean {
   if (operation === null || slots.some(cannotStart)) return true;
@@ -45,7 +46,8 @@ export function mayAccept({ journal: { operation }, slots }: ClusterView): boole
 }
 
 /**
- * A spec that is accepted only in part is checked again in each reconcile: a task or a newer operator may have made it possible.
+ * Returns the write that accepts the newest spec, or null if nothing changes. A spec that was accepted only in part is checked
+ * again in each reconcile, because a task or a newer operator may have made the rest possible.
  */
 export function planSpecAcceptance(view: ClusterView): Action | null {
   const { observed, journal } = view;
@@ -69,7 +71,7 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   const pinned = withPossibleQuota(view, { spec, pinned: settings });
   const isSameStorage = isSameJson(spec.storage, view.spec.storage);
   if (isKnown && accepted.refusal === journal.accepted.refusal && isSameStorage) return null;
-  // The permission is for one downgrade, from the minor version of that time.
+  // A task's permission covers one downgrade, and only from the minor version that the cluster had when the task ran.
   const isSpent =
     pinned.version === journal.downgradeTo ||
     minorOf(pinned.version) !== minorOf(journal.pinned.version);
@@ -93,8 +95,8 @@ export function askedSpec(view: ClusterView): DefaultedClusterSpec {
 }
 
 /**
- * A spec without TLS has no settings for certificates. While members still use TLS the old settings stay, or clients that have
- * not moved yet would be rejected.
+ * Returns the spec with the previous TLS settings if members still use TLS and the spec turns TLS off. Such a spec has no
+ * settings for certificates. Without the previous settings, clients that have not moved yet would be rejected.
  */
 function withCurrentTls(
   spec: DefaultedClusterSpec,
@@ -104,7 +106,10 @@ function withCurrentTls(
   return { ...spec, tls: accepted.spec.tls ?? defaultTls() };
 }
 
-/** The repository of a refused version may not have the current one, and its digest would run the refused version. */
+/**
+ * Returns the spec with the accepted image settings, for use when the spec's version is rejected. The repository of a rejected
+ * version may lack the current version, and the digest would run the rejected version.
+ */
 function withCurrentRepository(
   spec: DefaultedClusterSpec,
   { accepted }: Journal,
@@ -114,7 +119,10 @@ function withCurrentRepository(
   return isSame ? spec : { ...spec, image };
 }
 
-/** Formats decide where they are known, and no task overrides them. Otherwise the version numbers decide. */
+/**
+ * Returns why the cluster cannot change to the target version, or null if it can. If the data formats are known, the formats
+ * decide, and no task overrides them. Otherwise the version numbers decide.
+ */
 function refuseChange(view: ClusterView, from: string, target: TemplateSource): string | null {
   const { journal, slots } = view;
   const to = target.pinned.version;
@@ -129,7 +137,10 @@ function refuseChange(view: ClusterView, from: string, target: TemplateSource): 
   );
 }
 
-/** The accepted spec and the pinned settings. `versionRefusal`: why `pinned` does not have the spec's version; null if it has. */
+/**
+ * Returns the accepted spec and the pinned settings. `versionRefusal` says why `pinned` does not have the spec's version, and is
+ * null if `pinned` has that version.
+ */
 export function acceptSpec(
   spec: DefaultedClusterSpec,
   generation: number,
@@ -165,8 +176,8 @@ export function acceptSpec(
 }
 
 /**
- * Why a cluster cannot change its version; null if it can. It may go up by one minor version, down within the minor version, and
- * down by one with the permission of a QuorateTask.
+ * Returns why a cluster cannot change its version, or null if it can. A cluster may go up by one minor version, or down within
+ * its minor version. Going down by one minor version needs the permission of a QuorateTask.
  */
 export function refuseVersion(from: string, to: string, downgradeTo: string | null): string | null {
   const [oldMajor, oldMinor] = majorMinorOf(from);

@@ -62,7 +62,7 @@ function planProgress(view: ClusterView): Action | null {
 function progressOf(view: ClusterView, request: QuorateTask): TaskProgress {
   const { journal, observed } = view;
   const key = request.metadata.uid ?? "";
-  // A task that was created again during the operation of the first one shows that operation, to its end.
+  // A task that was recreated during the original task's operation reports that operation until the operation ends.
   const first = recordOf(view, request)?.uid ?? key;
   const entry = journal.history.findLast(
     ({ id, task }) => task === key || (task === first && id === request.status?.operationID),
@@ -98,7 +98,7 @@ function stageOf(view: ClusterView, operation: Operation): string {
   return operation.type === "Restore" ? `: ${restoreStage(view, operation)}` : "";
 }
 
-/** Tasks without an operation so far, the oldest first. */
+/** Returns the tasks that have not had an operation yet, the oldest first. */
 export function openTasks(view: ClusterView): readonly QuorateTask[] {
   const { observed, journal } = view;
   const known = new Set(journal.history.map(({ task }) => task));
@@ -112,7 +112,7 @@ export function openTasks(view: ClusterView): readonly QuorateTask[] {
   );
 }
 
-/** A move that has begun stays in front, even of a task that was created in the same second. */
+/** Returns the task whose turn it is. A move that has begun stays first, even if another task was created in the same second. */
 function nextTask(view: ClusterView): QuorateTask | null {
   const open = openTasks(view);
   return (
@@ -120,7 +120,10 @@ function nextTask(view: ClusterView): QuorateTask | null {
   );
 }
 
-/** A task that works without a quorum. If there is no quorum it goes before older tasks, since those would wait for one. */
+/**
+ * Returns the recovery or restore task whose turn it is, or null if there is none. These tasks work without a quorum. While there
+ * is no quorum, they go before older tasks, which would wait for a quorum.
+ */
 export function recoveryTaskOf(view: ClusterView): QuorateTask | null {
   const open = openTasks(view);
   const able = view.memberList === null ? open : open.slice(0, 1);
@@ -134,8 +137,8 @@ export function planRecoveryTask(view: ClusterView): Action | null {
 }
 
 /**
- * The requested replacement of a member that does not answer or is impaired. It goes before other tasks, repairs, and rollouts,
- * since those may wait for this member.
+ * Begins a requested replacement if the member does not answer or is impaired. Such a replacement goes before other tasks,
+ * repairs, and rollouts, because they may be waiting for this member.
  */
 export function planUrgentReplacement(view: ClusterView): Action | null {
   for (const { spec, metadata } of openTasks(view)) {
@@ -148,7 +151,7 @@ export function planUrgentReplacement(view: ClusterView): Action | null {
   return null;
 }
 
-/** Tasks need a quorum, apart from those that `planRecoveryTask` starts. */
+/** Begins the next task. Every task needs a quorum, except for the tasks that `planRecoveryTask` begins. */
 export function planTask(view: ClusterView): Action | null {
   const task = nextTask(view);
   if (task === null || view.memberList === null) return null;
@@ -212,7 +215,8 @@ function beginRecovery(view: ClusterView, task: QuorateTask): Action {
       `the cluster has a quorum. To replace a member, ${REMEDIES.createReplaceTask()}`,
     );
   if (slot?.pod == null) return refuse(view, task, `${survivor} has no pod`);
-  // A member that its peers have refused as an older copy ends before it can answer. It reads its ticket before that.
+  // A member that its peers have rejected as an older copy exits before it can answer. That member can still be the survivor,
+  // because it reads its ticket before it exits.
   const end = endOf(slot.pod);
   if (slot.boot === null && (end === null || !saysDamage(end)))
     return wait(
@@ -260,7 +264,10 @@ export function planMoveLeaderStep(view: ClusterView, operation: Operation<"Move
   return { kind: "moveLeader", from: leader.name, targetId };
 }
 
-/** A patch version needs no task, and older minor versions cannot read the data. */
+/**
+ * Returns an error unless `to` is in the minor version before `from`, in which case it returns null. A downgrade to another patch
+ * version needs no task, and still older minor versions cannot read the data.
+ */
 function refuseDowngrade(from: string, to: string): string | null {
   const [oldMajor, oldMinor] = majorMinorOf(from);
   const [major, minor] = majorMinorOf(to);
@@ -270,8 +277,8 @@ function refuseDowngrade(from: string, to: string): string | null {
 }
 
 /**
- * Only records the permission: the data can still be read by the previous minor version. etcd's own downgrade request does not
- * help, since it counts versions of etcd.
+ * Records the permission for a downgrade. Nothing else is needed, because the previous minor version can still read the data.
+ * etcd's own downgrade request would not help, because that request refers to the versions of etcd.
  */
 export function planDowngradeStep(view: ClusterView, { version }: Operation<"Downgrade">): Action {
   const message = `a downgrade to ${version} is allowed: ${REMEDIES.setVersion()}`;

@@ -7,8 +7,9 @@ import { CLUSTER_LABEL } from "../model/names.ts";
 import { deleteDown } from "./pod-diagnosis.ts";
 
 /**
- * A claim that never had a volume, because an earlier cluster asked for a class that does not exist or a mode that the class does
- * not support, would keep its pod from ever starting. It has no data, so it is made again with the class and mode of this spec.
+ * Deletes an unbound claim whose class or access mode differs from the spec, so that the claim is recreated from the spec. An
+ * earlier cluster may have asked for a class that does not exist, or for a mode that the class does not support. Such a claim
+ * never had a volume, so it has no data, and it would keep its pod from ever starting.
  */
 export function planUnboundClaims(view: ClusterView, prior: readonly MemberSlot[]): Action | null {
   for (const { claim, pod } of prior) {
@@ -24,7 +25,7 @@ export function planUnboundClaims(view: ClusterView, prior: readonly MemberSlot[
       storageClassName !== storage.storageClassName || accessModeOf(claim) !== storage.accessMode;
     if (isEmpty && isOwn && differs) return { kind: "deleteClaim", name, uid, vacated: null };
   }
-  // The StatefulSet creates the claim with the pod.
+  // The pod is deleted too, because the StatefulSet creates a claim only together with a pod.
   const isGone = ({ claim }: MemberSlot): boolean =>
     claim === null || (isTerminating(claim) && claim.status?.phase === "Pending");
   const { pod = null } = view.slots.find((slot) => isGone(slot) && isDown(slot)) ?? {};

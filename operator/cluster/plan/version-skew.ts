@@ -21,8 +21,8 @@ export function skipsMinor(from: string, to: string): boolean {
 }
 
 /**
- * Why `wanted` cannot be accepted yet; null if it can. While a rollout is not complete, a disk may still be two minor versions
- * away from it.
+ * Returns why the version `wanted` cannot be accepted yet, or null if it can. Until a rollout is complete, a disk may still be
+ * two minor versions away from `wanted`.
  */
 export function refuseVersionSkew(view: ClusterView, wanted: string): string | null {
   const { journal, slots } = view;
@@ -49,7 +49,7 @@ export function olderVersionsOnDisk(
   return { versionsLeft: Object.fromEntries(left) };
 }
 
-/** A member that runs the pinned minor version no longer has data of older ones. Removes its entry. */
+/** Removes the entries in `versionsLeft` of members that run the pinned minor version. They have no data of older versions. */
 export function planUpgradedMembers(view: ClusterView): Action | null {
   const left = Object.entries(view.journal.versionsLeft ?? {});
   const arrived = new Set(view.slots.filter((each) => hasArrived(view, each)).map(nameOf));

@@ -1,6 +1,7 @@
 /**
- * The task `moveVolumes` replaces the members on outdated volumes, one at a time. It is no operation itself, so repairs go on
- * between its steps. A surge member on a new volume joins first, and an old volume goes only while all members are healthy.
+ * Runs the task `moveVolumes`, which replaces the members on outdated volumes one at a time. The move is not an operation itself,
+ * so repairs continue between its steps. A surge member on a new volume joins first. An old volume is deleted only while all
+ * members are healthy.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -29,7 +30,10 @@ import { isTemplateOutdated } from "./volume-growth.ts";
 
 const NOTHING_OUTDATED = "all members have the volumes that spec.storage asks for";
 
-/** Asked when it is the task's turn. Returns null while the move cannot begin, so that the cluster can get ready for it. */
+/**
+ * Returns the next action of the move when it is the task's turn. Returns null while the move cannot begin, so that other
+ * decisions can get the cluster ready.
+ */
 export function planVolumeMove(view: ClusterView, task: QuorateTask): Action | null {
   const { journal, observed } = view;
   if (journal.volumeMove !== undefined) return planNextMember(view);
@@ -56,7 +60,10 @@ export function planSurgeClaim(view: ClusterView): Action | null {
     : null;
 }
 
-/** Asked before the surge member is removed, so that the message can say what is wrong with its pod. */
+/**
+ * Ends a move that is complete, has failed, or was canceled. This is asked before the surge member is removed, so that the
+ * message can say what is wrong with the surge member's pod.
+ */
 export function planVolumeMoveEnd(view: ClusterView): Action | null {
   const move = view.journal.volumeMove;
   if (move === undefined) return null;
@@ -70,7 +77,10 @@ export function planVolumeMoveEnd(view: ClusterView): Action | null {
     : null;
 }
 
-/** If the new class runs out of volumes in the middle of a move, going back to the old class must help the member that waits. */
+/**
+ * Recreates the unbound claim of a joining member after the StorageClass has changed. If the new class runs out of volumes in the
+ * middle of a move, going back to the old class must help the waiting member.
+ */
 export function planStrandedJoin(view: ClusterView): Action | null {
   if (view.memberList === null || view.spec.storage.storageClassName === undefined) return null;
   if (isTemplateOutdated(view)) return null;
@@ -120,14 +130,14 @@ function obstacleOf(view: ClusterView): string | null {
   const alarms = valueOf(observed.alarms);
   if (alarms === null || alarms.length > 0)
     return "an alarm is raised, or the alarms cannot be read";
-  // The next member would get the old kind of volume again.
+  // Until the claim template has the new settings, the next member would get the old kind of volume again.
   const isReady = !awaitsProof(view) && observed.statefulSet !== null && !isTemplateOutdated(view);
   return volumeMove === undefined || isReady
     ? null
     : "the StatefulSet does not have the new settings yet";
 }
 
-/** Unlike a repair, a move never goes on without its surge member. */
+/** Returns why the move has failed, or null if it has not. Unlike a repair, a move never continues without its surge member. */
 function failureOf(view: ClusterView, move: VolumeMove): string | null {
   const { journal, observed, spec } = view;
   const slot = surgeOf(view);
@@ -145,7 +155,10 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
     : null;
 }
 
-/** Later tasks wait for this one, so it must not wait forever. The time that operations take does not count. */
+/**
+ * Whether the move has made no progress for too long. Later tasks wait for the move, so the move must not wait forever. The time
+ * that operations take does not count.
+ */
 function isIdleTooLong({ journal, observed }: ClusterView, since: string = ""): boolean {
   const last = journal.history.findLast(({ outcome }) => outcome === "Done");
   const times = [since, last?.finishedAt ?? since].map((time) => Date.parse(time));

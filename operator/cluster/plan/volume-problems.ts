@@ -16,7 +16,7 @@ import { REMEDIES } from "../model/remedies.ts";
 import { awaitsProof, meets } from "../model/proven-volumes.ts";
 import { isSurge } from "../model/surge.ts";
 
-/** The changes that the newest spec asks for. A surge member that tries a new volume keeps that volume as it is. */
+/** Returns the changes of claims that the newest spec asks for. The volume that a surge member is testing is left unchanged. */
 export function changesOf(view: ClusterView): ClaimChange[] {
   const { observed, journal, slots } = view;
   const spec = specForClaims(observed.cluster, journal);
@@ -32,7 +32,10 @@ export function refusalOf({ observed }: ClusterView, change: ClaimChange): strin
   return observed.refusedClaimChanges.get(changeKey(change)) ?? null;
 }
 
-/** A change that the storage provider has not completed, with the claim that it waits for; null if there is none. */
+/**
+ * Returns the description of a change that the storage provider has not completed, and the first claim that is still changing.
+ * Returns null if no change is pending.
+ */
 export function pendingChange(
   view: ClusterView,
 ): { readonly claim: Claim; readonly text: string } | null {
@@ -73,7 +76,7 @@ function refusedGrowth(view: ClusterView): string | null {
   const wanted = quantityOf(specForClaims(view.observed.cluster, view.journal).storage.size);
   const { storageClassName } = view.observed.cluster.spec.storage;
   const refused = refusedChanges(view, "expandClaim").filter(({ name }) => {
-    // A claim that cannot be lowered has what the spec asks for. A claim of another class waits for a move anyway.
+    // If a request cannot be lowered, it already covers the spec's size. A claim of another class waits for a move anyway.
     const claim = view.observed.claims.get(name);
     return claim !== undefined && requestOf(claim) < wanted && meets(claim, { storageClassName });
   });
@@ -154,7 +157,7 @@ function requestOf({ spec }: Claim): number {
   return quantityOf(spec?.resources?.requests?.storage ?? 0);
 }
 
-/** Whether the provider has given up the size that the claim asks for, and not an earlier one. */
+/** Whether the provider has given up on the claim's current request. A failure of an earlier request does not count. */
 function isInfeasible(claim: Claim): boolean {
   const { allocatedResources, allocatedResourceStatuses } = claim.status ?? {};
   const tried = allocatedResources?.storage;
@@ -168,7 +171,10 @@ function namesOf(claims: readonly Claim[]): string {
   return claims.map(({ metadata }) => metadata.name).join(", ");
 }
 
-/** Says so if members keep a smaller quota than the spec asks for, or have one that their volumes have no room for. */
+/**
+ * Returns a clause for a message if the members keep a smaller quota than the spec asks for, or if their quota is too large for
+ * their volumes. Otherwise returns an empty string.
+ */
 function keptQuota(view: ClusterView): string {
   const { accepted, pinned } = view.journal;
   const quota = quotaOf({ spec: accepted.spec, pinned });

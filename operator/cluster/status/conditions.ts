@@ -77,7 +77,7 @@ export function buildConditions(
   const { metadata, status } = observed.cluster;
   const now = timeText(observed.now);
   if (observed.unusableJournal !== undefined) {
-    // Without the journal, the other conditions cannot be told.
+    // Without the journal, the other conditions cannot be determined.
     const { reason, message } = observed.unusableJournal;
     const told = [
       condition("Ready", false, reason, message),
@@ -88,7 +88,7 @@ export function buildConditions(
       told.length,
     );
   }
-  // The condition of something that the spec no longer asks for goes.
+  // A condition is removed when the spec no longer asks for its feature.
   const previous = status?.conditions?.filter(({ type }) => Reflect.get(conditions, type) !== null);
   const current = Object.values(conditions).filter((each) => each !== null);
   return setConditions(previous, current, metadata.generation ?? 1, now);
@@ -123,7 +123,10 @@ function buildAvailable(view: ClusterView | null): ClusterCondition<"Available">
       );
 }
 
-/** A member knows a leader only while there is a quorum. Then the fault may lie between the operator and the members. */
+/**
+ * Returns the message for a member list that cannot be read. If a member knows a leader, there is a quorum, and the fault may lie
+ * between the operator and the members.
+ */
 function unansweredMessage(view: ClusterView): string {
   const { observed, journal } = view;
   const why = observed.memberList.known ? "" : `: ${observed.memberList.why}`;
@@ -146,7 +149,7 @@ function buildReconciling(
   const waiting = action.kind === "wait" ? action : null;
   const under = view?.journal.operation ?? null;
   const type = under === null ? "InProgress" : under.type;
-  // The user has chosen to wait. What tools deploy after this cluster need not.
+  // The user has chosen to wait. Tools that deploy other objects after this cluster should not have to wait too.
   const isPutOff =
     waiting?.reason === "Paused" ||
     waiting?.reason === "Frozen" ||
@@ -224,7 +227,7 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
   );
 }
 
-/** Continues the description of a member; empty unless it is impaired. */
+/** Returns the advice that follows the description of an impaired member, or an empty string for any other member. */
 function impairmentAdvice(view: ClusterView, slot: MemberSlot): string {
   if (!slot.isImpaired) return "";
   const { name } = view.observed.cluster.metadata;
@@ -339,7 +342,7 @@ function buildTls(
   return condition("TLSReady", true, "ReplacingAuthority", `two CAs are trusted, ${then} ${at}`);
 }
 
-/** Only a report: the administrator decides what to do. */
+/** Returns the condition QuorumLost. The condition is only a report, and the administrator decides what to do. */
 function buildQuorumLost(
   observed: ObservedState,
   view: ClusterView | null,

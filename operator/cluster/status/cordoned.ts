@@ -1,6 +1,6 @@
 /**
- * Finds the members that are waiting for a cordoned node. The operator may not be allowed to read nodes or volumes, so it reads
- * the scheduler's message instead.
+ * Finds the members that are waiting for a cordoned node. The operator may not be allowed to read nodes or volumes, so this file
+ * reads the scheduler's message instead.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import { type ClusterView, type MemberSlot, canRemove } from "../model/cluster-view.ts";
@@ -10,26 +10,32 @@ import { isStranded, unscheduledOf } from "../plan/pod-diagnosis.ts";
 
 /** The scheduler's words for cordoned nodes. */
 const CORDONED = "were unschedulable";
-/** Its words for nodes that cannot mount the volume, in earlier and in later versions of Kubernetes. */
+/** The scheduler's words for nodes that cannot mount the volume, in earlier and in later versions of Kubernetes. */
 const VOLUME_ELSEWHERE = /volume node affinity conflict|PersistentVolume's node affinity/;
 
 function schedulerMessage({ pod }: MemberSlot): string {
   return pod === null || isTerminating(pod) ? "" : (unscheduledOf(pod)?.message ?? "");
 }
 
-/** A pod that has never had a member, such as that of a surge member, has no node to return to. */
+/**
+ * Whether the member's pod is waiting for a cordoned node. A pod that has never had a member, such as the pod of a new surge
+ * member, does not count. Such a pod has no node to return to.
+ */
 export function awaitsCordonedNode(view: ClusterView, slot: MemberSlot): boolean {
   const hasJoined = slot.member !== null || view.journal.boot[slot.name]?.fence?.memberId != null;
   return hasJoined && schedulerMessage(slot).includes(CORDONED) && !isStranded(view, slot);
 }
 
-/** A node is usually drained for a restart, and comes back within minutes. */
+/** Whether the pod has waited longer than `repair.notReadyAfter`. A drained node usually restarts and is back within minutes. */
 export function isCordonedForLong({ observed, spec }: ClusterView, { pod }: MemberSlot): boolean {
   const waitedMs = observed.now - Date.parse(pod?.metadata.creationTimestamp ?? "");
   return waitedMs >= durationMs(spec.repair.notReadyAfter);
 }
 
-/** A replacement costs a copy of the data. It is advised only if the volume is what keeps the pod from other nodes. */
+/**
+ * Returns the message for a pod that waits for a cordoned node. A replacement costs a copy of the data, so the message advises
+ * one only if the volume keeps the pod from running on other nodes.
+ */
 export function cordonedMessage(view: ClusterView, slot: MemberSlot): string {
   const what = `the pod ${slot.name} cannot be scheduled while a node is cordoned: ${REMEDIES.uncordonNode()}`;
   if (!VOLUME_ELSEWHERE.test(schedulerMessage(slot)) || !canRemove(view, slot)) return what;

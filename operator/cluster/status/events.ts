@@ -18,7 +18,7 @@ import type { StatusEvent } from "./new-state.ts";
 
 type Note = Omit<StatusEvent, "type">;
 
-/** `cluster` has the status before. */
+/** Returns the events for the change from `cluster.status`, which is the previous status, to `status`. */
 export function eventsOf(
   cluster: QuorateCluster,
   status: QuorateClusterStatus,
@@ -29,7 +29,7 @@ export function eventsOf(
     notes.map(({ reason, message }) => ({ type, reason, message }));
   const before = cluster.status ?? {};
   const awaited = action.kind === "wait" ? action.reason : null;
-  // The message of a wait may change all the time.
+  // Waits are compared by their reason, because the message of a wait may change all the time.
   const isKnown = findCondition(before.conditions, "Stalled")?.reason === awaited;
   const news = problems.filter(({ reason }) => reason !== awaited || !isKnown);
   return [
@@ -45,7 +45,10 @@ export function eventsOf(
   ];
 }
 
-/** Only a new reason to wait is worth an event, since the status shows the progress. A stalled wait is one of the problems. */
+/**
+ * Returns the event for a failed task, or for a wait with a new reason. The status shows the progress of a wait, so progress gets
+ * no event. A stalled wait is reported with the problems instead.
+ */
 function actionEvents(before: QuorateClusterStatus, action: Action): StatusEvent[] {
   if (action.kind === "taskStatus" && action.changes.phase === "Failed")
     return [
@@ -58,11 +61,11 @@ function actionEvents(before: QuorateClusterStatus, action: Action): StatusEvent
   if (action.kind !== "wait") return [];
   const { reason, message } = action;
   if (findCondition(before.conditions, "Reconciling")?.reason === reason) return [];
-  // The member list needs a quorum.
+  // An unreadable member list is a warning, because reading the list needs a quorum.
   return [{ type: reason === "AwaitMemberList" ? "Warning" : "Normal", reason, message }];
 }
 
-/** Each message is recorded once, when it appears in the status. */
+/** Returns the warnings to record. Each message is recorded once, when it first appears in the status. */
 function newWarnings(
   before: QuorateClusterStatus,
   status: QuorateClusterStatus,
@@ -90,7 +93,7 @@ function newWarnings(
       conditions.some((each) => each.message.includes(message));
     const isLeading = ({ conditions }: QuorateClusterStatus): boolean =>
       findCondition(conditions, "Stalled")?.reason === reason;
-    // The same words are news again when they begin to need a person.
+    // A known message is recorded again when its problem becomes the reason of Stalled, because the user then has to act.
     return (isIn(status) && !isIn(before)) || (isLeading(status) && !isLeading(before));
   };
   return [...[...problems, ...raised].filter(isNew), ...(hasLostQuorum ? [ready] : [])];
@@ -113,7 +116,7 @@ const TLS_STAGES: ReadonlySet<Reason> = new Set([
   "AcceptingPlaintext",
 ]);
 
-/** Events while the cluster moves to TLS or away from it. Only for a new stage, or when clients have something else to do. */
+/** Returns an event if a move to TLS or away from it has reached a new stage, or if the advice for clients has changed. */
 function newTlsStages(
   { status: before }: QuorateCluster,
   { conditions = [] }: QuorateClusterStatus,
@@ -126,7 +129,7 @@ function newTlsStages(
   return previous !== null && advice(previous) === advice(current) ? [] : [current];
 }
 
-/** Events when a member that a user has fenced stops, and when it may serve again. */
+/** Returns an event for each member that has stopped because a user fenced it, and for each member that may serve again. */
 function newFences(
   { status: before }: QuorateCluster,
   { members = [] }: QuorateClusterStatus,

@@ -4,7 +4,10 @@ import type { ClusterView } from "../model/cluster-view.ts";
 import { problemWith } from "../model/external-certificate.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-/** Null if there is none, or if the operator is about to replace them all. */
+/**
+ * Returns a message about expired certificates. Returns null if none has expired, or if the operator is about to replace all
+ * expired certificates.
+ */
 export function expiredCertificatesMessage(view: ClusterView): string | null {
   const { observed, slots } = view;
   if (slots.every(({ transport }) => (transport ?? "Plaintext") === "Plaintext")) return null;

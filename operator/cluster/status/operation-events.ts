@@ -1,6 +1,6 @@
 /**
- * The events of operations: one when an operation begins, and one with its outcome. They are derived from the change of the
- * journal, so an operation needs no code for them.
+ * Builds the events of operations: one when an operation begins, and one with its outcome. The events are derived from the change
+ * of the journal, so an operation needs no code of its own for them.
  */
 import type { Reason } from "../../api/conditions.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -10,7 +10,7 @@ import { isTerminating } from "../model/kube-types.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import type { StatusEvent } from "./new-state.ts";
 
-/** `written` has replaced the journal that was observed. */
+/** Returns the events for the change from the observed journal to the journal `written`. */
 export function operationEvents(observed: ObservedState, written: Journal): StatusEvent[] {
   const { history = [], operation: before = null, volumeMove } = observed.journal?.document ?? {};
   // A refused task has had no operation, and gets the event TaskFailed.
@@ -27,7 +27,7 @@ export function operationEvents(observed: ObservedState, written: Journal): Stat
   ];
 }
 
-/** A move consists of several operations, but has an entry of its own in the history. */
+/** Returns the event for the start of a move. A move consists of several operations, but has its own entry in the history. */
 function moveEvent(observed: ObservedState, { task }: VolumeMove): StatusEvent {
   const name = findTask(observed, task)?.metadata.name ?? task;
   return {
@@ -66,7 +66,7 @@ function outcomeEvent(observed: ObservedState, entry: FinishedOperation): Status
     : event("Warning", "OperationFailed", "has failed");
 }
 
-/** The ID keeps Kubernetes from counting the events of two similar operations as one. */
+/** Returns the name of an operation for its events. The ID keeps Kubernetes from merging the events of two similar operations. */
 function subjectOf({
   id,
   type,

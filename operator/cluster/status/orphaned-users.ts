@@ -3,7 +3,10 @@ import type { QuorateClusterStatus } from "../../api/gen/types.ts";
 import { ORPHANED_USERS_MAX } from "../../api/schema/cluster-status.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 
-/** The list stays as it is while the members do not answer. It has a deleted user until that user is removed again. */
+/**
+ * Returns the field `orphanedUsers`. The list stays unchanged while the members do not answer. A deleted user that a restore has
+ * brought back is listed until the operator removes that user again.
+ */
 export function orphanedUsersOf({
   cluster,
   orphanedUsers: found,

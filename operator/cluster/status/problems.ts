@@ -22,20 +22,23 @@ import { areFullDisksGrowing, fillerText, fullDisksMessage, hasSpaceAlarm } from
 /** A disk may be full for some seconds, until the member has released its log or reclaimed space. */
 const DISK_FULL_MS = 30_000;
 
-/** `message` stays the same while the problem does: each new one is an event. `isStalling`: it needs a person to end. */
+/**
+ * A problem of the cluster. `message` must stay the same while the problem lasts, because each new message causes an event.
+ * `isStalling` means that the problem ends only if a person acts.
+ */
 export type Problem = { readonly message: string } & (
   | { readonly isStalling: true; readonly reason: WaitReason }
   | { readonly isStalling: false; readonly reason: ClusterReason<"Ready"> }
 );
 
-/** What a reconcile has come to. */
+/** The result of a reconcile. */
 export interface Outcome {
   readonly action: Action;
   readonly setbacks: readonly Setback[];
   readonly problems: readonly Problem[];
 }
 
-/** Causes come before what they hold up. */
+/** Returns the cluster's problems. A cause comes before the problems that result from it. */
 export function problemsOf(
   view: ClusterView | null,
   action: Action,
@@ -83,7 +86,7 @@ export function messageOf(problems: readonly Problem[]): string {
   return problems.map(({ message }) => message).join("; ");
 }
 
-/** Null without such members. */
+/** Returns the message for members that have run out of memory, or null if `slots` is empty. */
 export function outOfMemoryMessage(slots: readonly MemberSlot[]): string | null {
   const [first] = slots;
   if (first === undefined) return null;
@@ -94,7 +97,9 @@ export function outOfMemoryMessage(slots: readonly MemberSlot[]): string | null 
   return `${names} ran out of memory ${at}: ${REMEDIES.raiseMemory()}`;
 }
 
-/** The first one stands for all, since they have the same template. */
+/**
+ * Returns the message for the first rejected pod, or null if there is none. All pods have the same template, so one is enough.
+ */
 function rejectedPodMessage({ observed }: ClusterView): string | null {
   const [first] = observed.rejectedPods;
   return first === undefined ? null : `Kubernetes rejects the pod ${first[0]}: ${first[1]}`;
@@ -111,7 +116,10 @@ function storageClassMessage(view: ClusterView): string | null {
     : `the claims cannot be bound, because the StorageClass ${name} does not exist or has no provisioner: ${REMEDIES.createStorageClass(name)}${other}`;
 }
 
-/** Without a member that has data there is no member list, and so no repair that would report it. */
+/**
+ * Returns a message if the disks of all members are empty, and otherwise null. No repair reports this case, because there is no
+ * member list without a member that has data.
+ */
 function lostDataMessage({ journal, slots }: ClusterView): string | null {
   const members = slots.filter(({ name }) => journal.boot[name]?.fence?.memberId != null);
   const isEmpty = ({ boot }: MemberSlot): boolean =>

@@ -38,7 +38,8 @@ export function buildReady(
   const healthy = healthyMembers(view);
   const [problem] = problems;
   if (problem !== undefined) {
-    // A spec that was meant to solve the other problems has to say that it does not.
+    // A rejected spec decides the reason. The user may have changed the spec to solve the other problems, and must learn that the
+    // change had no effect.
     const reason = journal.accepted.refusal === null ? problem.reason : "SpecRefused";
     return condition("Ready", false, reason, `${healthy}; ${messageOf(problems)}`);
   }
@@ -76,8 +77,8 @@ function healthyMembers(view: ClusterView): string {
 }
 
 /**
- * Only a reconcile that finds nothing left to do shows that a generation is carried out: between two steps, the cluster may look
- * whole. From then on, routine work such as a renewed certificate does not end it.
+ * Whether the current generation has been carried out. Only a reconcile that finds nothing left to do shows that, because the
+ * cluster may look complete between two steps. Once Ready is True, routine work such as renewing a certificate leaves it True.
  */
 function isAtRest(view: ClusterView, action: Action): boolean {
   return action.kind === "settled" || isPutOff(action)
@@ -97,8 +98,8 @@ function isPutOff(action: Action): boolean {
 }
 
 /**
- * Where the user has put a rollout off, the condition describes the generation before. So `kubectl wait` waits for the rollout,
- * and tools that follow kstatus go on.
+ * Returns Ready for a cluster at rest. If the user has postponed a rollout, the condition describes the previous generation. So
+ * `kubectl wait` waits for the rollout, while tools that follow kstatus continue.
  */
 function buildAtRest(view: ClusterView, action: Action): Ready {
   const healthy = `all ${view.spec.replicas} members are healthy${unprovenVolumesText(view)}`;
@@ -120,7 +121,10 @@ function unprovenVolumesText(view: ClusterView): string {
   return `, but their volumes do not match spec.storage. To move the members, run ${command}`;
 }
 
-/** Whether the spec is accepted as it is now. Pausing the operator changes the spec too, and is never accepted by it. */
+/**
+ * Whether the current spec is accepted. Pausing also changes the spec, and a paused operator never accepts that change. So a spec
+ * that differs only in `paused` counts as accepted.
+ */
 function followsSpec(view: ClusterView): boolean {
   const [{ cluster }, { accepted }] = [view.observed, view.journal];
   if (accepted.generation === (cluster.metadata.generation ?? 1)) return true;
@@ -128,14 +132,19 @@ function followsSpec(view: ClusterView): boolean {
   return cluster.spec.paused === true && isSameJson({ ...askedSpec(view), paused }, accepted.spec);
 }
 
-/** Whether the newest revision of the StatefulSet is made from the present spec, so that pods can be compared with it. */
+/**
+ * Whether the StatefulSet's newest revision was rendered from the current spec, so that pods can be compared with the revision.
+ */
 export function hasTemplate(view: ClusterView): boolean {
   const live = view.observed.statefulSet;
   if (live === null || updateRevision(view) === null || !followsSpec(view)) return false;
   return !differs(desiredStatefulSet(view).object, live);
 }
 
-/** A cluster with `replicas: 0` is ready without pods. Tools that wait for it would wait for ever otherwise. */
+/**
+ * Returns Ready for a cluster with `replicas: 0`. Such a cluster is ready once its pods are gone. Otherwise tools that wait for
+ * the cluster would wait forever.
+ */
 function buildHibernating(view: ClusterView, problems: readonly Problem[]): Ready {
   const zero = "spec.replicas is 0";
   const { size } = view.observed.pods;

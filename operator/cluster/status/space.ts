@@ -10,7 +10,7 @@ import { SPACE_LOW, isDiskLow } from "../model/space.ts";
 import { capacityOf } from "../model/volumes.ts";
 import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/space-repair.ts";
 
-/** A message has no number that changes with writes, since each new message is an event. */
+/** The message must not contain a number that changes with writes, because each new message causes an event. */
 interface SpaceWarning {
   readonly reason: ClusterReason<"SpaceLow">;
   readonly message: string;
@@ -24,7 +24,7 @@ export function buildSpaceLow(view: ClusterView | null): ClusterCondition<"Space
     : condition("SpaceLow", true, warnings[0].reason, message);
 }
 
-/** Those for which writes are rejected come first. */
+/** Returns the warnings about space. The warnings about rejected writes come first. */
 export function spaceWarnings(view: ClusterView): SpaceWarning[] {
   const isAtQuota = hasSpaceAlarm(view);
   const isNearQuota = !isAtQuota && quotaShare(view) >= SPACE_LOW;
@@ -38,7 +38,10 @@ export function spaceWarnings(view: ClusterView): SpaceWarning[] {
   return messages.flatMap(([reason, message]) => (message === null ? [] : [{ reason, message }]));
 }
 
-/** The list of alarms needs a quorum, and the call may fail. Each member also names the alarms in its own status. */
+/**
+ * Whether NOSPACE is raised. Listing the alarms needs a quorum, and may fail. In that case the status of each member is used,
+ * which also names the alarms.
+ */
 export function hasSpaceAlarm(view: ClusterView): boolean {
   if (view.observed.alarms.known) return spaceAlarms(view).length > 0;
   return view.slots.some(
@@ -51,7 +54,10 @@ function quotaMessage(view: ClusterView, what: string): string {
   return `the database ${what} its quota${fillerText(view)}. ${look}. Then ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
 }
 
-/** In steps of 10%, since each new message is an event. Empty if the members do not tell. */
+/**
+ * Returns a clause that names the largest prefix, or an empty string if the members do not report one. The share is rounded to
+ * steps of 10%, because each new message causes an event.
+ */
 export function fillerText({ observed: { largestPrefix } }: ClusterView): string {
   if (largestPrefix === null) return "";
   const tenths = Math.round(largestPrefix.share * 10);
@@ -63,12 +69,14 @@ function withFullDisks({ slots }: ClusterView): MemberSlot[] {
   return slots.filter(({ state }) => state?.disk?.isFull === true);
 }
 
-/** Null if no disk is full. */
+/** Returns the message about full disks, or null if no disk is full. */
 export function fullDisksMessage(view: ClusterView): string | null {
   return disksMessage(withFullDisks(view), "writes are rejected, because the disk is full on");
 }
 
-/** Whether the spec already asks for more than each full volume has. A volume that cannot grow is a problem of its own. */
+/**
+ * Whether the spec already asks for a larger size than each full volume has. A volume that cannot grow is reported separately.
+ */
 export function areFullDisksGrowing(view: ClusterView): boolean {
   const wanted = quantityOf(view.observed.cluster.spec.storage.size);
   return withFullDisks(view).every(({ claim }) => claim !== null && capacityOf(claim) < wanted);

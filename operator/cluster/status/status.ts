@@ -85,7 +85,7 @@ export function buildStatus(
   };
 }
 
-/** Pods with the template that the spec asks for, even after it failed. */
+/** Returns the number of pods that have the template that the spec asks for, even if the rollout of that template has failed. */
 function updatedPods(view: ClusterView): number {
   const wanted = view.journal.failed?.revision ?? updateRevision(view);
   if (wanted === null) return 0;
@@ -149,8 +149,8 @@ function memberStatus(view: ClusterView, slot: MemberSlot): MemberStatus {
 }
 
 /**
- * Only while the cluster has no leader, when the administrator may need it to choose a survivor. Otherwise it would change with
- * every write.
+ * Returns the position of the member's last log entry, but only while the cluster has no leader. The administrator may then need
+ * the position to choose a survivor. At other times, the position would change the status with every write.
  */
 function logOf(
   view: ClusterView,

@@ -23,7 +23,10 @@ export function endpointOf(view: ClusterView): string {
   return endpointBy(view, clientSchemeOf(view));
 }
 
-/** Without a quorum there is no member list, so the list has the members that the cluster is meant to have. */
+/**
+ * Returns the client URL of each voter. The URLs come from the members that the cluster is meant to have, because there is no
+ * member list without a quorum.
+ */
 export function memberEndpointsOf(view: ClusterView): string[] {
   const { journal, observed, slots, spec } = view;
   const scheme = clientSchemeOf(view);
@@ -44,7 +47,10 @@ function clientSchemeOf(view: ClusterView): Scheme {
   return commonScheme(wantedTransport(view.spec), view.journal.pinned.transport, running(view));
 }
 
-/** A certificate with added names only is not valid for the Service's own name. */
+/**
+ * Returns the client URL for this scheme. With `names: ExtraNames`, the certificate is not valid for the name of the Service, so
+ * the URL uses one of the extra names.
+ */
 function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
   const { name, namespace = "" } = observed.cluster.metadata;
   const { names, extraNames = [] } = spec.tls?.client ?? {};
@@ -54,7 +60,10 @@ function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
   return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${CLIENT_PORT}`;
 }
 
-/** TLSReady of a cluster that accepts plaintext, or is moving to TLS or away from it; null if it only uses TLS. */
+/**
+ * Returns TLSReady for a cluster that accepts plaintext, or is moving to TLS or away from it. Returns null for a cluster
+ * that uses only TLS.
+ */
 export function buildTransportCondition(view: ClusterView): ClusterCondition<"TLSReady"> | null {
   const { transport: current } = view.journal.pinned;
   const wanted = wantedTransport(view.spec);
@@ -81,7 +90,10 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
       );
 }
 
-/** Reason and message. The last part of the message, after "; ", says what clients have to do: events depend on it. */
+/**
+ * Returns the reason and the message during a move to TLS or away from it. The part of the message after the last "; " says what
+ * clients have to do, and the events depend on that part.
+ */
 function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"TLSReady">, string] {
   const { transport: current } = view.journal.pinned;
   const [plain, secure] = [endpointBy(view, "http"), endpointBy(view, "https")];
