@@ -1,5 +1,5 @@
 /** Gives each event its sentence and its severity. Kinds and causes from a newer release are shown by their names. */
-import { API_ERRORS } from "../api/api-errors.ts";
+import { API_ERRORS, isServerError } from "../api/api-errors.ts";
 import type { EventCauses, EventKind } from "../api/event-kinds.ts";
 import { isClusterFault } from "../api/lease-ends.ts";
 import { size } from "../base/columns.ts";
@@ -13,25 +13,6 @@ interface Reading {
   /** `electionMs` is the member's election timeout: a longer delay can cost the cluster its leader. */
   readonly severity: (event: Facts, electionMs: number) => EventSeverity;
 }
-
-/** Failed calls that the cluster is to blame for. The others are answers, such as that a lease is unknown. */
-const OUR_FAILURES = new Set([
-  "noSpace",
-  "corrupt",
-  "dataLoss",
-  "internal",
-  "tooManyRequests",
-  "resourceExhausted",
-  "noLeader",
-  "leaderChanged",
-  "unavailable",
-  "deadlineExceeded",
-  "unhealthy",
-  "timeout",
-  "timeoutLeaderFail",
-  "timeoutConnectionLost",
-  "timeoutWaitApplied",
-]);
 
 /** What a call does in each phase of node/stats/request-trace.ts. */
 const PHASES: Readonly<Record<string, string>> = {
@@ -158,7 +139,7 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
       if (count === 1) return `${first} failed with ${error}`;
       return `${count} calls failed with ${error}${within(event)}. The first was ${first}`;
     },
-    severity: ({ cause }) => (OUR_FAILURES.has(cause) ? "warning" : "info"),
+    severity: ({ cause }) => (isServerError(cause) ? "warning" : "info"),
   },
   slowCalls: {
     text: (event) => {
