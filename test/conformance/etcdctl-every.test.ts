@@ -87,7 +87,7 @@ const CLUSTER: readonly Step[] = [
   "downgrade enable 3.4",
   "downgrade cancel",
   { run: "check datascale --load=s --auto-compact", pick: /PASS|FAIL/ },
-  { run: "check perf --load=s --auto-compact", pick: /PASS: Slowest|FAIL: Slowest|PASS/ },
+  { run: "check perf --load=s --auto-compact", pick: /Compacted with revision/, isTimed: true },
   "version",
   "options",
   "help get",

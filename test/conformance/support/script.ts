@@ -27,6 +27,8 @@ export type Step =
       readonly quiet?: boolean;
       /** Compares only the text that this finds. */
       readonly pick?: RegExp;
+      /** Does not compare the exit code, because it depends on the speed of the machine. */
+      readonly isTimed?: boolean;
     }
   | { readonly waitMs: number }
   | {
@@ -131,7 +133,8 @@ class Session {
     // Retries that led to success depend on timing.
     const complaints =
       code === 0 ? stderr.replace(/^.*retrying of unary invoker.*\n/gm, "") : stderr;
-    this.#tell(step.run, step.stdin, step.pick === undefined ? told + complaints : told, code);
+    const output = step.pick === undefined ? told + complaints : told;
+    this.#tell(step.run, step.stdin, output, step.isTimed === true ? null : code);
   }
 
   async #watch(step: Extract<Step, { watch: string }>): Promise<void> {
