@@ -153,8 +153,8 @@ export class RaftLoop {
   }
 
   /**
-   * Called at each clock tick. A turn steps at most one tick. A late tick waits for the received messages, so that a blocked event
-   * loop does not count as missed heartbeats. A tick that is on time saves that pass through the event loop.
+   * Called at each clock tick. A turn steps at most one tick. A late tick waits for the received messages, so that a blocked
+   * event loop does not count as missed heartbeats. A tick that is on time saves that pass through the event loop.
    */
   tick(isOnTime: boolean = false): void {
     this.#tickDue = true;
