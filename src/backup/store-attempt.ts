@@ -1,7 +1,8 @@
 /**
- * One attempt to get something from a bucket, which ends when its connections stop making progress. The libraries of the stores
- * cannot be told that: some have no timeout, or only one for a whole request, and none passes a signal on to its login. So an
- * attempt watches every request of `node:http` that is made on its behalf.
+ * One attempt at an operation on a bucket. The attempt is abandoned when its connections stop making progress.
+ *
+ * The libraries of the stores cannot enforce that: some have no timeout, or only one for a whole request, and none passes an
+ * abort signal on to its login. So the attempt itself watches every `node:http` request that is made on its behalf.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
@@ -14,7 +15,7 @@ export interface Deadlines {
   readonly idleMs: number;
 }
 
-/** How often progress is checked within the shorter deadline. */
+/** Number of progress checks within the shorter of the two deadlines. */
 const CHECKS = 4;
 
 const observers = new AsyncLocalStorage<(request: ClientRequest) => void>();
@@ -22,7 +23,7 @@ subscribe("http.client.request.created", (message) => {
   observers.getStore()?.((message as { readonly request: ClientRequest }).request);
 });
 
-/** Must be ended with `finish` or `abandon`. */
+/** Every attempt must be ended with `finish` or `abandon`. */
 export class Attempt {
   readonly #deadlines: Deadlines;
   readonly #caller: AbortSignal;
@@ -38,7 +39,10 @@ export class Attempt {
     else signal.addEventListener("abort", this.#onAbort);
   }
 
-  /** Settles even if `work` never does. The deadlines apply only during a call, so a slow caller is not a stall. */
+  /**
+   * Runs `work`, and rejects as soon as the attempt is abandoned, even if `work` never settles. The deadlines apply only during
+   * this call, so a caller that is slow between calls does not count as a stall.
+   */
   async wait<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     const { signal } = this.#abandoned;
     const watch = this.#watchProgress();
@@ -53,7 +57,7 @@ export class Attempt {
     }
   }
 
-  /** Leaves the connections open for reuse. */
+  /** Ends the attempt, and leaves the connections open for reuse. */
   finish(): void {
     this.#caller.removeEventListener("abort", this.#onAbort);
     this.#isFinished = true;
@@ -76,7 +80,8 @@ export class Attempt {
     this.#requests.add(request);
     request.once("close", () => this.#requests.delete(request));
     request.once("response", (response) => {
-      // Google's library never notices this, and Azure's reports it as an abort. Libraries close error responses themselves.
+      // Detects a response that was cut short. Google's library never notices that, and Azure's reports it as an abort. Error
+      // responses are exempt, because the libraries close those themselves.
       response.once("close", () => {
         if (!response.complete && (response.statusCode ?? 0) < 300 && !this.#isFinished)
           this.abandon(networkError("ECONNRESET", "the connection broke during the response"));
@@ -84,14 +89,20 @@ export class Attempt {
     });
   }
 
-  /** A request that outlives a successful attempt refreshes a token in the background. Later attempts may wait for it. */
+  /**
+   * Destroys a request of an abandoned attempt. A request that outlives a successful attempt only gets an idle timeout: it
+   * refreshes a token in the background, and later attempts may wait for that token.
+   */
   #release(request: ClientRequest): void {
     const destroy = (): void => void request.destroy(networkError("ETIMEDOUT", "abandoned"));
     if (this.#abandoned.signal.aborted) destroy();
     else request.setTimeout(this.#deadlines.idleMs, destroy);
   }
 
-  /** Counts checks instead of reading a clock, so that a pause of this process is not a stall. */
+  /**
+   * Abandons the attempt when no bytes move until a deadline. Counts checks instead of reading a clock, so that a pause of this
+   * process does not count as a stall.
+   */
   #watchProgress(): NodeJS.Timeout {
     const { connectMs, idleMs } = this.#deadlines;
     const everyMs = Math.min(connectMs, idleMs) / CHECKS;
@@ -106,7 +117,10 @@ export class Attempt {
     }, everyMs);
   }
 
-  /** A socket counts bytes as written when it accepts them, so large bodies must be sent in slices. */
+  /**
+   * Returns the bytes that the open requests have read and written. A socket counts bytes as written when it accepts them, so a
+   * large body shows progress only if it is sent in slices.
+   */
   #bytes(): number {
     let bytes = 0;
     for (const { socket } of this.#requests)
@@ -119,7 +133,7 @@ export function networkError(code: "ECONNRESET" | "ETIMEDOUT", message: string):
   return Object.assign(new Error(message), { code });
 }
 
-/** Rejects with the signal's reason as soon as it is aborted. `work` may go on. */
+/** Returns the result of `work`, but rejects with the signal's reason as soon as the signal is aborted. `work` may go on. */
 export async function untilAborted<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
   signal.throwIfAborted();
   const aborted = Promise.withResolvers<never>();

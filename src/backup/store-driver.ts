@@ -7,24 +7,24 @@ import type { ObjectInfo, StoreError } from "./store.ts";
 
 export interface StoreDriver {
   uri(key: string): string;
-  /** `key`: null for an error of the whole bucket. */
+  /** Converts an error of the library to a `StoreError`. `key` is null if the error concerns the whole bucket. */
   explain(thrown: unknown, key: string | null, signal: AbortSignal): StoreError;
   /** Throws an error of the kind "notFound" if there is no such object. */
   head(key: string, signal: AbortSignal): Promise<StoredObject>;
   list(query: PageQuery, signal: AbortSignal): Promise<Page>;
   /** Asks for the bytes from `offset` on. */
   read(key: string, offset: number, signal: AbortSignal): Promise<Download>;
-  /** Sends no request. */
+  /** Prepares an upload, without sending a request yet. */
   upload(key: string, marks: Marks): Upload;
   /** Resolves also if there is no such object. */
   delete(key: string, signal: AbortSignal): Promise<void>;
   close?(): void;
 }
 
-/** Stored in the metadata of an object. */
+/** Labels in the metadata of an object that tell which backup and which `put` wrote it. */
 export interface Marks {
   readonly owner: string;
-  /** Random for each `put`, which recognizes its object by it if the last response is lost. */
+  /** Random for each `put`. If the last response is lost, `put` recognizes its own object by this ID. */
   readonly writeId: string;
 }
 
@@ -47,14 +47,14 @@ export interface Page {
   readonly next: string | null;
 }
 
-/** A response with the headers that it has. */
+/** The body and headers of a response. A header that the response lacks is undefined. */
 export interface Download {
   readonly body: Readable;
   /** Changes when the object is replaced. */
   readonly version: string | undefined;
   readonly contentLength: number | undefined;
   readonly contentRange: string | undefined;
-  /** Of the whole object, if the store tells one and its library does not check it. */
+  /** Checks the whole object. Present only if the store reports a checksum that its library does not check. */
   readonly checksum?: Checksum | undefined;
 }
 
@@ -64,18 +64,18 @@ export interface Checksum {
 }
 
 export interface Part {
-  /** From 0. */
+  /** Position among the parts, counted from 0. */
   readonly index: number;
-  /** Of its first byte in the object. */
+  /** Position of the part's first byte in the object. */
   readonly offset: number;
   readonly bytes: Uint8Array;
 }
 
-/** Gets the parts in order, each one until a call succeeds. */
+/** An upload in progress. The caller passes the parts in order, and repeats each part until a call succeeds. */
 export interface Upload {
-  /** For each part of `PART_BYTES`. */
+  /** Uploads a full part, which has `PART_BYTES` bytes. */
   add(part: Part, signal: AbortSignal): Promise<void>;
-  /** Makes the object appear. The last part is shorter, and may be empty. */
+  /** Uploads the last part and makes the object appear. The last part is shorter than the others, and may be empty. */
   finish(last: Part, signal: AbortSignal): Promise<void>;
   /** Deletes the parts after a failure. Absent if the store does that itself. */
   discard?(signal: AbortSignal): Promise<void>;

@@ -1,4 +1,4 @@
-/** What the errors of all libraries for buckets have in common: codes of the network, HTTP statuses, causes. */
+/** Converts the errors of the libraries for buckets to `StoreError`s, by their network codes, HTTP statuses, and causes. */
 import { inspect } from "node:util";
 import { StoreError, type StoreErrorKind } from "./store.ts";
 
@@ -31,7 +31,10 @@ const BY_STATUS: Readonly<Record<number, StoreErrorKind>> = {
   507: "full",
 };
 const DEPTH_MAX = 4;
-/** These have the code of a missing permission or an invalid request: Amazon's lock, MinIO's, and a hold at Google. */
+/**
+ * Messages of Amazon's object lock, MinIO's lock, and Google's holds. Only the message identifies these errors: their code is
+ * that of a missing permission or an invalid request.
+ */
 const IMMUTABLE = /protected by object lock|WORM protected|is under active \S+ hold/i;
 const RETAINED =
   "the bucket does not allow replacing or deleting the object until its retention or hold ends";
@@ -53,7 +56,8 @@ function isErrorLike(thrown: unknown): thrown is ErrorLike {
 }
 
 /**
- * `where`: the object or bucket, for the message. `advise`: what the user can do, if the store's own message does not say it.
+ * Converts any thrown value to a `StoreError`. `where` names the object or bucket in the message. `advise` returns what the user
+ * can do, for cases in which the store's own message does not say it.
  */
 export function toStoreError(
   thrown: unknown,
@@ -70,7 +74,7 @@ export function toStoreError(
   return new StoreError(kind, `${where}: ${text}${advice === null ? "" : `; ${advice}`}`, thrown);
 }
 
-/** A login service that rejects a request rejects the credentials, unless it is overloaded or broken. */
+/** Converts an error of a login service. A rejected request means bad credentials, unless the service is overloaded or broken. */
 export function toLoginError(thrown: unknown, where: string, advice: string | null): StoreError {
   const { kind, message } = toStoreError(thrown, where, {}, undefined, () => advice);
   if (kind === "unreachable") return new StoreError(kind, message, thrown);
@@ -117,7 +121,7 @@ export function describeError(thrown: unknown): string {
   return Number.isNaN(status) ? "no reason was given" : `the response has status ${status}`;
 }
 
-/** With Google's library, it can be the body of a response: an object, or empty. */
+/** Returns the error's message as text. In Google's library, `message` can be the body of a response: an object, or empty. */
 function messageOf(thrown: ErrorLike): string {
   const { message } = thrown;
   return message === undefined

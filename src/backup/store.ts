@@ -94,7 +94,7 @@ export function checkKey(key: string): void {
     throw new StoreError("failed", `${JSON.stringify(key)} is not a valid object key`);
 }
 
-/** For an object that may be absent. Throws every other error again. */
+/** Turns a "notFound" error into null, for an object that may be absent. Rethrows every other error. */
 export function nullIfNotFound(thrown: unknown): null {
   if (thrown instanceof StoreError && thrown.kind === "notFound") return null;
   throw thrown;

@@ -1,9 +1,9 @@
 /**
- * Sorts many items by a number each. `Array.prototype.sort` calls its comparison for every step, which takes ten times as long,
- * and so blocks the event loop for a tenth of a second with a hundred thousand items.
+ * A merge sort for many items that each have a number as their sort key. `Array.prototype.sort` calls a comparison function at
+ * every step, which takes ten times as long: it blocks the event loop for a tenth of a second with a hundred thousand items.
  */
 
-/** The positions of the numbers in ascending order. Equal ones keep their order. None may be NaN. */
+/** Returns the indexes of `numbers`, sorted by ascending value. Equal numbers keep their order. No number may be NaN. */
 export function ascendingOrder(numbers: Float64Array): Uint32Array {
   const { length } = numbers;
   let from = new Uint32Array(length);
@@ -19,7 +19,7 @@ export function ascendingOrder(numbers: Float64Array): Uint32Array {
   return from;
 }
 
-/** Merges two sorted runs, from `left` and from `middle` on. */
+/** Merges the sorted runs [left, middle) and [middle, end) of `from` into `into`. */
 function mergeRuns(
   numbers: Float64Array,
   from: Uint32Array,

@@ -7,7 +7,7 @@ export interface Backoff {
   readonly longestMs: number;
 }
 
-/** Delay after so many failures in a row: doubled each time. With `random`, it is reduced by up to a half. */
+/** Returns the delay after `failures` failures in a row. It doubles with each failure. `random` reduces it by up to a half. */
 export function backoffMs(
   { firstMs, longestMs }: Backoff,
   failures: number,

@@ -18,7 +18,8 @@ export function writeU64(bytes: Uint8Array, at: number, value: number): void {
 /** A 64-bit big-endian integer at the offset `at`. Inexact above 2^53. */
 export function readU64(bytes: Uint8Array, at: number): number {
   const high = readU32(bytes, at);
-  // V8 would keep the product as a floating-point number, and discard all code that it has optimized for small integers.
+  // Small values skip the multiplication. V8 would keep its product as a floating-point number, and then discard all code that it
+  // has optimized for small integers.
   return high === 0 ? readU32(bytes, at + 4) : high * U32 + readU32(bytes, at + 4);
 }
 

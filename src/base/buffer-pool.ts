@@ -1,6 +1,6 @@
 /**
- * Reuses the large buffers of messages. New memory costs a page fault for every 4 KiB, which is more than it costs to read a file
- * into it, and V8 frees a buffer only when it collects all garbage, which takes long with a large index.
+ * A pool of the large buffers that hold messages. New memory is expensive: its page faults, one for every 4 KiB, cost more than
+ * reading a file into it. Also, V8 frees a buffer only in a full garbage collection, which takes long with a large index.
  */
 
 /** Buffers have a power of two as their size, from 8 KiB to 2 MiB. Larger ones are not reused. */
@@ -12,14 +12,15 @@ const FREE_BYTES_MAX = 8 * 1024 * 1024;
 const free: Buffer[][] = Array.from({ length: POWER_MAX - POWER_MIN + 1 }, () => []);
 let freeBytes = 0;
 
-// When a thread first frees a buffer like this, V8 discards all optimized code that uses typed arrays. Now there is none yet.
+// The first time that a thread calls `release`, V8 discards all optimized code that uses typed arrays. So make that first call
+// now, while there is no such code yet.
 release(new ArrayBuffer(1));
 
 function powerOf(size: number): number {
   return size <= 1 << POWER_MIN ? POWER_MIN : 32 - Math.clz32(size - 1);
 }
 
-/** At least `size` uninitialized bytes. A buffer that is never given back is collected like any other. */
+/** Returns at least `size` uninitialized bytes. A buffer that is never given back is collected like any other. */
 export function takeBuffer(size: number): Buffer {
   if (size > 1 << POWER_MAX) return Buffer.allocUnsafeSlow(size);
   const power = powerOf(size);
@@ -29,7 +30,7 @@ export function takeBuffer(size: number): Buffer {
   return buffer;
 }
 
-/** Reuses or frees all the memory of which `view` is a part. Call this once, when nothing will read or write it any more. */
+/** Gives back the whole buffer that `view` is a part of, to be reused or freed. Call this once, after its last use. */
 export function giveBuffer(view: ArrayBufferView): void {
   const memory = view.buffer as ArrayBuffer;
   const size = memory.byteLength;
@@ -61,7 +62,7 @@ function dropOne(): void {
 
 function release(memory: ArrayBuffer): void {
   try {
-    // The result is empty, so the memory has no owner any more.
+    // Transferring to an empty buffer frees the memory at once.
     memory.transfer(0);
   } catch {
     // Node may mark the memory of a Buffer as untransferable. The garbage collector frees it then.

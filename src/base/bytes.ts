@@ -37,8 +37,8 @@ export function successor(key: Key): Key {
 }
 
 /**
- * The exclusive end of the range of all keys that start with `prefix`: the last byte below 0xFF is increased, and the rest is
- * removed. Null if the range has no end, because the prefix is empty or has only bytes 0xFF.
+ * Returns the exclusive end of the range of all keys that start with `prefix`: the last byte below 0xFF is increased, and the
+ * rest is removed. Returns null if the range has no end, because the prefix is empty or has only 0xFF bytes.
  */
 export function prefixEnd(prefix: Key): Key | null {
   for (let at = prefix.length - 1; at >= 0; at--) {

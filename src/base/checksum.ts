@@ -33,7 +33,7 @@ function tableCrc32c(bytes: Uint8Array, crc = 0): number {
   return ~state >>> 0;
 }
 
-/** The CRC-32C of two parts, from that of each and the size of the second. */
+/** Returns the CRC-32C of two parts joined together, given the CRC of each part and the size of the second. */
 export function joinCrc32c(first: number, second: number, secondBytes: number): number {
   return (shift(tables, first, secondBytes) ^ second) >>> 0;
 }

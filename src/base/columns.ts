@@ -3,7 +3,10 @@ import { fitTable } from "./terminal-text.ts";
 
 const GAP = "   ";
 
-/** One line for each row, unless that is wider than the terminal; `width` is null for a pipe. Without rows: the titles alone. */
+/**
+ * Formats a table with one line per row, and wraps it if it is wider than `width`. `width` is null for a pipe, which has no
+ * limit. A table without rows shows only the titles.
+ */
 export function columns(
   titles: readonly string[],
   rows: readonly (readonly string[])[],

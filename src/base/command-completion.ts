@@ -9,7 +9,7 @@ export interface FlagWords {
 }
 
 export interface CommandWords {
-  /** One or more words, such as `snapshot save`. Its flags also belong to the commands whose names continue it. */
+  /** One or more words, such as `snapshot save`. The flags of a command also apply to its subcommands. */
   readonly name: string;
   readonly help: string;
   readonly flags: readonly FlagWords[];
@@ -25,7 +25,7 @@ export type Completion =
   | { readonly kind: "words"; readonly candidates: readonly Candidate[] }
   /** The next operand of a command. `before`: the operands so far. */
   | { readonly kind: "operand"; readonly command: string; readonly before: readonly string[] }
-  /** The value of a flag. `prefix`: what the word has before it, such as `--output=`. */
+  /** The value of a flag. `prefix` is the part of the word before the value, such as `--output=`. */
   | {
       readonly kind: "value";
       readonly flag: string;
@@ -35,7 +35,7 @@ export type Completion =
   /** Arguments after `--`, which belong to another program. */
   | { readonly kind: "passed"; readonly command: string; readonly words: readonly string[] };
 
-/** `words`: those after the program's name. The last one is still being typed, and may be empty. */
+/** Returns what can come next. `words` are those after the program's name; the last is still being typed, and may be empty. */
 export function completeCommand(
   commands: readonly CommandWords[],
   words: readonly string[],
@@ -70,7 +70,7 @@ export function startingWith(typed: string, candidates: readonly Candidate[]): C
   return candidates.filter(({ word }) => word.startsWith(typed));
 }
 
-/** Whether `name` is the command `parent`, or continues its name. */
+/** Whether `name` is the command `parent` or one of its subcommands. */
 function isWithin(name: string, parent: string): boolean {
   return name === parent || name.startsWith(`${parent} `);
 }

@@ -1,13 +1,13 @@
 /**
- * Shortens a message to a few hundred bytes that have the same CRC. Node.js does not use the processor's CRC instructions, and
- * tables take a fifth of the time of a large write or list.
+ * Speeds up a CRC by first shortening ("folding") the message to a few hundred bytes that have the same CRC. Node.js does not use
+ * the processor's CRC instructions, and a CRC by tables takes a fifth of the time of a large write or list.
  *
- * Adding a multiple of the CRC's polynomial to a message does not change its CRC. A multiple with few terms thus replaces each
- * byte by an exclusive or into a few later ones, which needs no table and works on 16 bytes at a time (Sam Russell, "Chorba: A
- * novel CRC32 implementation", 2024). JavaScript has no vectors, so that loop is WebAssembly.
+ * Adding a multiple of the CRC's polynomial to a message does not change its CRC. With a multiple that has few terms, each byte
+ * can thus be removed by XORing it into a few later bytes. That needs no table and works on 16 bytes at a time (Sam Russell,
+ * "Chorba: A novel CRC32 implementation", 2024). JavaScript has no vectors, so that loop is WebAssembly.
  */
 
-/** Node's type declarations lack it. */
+/** Node's type declarations lack `WebAssembly`. */
 declare const WebAssembly: {
   readonly Module: new (code: Uint8Array) => object;
   readonly Instance: new (module: object) => { readonly exports: Exports };
@@ -29,7 +29,7 @@ const CHUNK_AT = 1024;
 const CHUNK_BYTES = 32 * 1024;
 /** Below this length, shortening saves nothing. */
 const FOLDED_BYTES_MIN = 1536;
-/** With this as the CRC before, the register starts at zero. */
+/** Passing this as `before` makes the CRC's register start at zero. */
 const NO_STATE = 0xffff_ffff;
 
 const CODE = {
@@ -47,8 +47,8 @@ const CODE = {
 };
 
 /**
- * A faster `crc`. The sum of x^e over `exponents` must be a multiple of its polynomial. They descend from below 480, and the
- * first exceeds the second by at least 16, since a vector must not depend on itself.
+ * Returns a faster version of `crc`. The sum of x^e over `exponents` must be a multiple of the CRC's polynomial. The exponents
+ * must be below 480 and descend. The first must exceed the second by at least 16, so that a vector does not depend on itself.
  */
 export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Crc {
   let folder: Folder | null | undefined;
@@ -65,7 +65,10 @@ export function folding(crc: Crc, exponents: readonly [number, ...number[]]): Cr
   };
 }
 
-/** Null if it cannot run: V8 needs SSE4.1, which some virtual machines hide, and gigabytes of address space (`ulimit -v`). */
+/**
+ * Returns a `Folder`, or null if its WebAssembly cannot run. V8 needs SSE4.1 for that, which some virtual machines hide, and
+ * gigabytes of address space, which `ulimit -v` may deny.
+ */
 function folderOf(exponents: readonly [number, ...number[]]): Folder | null {
   try {
     return new Folder(exponents);
@@ -91,19 +94,19 @@ class Folder {
     this.#rest = new Uint8Array(memory.buffer, 0, degree);
   }
 
-  /** The result includes `before`, and is valid until the next call. */
+  /** Returns the shortened chunk, with the CRC `before` mixed in. The result is valid until the next call. */
   fold(chunk: Uint8Array, before: number): Uint8Array {
     const memory = this.#memory;
     const degree = this.#rest.length;
     const end = CHUNK_AT + chunk.length;
     const restAt = end - degree;
-    // `set` has the least overhead, but reads memory that threads share byte by byte.
+    // `set` has the least overhead, but it copies from shared memory one byte at a time.
     if (chunk.buffer instanceof SharedArrayBuffer) this.#buffer.fill(chunk, CHUNK_AT, end);
     else memory.set(chunk, CHUNK_AT);
     this.#words.setInt32(CHUNK_AT, this.#words.getInt32(CHUNK_AT, true) ^ ~before, true);
     memory.copyWithin(0, restAt, end);
     this.#add(CHUNK_AT, CHUNK_AT - degree, restAt - degree);
-    // The bytes that remain pass nothing on to each other.
+    // The bytes of the shortened message must not be XORed into each other, so they are zeroed in the chunk.
     memory.fill(0, restAt, end);
     this.#add(0, restAt - degree, restAt);
     return this.#rest;

@@ -7,7 +7,10 @@ const POWERS = 24;
 const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
 export const TABLE: number = 4 * 256;
 
-/** At `power * TABLE + position * 256 + byte` is a CRC that has only `byte` at `position`, shifted by 2^power bytes. */
+/**
+ * Builds the tables for `shift`. The entry at `power * TABLE + position * 256 + byte` is the result of shifting by 2^power bytes
+ * a CRC that has `byte` at `position` and zeros elsewhere.
+ */
 export function buildShiftTables(polynomial: number): Int32Array {
   const built = new Int32Array(POWERS * TABLE);
   for (let at = 0; at < TABLE; at++) {

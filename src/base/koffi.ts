@@ -3,14 +3,14 @@ import { createRequire } from "node:module";
 
 export type CFunction = (...values: unknown[]) => number;
 
-/** The package's own types may be missing. */
+/** Declared here, because the package and its own types may not be installed. */
 export interface Koffi {
   load(library: null): { func(declaration: string): CFunction };
   address(bytes: Uint8Array): bigint;
   errno(): number;
 }
 
-/** Throws if it is not installed. */
+/** Loads koffi. Throws if it is not installed. */
 export function loadKoffi(): Koffi {
   return createRequire(import.meta.url)("koffi") as Koffi;
 }

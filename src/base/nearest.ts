@@ -11,7 +11,7 @@ export function nearest(word: string, candidates: Iterable<string>): string {
   return best;
 }
 
-/** The name of which `word` is a typo; null if none is close. */
+/** Returns the name that `word` is probably a typo of, or null if no name is close. */
 export function misspelled(word: string, names: readonly string[]): string | null {
   const letters = (text: string): string => text.split("").toSorted().join("");
   const swapped = names.find((name) => letters(name) === letters(word));

@@ -1,16 +1,16 @@
 /**
  * A map from non-negative integers to objects that are soon removed again, such as the open streams of a connection.
  *
- * JavaScript's `Map` replaces its table after some insertions, and the old table refers to the new one. Once such a table has
- * reached V8's old generation, the garbage collector keeps all later ones until its next full collection, with every object that
- * they contained. So it would copy nearly every request twice.
+ * JavaScript's `Map` is slow for this. It replaces its table after some insertions, and the old table refers to the new one. Once
+ * one table has reached V8's old generation, the garbage collector keeps all later tables until its next full collection, with
+ * every object that they contained. With a `Map`, the collector would thus copy nearly every request twice.
  */
 const SLOTS_MIN = 16;
-/** An empty map keeps at most so many. */
+/** A map that becomes empty shrinks if it has more slots than this. */
 const SLOTS_KEPT_MAX = 1024;
 
 export class NumberMap<Value extends object> {
-  /** The entry of a key is in the first free slot from `key & mask` on, and no slot between these two is empty. */
+  /** Linear probing: a key is in the first available slot from `key & mask` on, and no slot in between is empty. */
   #keys: Float64Array = new Float64Array(SLOTS_MIN);
   #values: (Value | null)[] = Array.from<null>({ length: SLOTS_MIN }).fill(null);
   #size = 0;
@@ -75,7 +75,7 @@ export class NumberMap<Value extends object> {
     return slot;
   }
 
-  /** Empties `hole`, and moves entries behind it that could not be found any more. */
+  /** Empties the slot `hole`, and moves later entries back if a lookup would otherwise stop at the hole and miss them. */
   #close(hole: number): void {
     const keys = this.#keys;
     const values = this.#values;

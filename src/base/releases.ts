@@ -3,7 +3,7 @@
  * test/released/formats.test.ts checks.
  */
 
-/** A release can run on a member's data if it has at least these. */
+/** Versions of the data formats. A release can run on a member's data if it reads at least the versions that the data need. */
 export interface Formats {
   readonly store: number;
   /** The peer protocol, which also stands for the kinds of log entries. */
@@ -16,7 +16,7 @@ export interface Release {
   /** Tells the three builds of 0.1.0 apart. */
   readonly commit?: string;
   readonly reads: Formats;
-  /** The most that its data can need. */
+  /** The highest versions that data written by this release can need. */
   readonly writes: Formats;
 }
 
@@ -44,7 +44,7 @@ export const KNOWN_RELEASES: readonly Release[] = [
   { series: "0.3", reads: { store: 2, protocol: 5 }, writes: { store: 2, protocol: 3 } },
 ];
 
-/** The releases that a program with this version may be, oldest first; none if it is newer than this one. */
+/** Returns the known releases that a program with this version may be, oldest first. Empty for a version newer than ours. */
 export function releasesOf(version: string): readonly Release[] {
   return KNOWN_RELEASES.filter(({ series }) => version.startsWith(`${series}.`));
 }

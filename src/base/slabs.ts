@@ -4,7 +4,7 @@ export class SlabAllocator {
   #slab: Buffer | null = null;
   #used = 0;
 
-  /** Copy small buffers that are kept for long: each would keep a whole slab. */
+  /** Callers should copy a small buffer that they keep for long, because it keeps its whole slab in memory. */
   constructor(slabBytes: number) {
     this.#slabBytes = slabBytes;
   }

@@ -4,10 +4,10 @@
 
 /** For a terminal that does not tell its size. */
 const COLUMNS_DEFAULT = 80;
-/** An explanation that would have less room beside its name goes below it. */
+/** The explanation of a command or flag moves below the name if it would have fewer columns than this beside the name. */
 const EXPLANATION_COLUMNS_MIN = 30;
 const EXPLANATION_INDENT = "      ";
-/** A longer line of prose was broken by its author, and continues in the next line. */
+/** A line of prose that is longer than this is taken to continue in the next line. `fitText` joins the two before wrapping. */
 const PROSE_COLUMNS = 100;
 
 /** The width of the terminal that the stream writes to; null if it is not a terminal. */
@@ -17,12 +17,12 @@ export function columnsOf(stream: object): number | null {
   return typeof columns === "number" && columns > 0 ? columns : COLUMNS_DEFAULT;
 }
 
-/** A line of a help text, without the newline: the explanation follows `nameColumns` columns, and at least two spaces. */
+/** Returns a line of help, without a newline. The name is padded to `nameColumns`, with at least two spaces after it. */
 export function helpLine(name: string, nameColumns: number, explanation: string): string {
   return `  ${`${name}  `.padEnd(nameColumns)}${explanation}`;
 }
 
-/** Breaks long lines between words. What follows two spaces is an explanation, and keeps its column. */
+/** Wraps long lines between words. Text after two spaces is an explanation, and its wrapped lines stay in its column. */
 export function fitText(text: string, columns: number | null): string {
   if (columns === null) return text;
   const lines: string[] = [];
@@ -52,12 +52,12 @@ function fitLine(line: string, columns: number): string[] {
   return [...name, ...indented(EXPLANATION_INDENT)];
 }
 
-/** Each with the spaces after it. A list such as `a,b` has several. */
+/** Splits text into words, each with the spaces after it. Also splits after commas, so that a list such as `a,b` can wrap. */
 function wordsOf(text: string): string[] {
   return text.split(/(?<=[ ,])(?=[^ ])/);
 }
 
-/** Breaks a word only if it is longer than a whole line. */
+/** Wraps text into lines of at most `columns` characters. Breaks a word only if it is longer than a whole line. */
 function breakLines(text: string, columns: number): string[] {
   const width = Math.max(1, columns);
   const lines: string[] = [];
@@ -75,15 +75,16 @@ function breakLines(text: string, columns: number): string[] {
 
 type Row = readonly string[];
 
-/** A row is one line here. */
+/** A table that is ready to print: each `Row` is one line of output. */
 export interface Table {
   readonly head: readonly Row[];
   readonly body: readonly Row[];
 }
 
 /**
- * Lays a table out without losing a cell. If it is too wide even with cells of several lines, its rows become columns, in as
- * many tables as that takes. `gap`: the width between two columns. `columns` excludes the frame around the table.
+ * Fits a table into `columns` without losing a cell. First it wraps the cells. If the table is still too wide, it turns the rows
+ * into columns, and returns as many tables as that takes. `gap` is the width between two columns. `columns` excludes the frame
+ * around the table.
  */
 export function fitTable(
   titles: Row,
@@ -113,7 +114,10 @@ function longestWord(cell: string): number {
   return Math.max(...wordsOf(cell).map((word) => word.trimEnd().length));
 }
 
-/** Narrows the widest columns first, each at most to `widthMin` of its cells. Null if that is not enough. */
+/**
+ * Wraps the cells so that the table fits, or returns null if it cannot fit. Narrows the widest columns first, but no column below
+ * the `widthMin` of any of its cells.
+ */
 function narrowed(
   rows: readonly Row[],
   columns: number,

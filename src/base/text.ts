@@ -6,7 +6,7 @@ import { QuorateError } from "./errors.ts";
 
 type Encoding = "utf-8" | "utf-16le" | "utf-16be";
 
-/** Far more than a key with its value needs. */
+/** Far more than a line with a key and its value needs. */
 const LINE_BYTES_MAX = 128 * 1024 * 1024;
 
 const NEWLINES: Readonly<Record<Encoding, Buffer>> = {
@@ -30,8 +30,9 @@ export function decodeLoosely(bytes: Uint8Array): string {
 }
 
 /**
- * Returns PEM as OpenSSL reads it, and anything else, such as DER, unchanged. Tools write comments between the blocks in any
- * encoding, and `cat` joins two blocks in one line if the first file has no newline at its end.
+ * Returns a PEM file in a form that OpenSSL can read, and anything else, such as DER, unchanged. It tolerates comments between
+ * the blocks in any encoding, as tools write them. It also separates two blocks that share a line, as `cat` joins them if the
+ * first file has no newline at its end.
  */
 export function decodePemFile(bytes: Uint8Array): Buffer {
   const text = decodeLoosely(bytes);
@@ -39,7 +40,7 @@ export function decodePemFile(bytes: Uint8Array): Buffer {
   return Buffer.from(text.replaceAll(/-----\ufeff?-----BEGIN /g, "-----\n-----BEGIN "));
 }
 
-/** A password or a token: the text without the line endings and blank lines after it. Spaces are part of it. */
+/** Decodes a password or a token. Drops the line endings and blank lines after it, but keeps its spaces. */
 export function decodePassword(where: string, bytes: Uint8Array): string {
   const text = decodeText(where, bytes);
   const end = text.indexOf("\n", text.trimEnd().length);
@@ -47,8 +48,8 @@ export function decodePassword(where: string, bytes: Uint8Array): string {
 }
 
 /**
- * The passwords that may have been set from these bytes, the most likely first. Earlier releases took the bytes as UTF-8 whatever
- * they were, with or without their last line ending, and what was set then must still log in.
+ * Returns the passwords that may have been set from these bytes, the most likely first. Earlier releases read any bytes as UTF-8,
+ * with or without the last line ending, and a password that they set must still work.
  */
 export function possiblePasswords(bytes: Uint8Array): readonly string[] {
   const verbatim = Buffer.from(bytes).toString();
@@ -78,12 +79,12 @@ export class LineDecoder {
   readonly #where: string;
   #encoding: Encoding | null = null;
   #bytes: Buffer = Buffer.alloc(0);
-  /** The bytes are the end of what is filled of this buffer. It doubles, or a long line would be copied for each piece. */
+  /** Holds `#bytes` at the end of its filled part. It grows by doubling, so that a long line is not copied for each piece. */
   #buffer: Buffer = this.#bytes;
   #filled = 0;
-  /** So many of the bytes are known to contain no newline. */
+  /** Length of the start of `#bytes` that is known to contain no newline. */
   #searched = 0;
-  /** Lines that were decoded together because carriage returns separate them, the next one last. */
+  /** Decoded lines that are not returned yet, in reverse order. There are several if only carriage returns separate them. */
   #decoded: string[] = [];
   #number = 0;
 
@@ -102,7 +103,7 @@ export class LineDecoder {
     this.#bytes = this.#buffer.subarray(this.#filled - length, this.#filled);
   }
 
-  /** The next line without its ending; null if it is not complete. `isLoose`: as in `decodeLoosely`. */
+  /** Returns the next line without its ending, or null if it is not complete yet. `isLoose` decodes like `decodeLoosely`. */
   next(isLoose = false): string | null {
     if (this.#decoded.length === 0) {
       const end = this.#endOfLine();
@@ -113,7 +114,7 @@ export class LineDecoder {
     return this.#decoded.pop() ?? null;
   }
 
-  /** At the end of the input, once `next` returns null: the text after the last line feed. */
+  /** Returns the text after the last line feed. Call it at the end of the input, once `next` returns null. */
   last(isLoose = false): string {
     return this.#decode(this.#bytes.length, isLoose);
   }
@@ -129,7 +130,7 @@ export class LineDecoder {
   /** The offset after the next line feed, or -1. */
   #endOfLine(): number {
     const bytes = this.#bytes;
-    // Two bytes tell the encoding, but a terminal sends an empty line as one.
+    // It takes two bytes to detect the encoding. Until then assume UTF-8: a terminal sends an empty line as a single byte.
     if (bytes.length >= 2) this.#encoding ??= encodingOf(bytes);
     const newline = NEWLINES[this.#encoding ?? "utf-8"];
     let at = bytes.indexOf(newline, this.#searched);
@@ -161,12 +162,18 @@ export class LineDecoder {
   }
 }
 
-/** Files that were joined have a mark at the start of each, and those that were converted twice end lines with CR CR LF. */
+/**
+ * Converts line endings to LF, and removes byte-order marks at the start of lines. Files that were joined have a mark at the
+ * start of each part, and files that were converted twice end their lines with CR CR LF.
+ */
 function normalize(text: string): string {
   return text.replaceAll(/\r{0,2}\n|\r/g, "\n").replaceAll(/(?<=^|\n)\ufeff+/g, "");
 }
 
-/** Without a mark, UTF-16 shows by a zero byte next to the first character, which is ASCII in every format that is read. */
+/**
+ * Detects the encoding from the first two bytes. Without a byte-order mark, a zero byte among them means UTF-16, because every
+ * format that is read here begins with an ASCII character.
+ */
 function encodingOf([first, second]: Uint8Array): Encoding {
   if (first === undefined || second === undefined) return "utf-8";
   if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return "utf-16le";

@@ -26,7 +26,7 @@ export function parseTime(name: string, text: string): number {
   return unixMs;
 }
 
-/** The time in UTC, without fractions of a second. A later time never has an earlier text. */
+/** Formats the time in UTC, without fractions of a second. The texts sort in the order of their times. */
 export function timeText(unixMs: number): string {
   return `${new Date(unixMs).toISOString().slice(0, 19)}Z`;
 }
@@ -53,7 +53,7 @@ export function durationText(ms: number): string {
   return minutes > 0 ? `${minutes}m${seconds}` : seconds;
 }
 
-/** From which duration on a unit is used, its length, and its name. */
+/** Each entry has the shortest duration that uses the unit, the length of the unit, and its name. Durations are in ms. */
 const UNITS = [
   [172_800_000, 86_400_000, "days"],
   [7_200_000, 3_600_000, "h"],
@@ -70,7 +70,7 @@ export function span(ms: number): string {
   return `${Number(Math.max(0, ms).toFixed(decimals))} ms`;
 }
 
-/** `Date.parse` accepts the 30th of February as a day of March. */
+/** Whether the date exists. `Date.parse` alone would accept the 30th of February as a day of March. */
 function isDay(date: string): boolean {
   const parsed = new Date(`${date}T00:00:00Z`);
   return !Number.isNaN(parsed.getTime()) && parsed.toISOString().startsWith(date);

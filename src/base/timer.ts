@@ -23,7 +23,7 @@ export class Timer {
     clearTimeout(this.#step);
   }
 
-  /** Waits from now on, whether or not it has fired. */
+  /** Starts the timer again with a new delay, whether or not it has fired. */
   restart(delayMs: number): void {
     const hasRef = this.#step.hasRef();
     this.cancel();
@@ -38,7 +38,7 @@ export class Timer {
   }
 }
 
-/** Like `AbortSignal.timeout`, which also rejects a fraction of a millisecond. */
+/** Like `AbortSignal.timeout`, but accepts any delay, including very long ones and fractions of a millisecond. */
 export function timeoutSignal(delayMs: number): AbortSignal {
   const controller = new AbortController();
   new Timer(delayMs, () => {

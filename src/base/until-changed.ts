@@ -11,11 +11,14 @@ interface Wait {
   readonly resolve: () => void;
 }
 
-/** A thread has a few at most. They share a timer, because starting and stopping one costs as much as the rest of a wait. */
+/** The thread's pending waits, a few at most. They share a timer, because a timer costs as much as the rest of a wait. */
 const waits: Wait[] = [];
 let timer: NodeJS.Timeout | null = null;
 
-/** Resolves once the number at `slot` is not `seen` any more, or on a notification. That may be a late one, so check again. */
+/**
+ * Resolves once the number at `slot` differs from `seen`, or when a notification arrives. A notification may belong to an earlier
+ * change, so the caller must check the number again.
+ */
 export function untilChanged(memory: Int32Array, slot: number, seen: number): Promise<void> {
   const notified = Atomics.waitAsync(memory, slot, seen);
   if (!notified.async) return Promise.resolve();

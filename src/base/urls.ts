@@ -33,8 +33,8 @@ const BAD_ESCAPE = /%(?![\da-f]{2})/i;
 const CONTROL = /[^ -~\u0080-\uffff]/;
 
 /**
- * Parses a URL by the rules of Go's net/url; null if it is not one. Unlike a browser's, they allow a name that ends in a number,
- * and an IPv6 address with a zone. What only a browser reads is accepted too, since earlier releases did.
+ * Parses a URL by the rules of Go's net/url, and returns null if the text is not a URL. Unlike a browser, Go allows a name that
+ * ends in a number, and an IPv6 address with a zone. URLs that only a browser parses are accepted too, as in earlier releases.
  */
 export function parseHostUrl(text: string): HostUrl | null {
   return parseAsGo(text.trim()) ?? parseAsBrowser(text.trim());
@@ -57,7 +57,7 @@ function parseAsGo(text: string): HostUrl | null {
 function parseAsBrowser(text: string): HostUrl | null {
   if (!URL.canParse(text)) return null;
   const { protocol, hostname, port: other, pathname } = new URL(text);
-  // Those releases required the port at the end. `URL` drops it if it is the default of the scheme.
+  // Earlier releases required the port at the end. It is read from the text, because `URL` drops a scheme's default port.
   const last = isHttp(protocol) ? /:(\d+)\/?$/.exec(text)?.[1] : "";
   if (last === undefined) return null;
   const port = other || last;
@@ -65,7 +65,10 @@ function parseAsBrowser(text: string): HostUrl | null {
   return { protocol, hostname, port, host, path: pathname };
 }
 
-/** The spelling of `URL` wherever it has one. The IDs of members are hashes of this text, so it must never change. */
+/**
+ * Returns the host name as `URL` spells it, or in lower case if `URL` cannot parse it. Returns null for an invalid name. The IDs
+ * of members are hashes of this text, so the spelling must never change.
+ */
 function normalName(name: string): string | null {
   if (!NAME.test(name)) return null;
   return URL.canParse(`http://${name}`) && !name.includes(":")
@@ -83,7 +86,7 @@ export function isHttp(protocol: string): boolean {
   return protocol === "http:" || protocol === "https:";
 }
 
-/** The port of the scheme if the URL names none. */
+/** Returns the URL's port, or the default port of its scheme if it names none. */
 export function portOf(url: HostUrl): number {
   if (url.port !== "") return Number(url.port);
   return url.protocol === "https:" ? 443 : 80;
@@ -98,7 +101,7 @@ export function isSameUrl(one: string, other: string): boolean {
   return asIpv6(a.hostname) === asIpv6(b.hostname) && portOf(a) === portOf(b);
 }
 
-/** As in Go, `[::ffff:10.0.0.1]` is 10.0.0.1. */
+/** Spells an IPv4 address as IPv6, so that 10.0.0.1 equals `[::ffff:10.0.0.1]`, as in Go. */
 function asIpv6(hostname: string): string {
   return normalAddress(`[::ffff:${hostname}]`) ?? hostname;
 }
@@ -113,7 +116,7 @@ export function withoutZone(host: string): string {
   return host.replace(/%[^\]]*/, "");
 }
 
-/** A name may end with a dot, but not in a TLS handshake (RFC 6066 section 3): Go's servers reject that. */
+/** Removes the dot at the end of a name. A TLS handshake must not have it (RFC 6066 section 3), and Go's servers reject it. */
 export function withoutLastDot(host: string): string {
   return host.replace(/\.(?=(?::\d+)?$)/, "");
 }

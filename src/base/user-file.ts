@@ -12,9 +12,9 @@ const FILE_BYTES_MAX = 64 * 1024 * 1024;
 const READ_BYTES = 64 * 1024;
 const RETRY_MS = 10;
 
-/** A pipe gives its content once, but certificates, keys and passwords are read again and again. */
+/** Caches what was read from pipes. A pipe gives its content only once, but certificates, keys and passwords are reread. */
 const piped = new Map<number | string, Buffer>();
-/** Named pipes that are being read: two readers would each get a part. */
+/** Reads of named pipes that are in progress. Callers share one read, since two readers would each get only a part. */
 const awaited = new Map<string, Promise<Buffer>>();
 
 export function readUserText(path: string, where: string = path): string {
@@ -26,7 +26,7 @@ export function readUserPem(path: string, where: string = path): Buffer {
   return decodePemFile(readUserBytes(path, where));
 }
 
-/** The bytes as they are. Blocks until a pipe ends. */
+/** Returns the file's bytes without decoding them. Blocks until a pipe ends. */
 export function readUserBytes(path: string, where: string = path): Buffer {
   const descriptor = descriptorOf(path);
   const known = piped.get(descriptor ?? path);
@@ -41,7 +41,7 @@ export function readUserBytes(path: string, where: string = path): Buffer {
   }
 }
 
-/** Like `readUserBytes`, for files that are read again while requests are served: neither a slow disk nor a pipe blocks those. */
+/** Like `readUserBytes`, but asynchronous, so that a slow disk or a named pipe does not block the serving of requests. */
 export async function rereadUserBytes(path: string, where: string = path): Promise<Buffer> {
   if (descriptorOf(path) !== null || piped.has(path)) return readUserBytes(path, where);
   try {
@@ -81,7 +81,7 @@ function keep(pipe: number | string, where: string, bytes: Buffer): Buffer {
   return bytes;
 }
 
-/** The bytes of a file or pipe of any size. Nothing is kept, so a pipe gives them once. Not for standard input. */
+/** Streams a file or pipe of any size. Nothing is cached, so a pipe can be read only once. Not for standard input. */
 export async function* streamUserBytes(path: string): AsyncGenerator<Buffer, void, undefined> {
   try {
     yield* createReadStream(path) as AsyncIterable<Buffer>;
@@ -141,7 +141,10 @@ function tooLarge(where: string): QuorateError {
   return new QuorateError("configuration", `${where} is too large: the limit is 64 MiB`);
 }
 
-/** Standard input does not block once `process.stdin` was used, or if the parent process left it so. */
+/**
+ * Reads the next bytes, and polls until there are some. Standard input is non-blocking once `process.stdin` was used, or if the
+ * parent process left it that way.
+ */
 function readSome(descriptor: number, buffer: Buffer): number {
   for (;;) {
     try {

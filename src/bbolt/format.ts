@@ -108,7 +108,7 @@ export function writeU64(bytes: Buffer, value: number, at: number): void {
   bytes.writeUInt32LE(Math.floor(value / 0x1_0000_0000), at + 4);
 }
 
-/** Infinity for a number that is not a safe integer, which no bounds check accepts. */
+/** Reads a 64-bit number. Returns Infinity if it is not a safe integer, so that every bounds check rejects it. */
 export function readU64(bytes: Buffer, at: number): number {
   const value = bytes.readUInt32LE(at + 4) * 0x1_0000_0000 + bytes.readUInt32LE(at);
   return Number.isSafeInteger(value) ? value : Number.POSITIVE_INFINITY;

@@ -31,7 +31,7 @@ const DEPTH_MAX = 64;
 export type BoltRow = readonly [key: Buffer, value: Buffer];
 
 interface BucketRoot {
-  /** 0: in place. */
+  /** The bucket's root page, or 0 if its only leaf is stored in `inline`. */
   readonly page: number;
   readonly inline: Buffer;
 }

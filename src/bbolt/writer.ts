@@ -1,7 +1,8 @@
 /**
- * Writes a bbolt file from front to back, bucket by bucket, without having all of it in memory. The metas at the beginning
- * contain the size of the file, so it is calculated from the number and size of the rows to come. Leaves are filled to
- * a fixed size and rounded up to pages, which gives a close upper bound. Unused pages are free space before the root.
+ * Writes a bbolt file from front to back, bucket by bucket, without having all of it in memory. The meta pages come first and
+ * contain the size of the file, so that size is calculated in advance from the number and size of the rows (keys with values).
+ * Leaves are filled to a fixed size and rounded up to pages, which gives a close upper bound. Unused pages become free space
+ * before the root.
  *
  * ```
  * meta 0 | meta 1 | nodes of the buckets, each branch after its children | free pages | root leaf
@@ -21,18 +22,18 @@ import {
 } from "./format.ts";
 
 /**
- * A node is written once its elements, keys and values take this much. Larger nodes lose less by rounding, but bbolt rewrites
- * more.
+ * A node is written once its elements, keys and values reach this size. Larger nodes would waste less by rounding up to pages,
+ * but bbolt would have to rewrite more for each change.
  */
 const NODE_BYTES = 64 * 1024;
-/** A bucket that would have more leaves gets larger ones, up to a size at which rounding costs less than 1%. */
+/** A bucket that would have more leaves than this gets larger leaves, up to a size at which rounding wastes less than 1%. */
 const LEAVES = 512;
 const LEAF_BYTES_MAX = 512 * 1024;
 /** With fewer children in each branch, the levels of a tree would never end. */
 const CHILDREN_MIN = 2;
 /** Size of an empty bucket, which is an empty leaf inside the root. */
 const EMPTY_BUCKET_BYTES = BUCKET_BYTES + PAGE_HEAD_BYTES;
-/** Free pages are written so many at a time. */
+/** Maximum number of free pages that one call of `finish` writes. */
 const FREE_PAGES_MAX = 64;
 
 /** The most that a bucket will contain. */

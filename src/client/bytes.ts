@@ -25,12 +25,12 @@ export const BYTES: Rule<Bytes> = rule(
   (value) => typeof value === "string" || isByteArray(value),
 );
 
-/** The range of a read, which ignores other fields unless they are meant as bounds. */
+/** Checks the range of a read. Unknown fields are ignored, unless their names look like bounds. */
 export const RANGE: Rule<KeyRange> = rangeRule((name) =>
   /^(from|end|to|until|rangeEnd)$/.test(name),
 );
 
-/** A range that decides what is written or deleted. With a misspelled `end`, it would reach to the last key. */
+/** Checks the range of a write or delete. Rejects unknown fields: with a misspelled `end`, the range would have no end. */
 export const EXACT_RANGE: Rule<KeyRange> = rangeRule(() => true);
 
 const VIEW = rule<Uint8Array>("a Uint8Array", (value) => ArrayBuffer.isView(value));

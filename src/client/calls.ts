@@ -42,7 +42,7 @@ import { type Identity, Tokens, type UserPassword } from "./token.ts";
 
 /** The etcd version of the protocol. Servers count requests by it. */
 const API_VERSION = "3.7";
-/** After this part of an attempt's timeout, a member that has not replied gets a health check. */
+/** A member that has not replied after this fraction of an attempt's timeout gets a health check. */
 const HEALTH_CHECK_AT = 1 / 3;
 
 /** Options of a call that can be sent to a certain member. */
@@ -51,7 +51,7 @@ export interface MemberCallOptions extends CallOptions {
   readonly endpoint?: string | undefined;
 }
 
-/** What a program may pass to all its calls, reads and writes alike. None of it changes what is written. */
+/** Options that a program may pass to all its calls, reads and writes alike. None of them changes what is written. */
 export type SharedOptions = MemberCallOptions & { readonly serializable?: boolean | undefined };
 
 export const SHARED_FIELDS: Fields<SharedOptions> = {
@@ -81,7 +81,7 @@ export interface OpenStream<Request> {
   resume(): void;
   /** Calls `onEnd` with the code "cancelled". */
   cancel(): void;
-  /** If the error is due to the stream's token and a login can replace that, discards it and returns true. */
+  /** Discards the stream's token if it caused the error and a new login can replace it. Returns whether it did. */
   maybeDiscardToken(error: ClientError): boolean;
 }
 
@@ -174,8 +174,8 @@ export class Calls {
   }
 
   /**
-   * Opens a stream at a connected member. `onEnd` reports every error of the member, also if it rejects the stream. If it has
-   * rejected the token, the next stream gets a new one.
+   * Opens a stream at a connected member. `onEnd` reports every error of the member, including a rejection of the stream. If the
+   * member rejects the token, the next stream gets a new token.
    */
   async stream<Request, Response>(
     method: MethodSpec<Request, Response>,
@@ -188,7 +188,8 @@ export class Calls {
     for (;;) {
       const { endpoint, token } = await this.#targetFor(method, options, new Set(), deadline, null);
       if (endpoint.isClosed) continue;
-      // A stream may outlive its token, and without a password it could not be opened again.
+      // A stream that has a token but no password does not consent to being redirected. Its token may have expired by then, and
+      // the stream could not be opened again.
       const mayEnd = token === "" || this.hasCredentials || options.endpoint !== undefined;
       const consent = mayEnd ? this.#consent(endpoint, options, deadline) : null;
       const maybeDiscardToken = ({ message }: ClientError): boolean => {
@@ -211,7 +212,10 @@ export class Calls {
     return this.#tokens.user !== null;
   }
 
-  /** Waits for a connection before it logs in, because a login is shared, and does not end with this call's deadline. */
+  /**
+   * Returns the member and the token for an attempt. Waits for a connection before it logs in, because calls share a login, and
+   * so the login does not end with this call's deadline.
+   */
   async #targetFor(
     { path }: { readonly path: string },
     { endpoint: name }: MemberCallOptions,
@@ -224,7 +228,7 @@ export class Calls {
     if (known !== null) return { endpoint, token: known };
     const token = await this.#tokens.get();
     if (name !== undefined) return { endpoint, token };
-    // The login may have failed at that member.
+    // Choose again, because the login may have failed at the member that was chosen first.
     return { endpoint: await this.endpoints.acquire(tried, deadline, last), token };
   }
 
@@ -239,6 +243,7 @@ export class Calls {
     return await this.endpoints.await(name, deadline, last);
   }
 
+  /** Returns whether and when an impaired member may redirect the call to another member. Null sends no such header. */
   #consent(
     chosen: Endpoint,
     { endpoint }: MemberCallOptions,
@@ -279,8 +284,8 @@ const RETRY_SAME_MS = 50;
 const REJECTION_PAUSE_MS = 20;
 
 /**
- * Throws if the member is not alive. A write that is lost with its member has an unknown outcome. So if nothing was received from
- * the member within an attempt's timeout, it gets a health check first.
+ * Checks before a write that the member is alive, and throws if it is not. A write to a dead member would have an unknown
+ * outcome. The check sends a probe only if nothing was received from the member within an attempt's timeout.
  */
 async function assertAlive(endpoint: Endpoint, timeoutMs: number): Promise<void> {
   if (endpoint.silentMs <= timeoutMs || (await endpoint.probe())) return;

@@ -26,7 +26,7 @@ export function check<T>(
   if (problem !== null) throw new ClientError(code, `${name}${problem}`);
 }
 
-/** The message has only the type of a rejected value, which may be a secret. */
+/** Makes a rule whose message names only the type of a rejected value, because the value may be a secret. */
 export function rule<T>(expected: string, isValid: (value: unknown) => boolean): Rule<T> {
   return (value) => (isValid(value) ? null : ` must be ${expected}, not ${typeOf(value)}`);
 }
@@ -43,7 +43,7 @@ export const FUNCTION: Rule<(...values: never[]) => unknown> = rule(
   (value) => typeof value === "function",
 );
 
-/** Values that JavaScript takes for what they say. It takes "false" and "0" for true. */
+/** Values whose truthiness matches their meaning. "false" and "0" are missing, because JavaScript treats them as true. */
 const FLAGS = new Set<unknown>([true, 1, "true", "1", false, 0, ""]);
 
 export const BOOLEAN: Rule<boolean> = showing("true or false", (value) => FLAGS.has(value));
@@ -55,7 +55,7 @@ export const INTEGER: Rule<number> = showing("an integer", (value) =>
     : Number.isInteger(value) && Math.abs(value as number) < 2 ** 63,
 );
 
-/** An upper limit. The encoders drop a fraction, and turn Infinity into 0, which means none. */
+/** An upper limit. It may be a fraction, which the encoders drop, or Infinity, which they turn into 0 for no limit. */
 export const LIMIT: Rule<number> = (value) =>
   typeof value === "number" && value >= 1 ? null : INTEGER(value);
 
@@ -137,7 +137,10 @@ export function object<T>(
   };
 }
 
-/** For arguments that decide what is written or deleted. Other fields must be null, or only shape a response. */
+/**
+ * Like `object`, but rejects unknown fields, for arguments that decide what is written or deleted. An unknown field is still
+ * accepted if it is null, or if it only shapes the response.
+ */
 export function exactly<T>(fields: Fields<T>): Rule<T> {
   return object(
     fields,

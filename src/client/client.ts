@@ -78,7 +78,7 @@ export type { Results, Txn, TxnResult } from "./txn.ts";
 export type { Watch, WatchBatch, WatchEvent, WatchOptions } from "./watch.ts";
 
 export interface ClientOptions {
-  /** The members' addresses, best all of them: `host:port`, `http://host:port`, `https://host:port` or `unix:///path`. */
+  /** The members' addresses, ideally all of them: `host:port`, `http://host:port`, `https://host:port` or `unix:///path`. */
   readonly endpoints: readonly string[];
   /** Used for `https` endpoints and for those without a scheme. */
   readonly tls?: TlsOptions | undefined;
@@ -92,7 +92,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number | undefined;
   /**
    * Timeout of one attempt at one member, in milliseconds. The default is 3 000. If a member does not reply within a third of
-   * it, the client checks whether the member is alive, and uses another one if that takes another third.
+   * this time, the client sends it a health check. If that gets no answer within another third, the client uses another member.
    */
   readonly attemptTimeoutMs?: number | undefined;
 }
@@ -112,7 +112,7 @@ const PEM: Rule<Pem | undefined> = optional((value) =>
   isRecord(value) ? PEM_FILE(value) : PEM_CONTENT(value),
 );
 
-/** OpenSSL takes any other text, such as a path, for an empty list of CAs. */
+/** Rejects a CA that is not PEM text, such as a path. OpenSSL would take it for an empty list of CAs. */
 const CA_TEXT: Rule<unknown> = (value) =>
   typeof value === "string" && value !== "" && !value.includes("-----BEGIN")
     ? " is not PEM text: for a path, use { file }"
@@ -137,7 +137,7 @@ const TLS: Rule<TlsOptions | undefined> = nullable((value) =>
 const SENSITIVE =
   /^(user_?name|user|pass(w(or)?d)?|pwd|auth_?(token)?|login|credentials?|token|jwt|(use_?)?(tls|ssl).*|secure|(ca|cert|key)_?(cert|file)?|server_?name|(key_?)?prefix|namespace)$/i;
 
-/** A program may pass its whole configuration. So only those unknown fields are rejected that must not be dropped. */
+/** A program may pass its whole configuration, so most unknown fields are ignored. `SENSITIVE` ones are rejected instead. */
 const CLIENT_OPTIONS = object<ClientOptions>(
   {
     endpoints: ENDPOINTS,
@@ -221,8 +221,8 @@ export class Client implements AsyncDisposable {
   }
 
   /**
-   * Those of one member's client URLs that this client may use. If all its endpoints have TLS, it uses a URL without TLS only
-   * if the member has no other, and never with a password or a token.
+   * Returns those of a member's client URLs that this client may use. If all of the client's endpoints have TLS, URLs without TLS
+   * are returned only if the member has no other URL and the client has no password or token.
    */
   usableUrls(clientUrls: readonly string[]): readonly string[] {
     check("clientUrls", clientUrls, ENDPOINTS);

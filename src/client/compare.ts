@@ -21,7 +21,10 @@ const RESULTS: Readonly<Record<Comparison, number>> = {
 
 const COMPARISON = oneOf(RESULTS, "==", "===");
 
-/** `row?.version` is undefined for a missing key, whose numbers are 0. Undefined is not less or greater than anything. */
+/**
+ * Checks a number to compare with. For `=` and `!=`, undefined counts as 0, so that `kv?.version` works for a missing key. For
+ * `<` and `>`, undefined is rejected, because it is not less or greater than anything.
+ */
 function numberOf(value: number, comparison: Comparison): number {
   const number = comparison === "<" || comparison === ">" ? value : (value ?? 0);
   check("value", number, INTEGER);

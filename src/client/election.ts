@@ -69,7 +69,7 @@ export class Election {
     options: { readonly signal?: AbortSignal | undefined } = {},
   ): Promise<Leadership> {
     check("value", value, BYTES);
-    // The options of the election can serve again.
+    // A caller may pass the same options as to the election, so the election's own `ttl` is accepted here.
     const isOwnTtl = isRecord(options) && "ttl" in options && options.ttl === this.#ttl;
     check("options", options, isOwnTtl ? ELECTION_OPTIONS : WRITE_OPTIONS);
     const lease = await this.#client.leases.keep(this.#ttl, { signal: options.signal });
@@ -84,7 +84,7 @@ export class Election {
     }
   }
 
-  /** Returns the row of the leader's key, which has its value; null if there is no leader. */
+  /** Returns the leader's key with its value, or null if there is no leader. */
   async leader(options: CallOptions = {}): Promise<KeyValue | null> {
     check("options", options, READ_OPTIONS);
     return (await this.#first(options)).leader;

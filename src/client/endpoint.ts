@@ -35,7 +35,7 @@ export interface EndpointSettings {
 /** After a failure, other endpoints are preferred for this time. It doubles with each further failure. */
 const BACKOFF: Backoff = { firstMs: 100, longestMs: 5_000 };
 
-/** For this part of the dial timeout, and at most this long, a new connection is expected to succeed. */
+/** A new connection counts as "expected" to succeed for this fraction of the dial timeout, but at most `EXPECTED_MS_MAX`. */
 const EXPECTED_PART = 1 / 10;
 const EXPECTED_MS_MAX = 2_000;
 
@@ -64,7 +64,10 @@ export class Endpoint {
   #heardAtMs = Number.NEGATIVE_INFINITY;
   #failures = 0;
   #backoffUntilMs = 0;
-  /** Null until a connection is found missing. Only a connection resets it, so an unreachable member is expected just once. */
+  /**
+   * Until when the connection is expected to succeed. It is set when the connection is found missing, and is null again only once
+   * there is a connection. So an unreachable member counts as expected just once.
+   */
   #expectedUntilMs: number | null = null;
   /** Number of calls that wait for the connection. Connecting is only repeated while there are any. */
   #waiting = 0;
@@ -95,7 +98,7 @@ export class Endpoint {
     return this.#connect() === connectivityState.READY;
   }
 
-  /** True if the endpoint has only just begun to connect, and has not failed to. */
+  /** True if the endpoint has only just begun to connect, and has not failed yet, so that it is worth waiting for. */
   get isExpected(): boolean {
     return this.#expectedMs(this.#connect()) > 0;
   }
@@ -134,7 +137,7 @@ export class Endpoint {
     this.#backoffUntilMs = performance.now() + backoffMs(BACKOFF, ++this.#failures);
   }
 
-  /** Like `failed`, for a member that has sent the client away, and will probably do so again. */
+  /** Like `failed`, but with the longest backoff. For a member that has sent the client away, and will probably do so again. */
   avoid(): void {
     this.#backoffUntilMs = performance.now() + BACKOFF.longestMs;
   }

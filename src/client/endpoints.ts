@@ -7,7 +7,7 @@ import { ClientError } from "./error.ts";
 import { retryPauseMs } from "./retry.ts";
 import type { Deadline } from "./time.ts";
 
-/** A call with less time left does not count on a member that is still connecting. */
+/** A call with less time left than this does not count on a member that is still connecting. */
 const EXPECT_MIN_MS = 250;
 
 export class Endpoints {
@@ -59,7 +59,7 @@ export class Endpoints {
     return added;
   }
 
-  /** A connected member, preferably none of `tried`; waits until the deadline, and throws after it. */
+  /** Returns a connected member, preferably one that is not in `tried`. Waits for one until the deadline, and then throws. */
   async acquire(
     tried: Set<Endpoint>,
     deadline: Deadline,
@@ -83,7 +83,10 @@ export class Endpoints {
     }
   }
 
-  /** Whether a call has a good place to go if `chosen` rejects it. One that is backing off was already the last resort. */
+  /**
+   * Whether another member could take the call if `chosen` rejects it. False if `chosen` is backing off, because such a member is
+   * only chosen as the last resort.
+   */
   hasAlternative(chosen: Endpoint, deadline: Deadline): boolean {
     if (chosen.isBackingOff) return false;
     return this.#list.some(
@@ -118,7 +121,10 @@ export class Endpoints {
     return from[this.#turn++ % from.length] ?? null;
   }
 
-  /** Before a call returns to a member that has failed, it gives those that are about to connect up to half of its time. */
+  /**
+   * Waits for members that are about to connect, so that a call need not return to a member that has failed. Uses up to half of
+   * the call's remaining time.
+   */
   async #awaitExpected(tried: Set<Endpoint>, deadline: Deadline): Promise<void> {
     if (deadline.leftMs <= EXPECT_MIN_MS) return;
     const untilMs = performance.now() + deadline.leftMs / 2;

@@ -35,7 +35,7 @@ export class KeepAlive {
   readonly #leases = new Map<bigint, RenewedLease>();
   #stream: OpenStream<LeaseKeepAliveRequest> | null = null;
   #running = false;
-  /** Outlives a run: the next one must not open another stream meanwhile. */
+  /** The attempt to open a stream. It may outlive `#run`, and the next `#run` must not open another stream meanwhile. */
   #opening: Promise<void> | null = null;
   /** Resolved when a lease was added or removed, or when the stream was opened or has ended. */
   #changed: Deferred<void> = deferred();

@@ -107,7 +107,7 @@ export class Kv {
     this.#streams = new RangeStreams(calls);
   }
 
-  /** Returns the key's row, or null. */
+  /** Returns the key with its value and revisions, or null if it does not exist. */
   async get(key: Bytes, options: GetOptions & CallOptions = {}): Promise<KeyValue | null> {
     check("key", key, RANGE);
     return (await this.range(key, options)).rows[0] ?? null;
@@ -123,7 +123,7 @@ export class Kv {
     return toRangeResult(await this.#calls.unary(KV.range, request, kind, options));
   }
 
-  /** Reads a range in pages, sorted by key, at one revision. Fails with a CompactedError if that is compacted meanwhile. */
+  /** Reads a range in pages, sorted by key, at one revision. Fails with a CompactedError if that revision gets compacted. */
   async *pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<Page, void, undefined> {
     check("range", range, RANGE);
     check("options", options, PAGE_OPTIONS);
@@ -184,7 +184,7 @@ export class Kv {
     return streamed ?? (await this.#calls.unary(KV.range, request, kind, options));
   }
 
-  /** Like `answer`, but always with a stream. Rejects if the server does not know RangeStream, or not for this request. */
+  /** Like `answer`, but always uses a stream. Rejects if the server does not support RangeStream, at all or for this request. */
   async streamedAnswer(request: RangeRequest, options: CallOptions = {}): Promise<RangeResponse> {
     check("request", request, RANGE_REQUEST);
     check("options", options, READ_OPTIONS);
@@ -216,13 +216,13 @@ export class Kv {
     return (await this.range(range, { ...options, countOnly: true })).count;
   }
 
-  /** If the response is lost, the error has `outcomeUnknown` set. */
+  /** Writes a key. If the response is lost, the error has `outcomeUnknown` set. */
   async put(key: Bytes, value: Bytes, options: PutOptions & CallOptions = {}): Promise<PutResult> {
     const request = toPutRequest(key, value, options);
     return toPutResult(await this.#calls.unary(KV.put, request, "write", options));
   }
 
-  /** If the response is lost, the error has `outcomeUnknown` set. */
+  /** Deletes the keys in a range. If the response is lost, the error has `outcomeUnknown` set. */
   async delete(range: KeyRange, options: DeleteOptions & CallOptions = {}): Promise<DeleteResult> {
     const request = toDeleteRequest(range, options);
     return toDeleteResult(await this.#calls.unary(KV.deleteRange, request, "write", options));

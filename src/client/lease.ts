@@ -63,7 +63,7 @@ const TIME_TO_LIVE_OPTIONS = object<TimeToLiveOptions>({
   ...SHARED_FIELDS,
 });
 
-/** Renewals are matched by the id in the response, so no other form of an id will do. */
+/** The id must be a bigint, not a string, because renewals are matched by the id in the response. */
 const LEASE = object<GrantedLease>({
   id: rule("a bigint of 64 bits", (value) => typeof value === "bigint" && ID(value) === null),
   ttl: SECONDS,
@@ -136,7 +136,7 @@ export class Leases {
   /** Creates a lease that ends after `ttl` seconds unless it is renewed. */
   async grant(ttl: number, options: GrantOptions = {}): Promise<GrantedLease> {
     check("ttl", ttl, SECONDS);
-    // An earlier lease can serve as the options, to grant it again.
+    // A caller may pass an earlier lease as the options to grant it again, so a `ttl` field with the same value is accepted.
     check(
       "options",
       options,
@@ -153,18 +153,18 @@ export class Leases {
   async keep(ttl: number, options: KeepOptions = {}): Promise<KeptLease> {
     let grantedAt = performance.now();
     const granted = await this.grant(ttl, options);
-    // Failed attempts have used up much of the time that the client can count on.
+    // If failed attempts have used up half of the time to live that the client can count on, renew the lease at once.
     if (performance.now() - grantedAt > (granted.ttl * 1000) / 2) {
       grantedAt = performance.now();
       await this.renew(granted.id, options);
     }
-    // Another client may grant a chosen id again between two attempts to revoke it.
+    // Revoking an id that the caller chose is not repeatable: another client may grant that id again between two attempts.
     return this.#hold(granted, grantedAt, options, options.id ? "write" : REPEATABLE);
   }
 
   /**
-   * Renews an existing lease. The first renewal follows after up to about a third of `ttl` seconds: that much time must be
-   * left.
+   * Keeps renewing an existing lease. The first renewal comes after about a third of `ttl` seconds, so the lease must have at
+   * least that much time left.
    */
   hold(lease: GrantedLease, options: Pick<KeepOptions, "onLost"> = {}): KeptLease {
     check("lease", lease, LEASE);
@@ -233,7 +233,10 @@ export class Leases {
     return new KeptLease(this.#calls, granted, controller, release, revokeKind);
   }
 
-  /** Returns null if the stream broke, and another one should be tried. */
+  /**
+   * Renews the lease over a new stream, and returns the response. Returns null if the stream broke and another one should be
+   * tried.
+   */
   async #renewOnce(
     id: bigint,
     leftMs: number,

@@ -18,7 +18,7 @@ export interface LockOptions {
 
 export const TTL_SECONDS = 10;
 
-/** The name of a lock or an election. It becomes text, so a job's number or a row's key will also do. */
+/** The name of a lock or an election. It is converted to text, so a number or a key in a Buffer is accepted too. */
 export const NAME: Rule<string> = rule(
   "a string",
   (value) =>
@@ -93,7 +93,10 @@ async function releaseQuietly(lease: KeptLease): Promise<void> {
   }
 }
 
-/** Leaves the queue, and returns the error that a caller gets: `thrown`, unless that only follows from the end of `signal`. */
+/**
+ * Leaves the queue, and returns the error for the caller. That is `thrown`, unless `signal` was already aborted. Then it is the
+ * reason why the lease ended, because `thrown` is only a consequence of the abort.
+ */
 export async function giveUp(
   lease: KeptLease,
   signal: AbortSignal,

@@ -32,17 +32,18 @@ export type { LogMark, LogRecord };
 
 export interface LogReadOptions {
   /**
-   * A name for the reader: letters, digits, `-`, `_` and `.`, at most 64. All members among the client's endpoints then keep the
-   * entries that the reader has not acknowledged, for ten minutes after its last word and as long as the log is not too large.
+   * A name for the reader: at most 64 letters, digits, `-`, `_` and `.`. All members among the client's endpoints keep the
+   * entries that a named reader has not acknowledged. They keep them until the reader has been silent for ten minutes, or until
+   * the log is too large.
    */
   readonly reader?: string | undefined;
   /** The id of the cluster that must answer. The default is any. */
   readonly clusterId?: bigint | undefined;
   /** The first entry to read. The default is the oldest that the member has. */
   readonly fromIndex?: number | undefined;
-  /** The term of the entry before that one. Reading fails if the log has another one there, and so another history. */
+  /** The term of the entry before `fromIndex`. Reading fails if the log has another term there, which means another history. */
   readonly previousTerm?: number | undefined;
-  /** New entries may wait for others for so long, which costs the member less. The default is 10, the maximum 1000. */
+  /** How long the member may delay new entries to batch them, which saves it work. The default is 10, the maximum 1000. */
   readonly maxDelayMs?: number | undefined;
   /** The member to read from. The default is any member. */
   readonly endpoint?: string | undefined;
@@ -55,7 +56,7 @@ export interface LogBatch {
   readonly firstIndex: number;
   /** In order and without gaps, from one batch to the next. */
   readonly entries: readonly LogRecord[];
-  /** When the member had applied the last entry of the batch; null for most batches. */
+  /** A timestamp: when the member had applied the last entry of the batch. Null for most batches. */
   readonly mark: LogMark | null;
 }
 
@@ -86,9 +87,9 @@ const LOG_READ_OPTIONS = object<LogReadOptions>({
 /** Numbers of unread batches at which the stream is paused and resumed. A batch has 1 MiB, or one larger entry. */
 const QUEUE_MAX = 4;
 const QUEUE_RESUME = 1;
-/** Acknowledgements in between are combined. */
+/** Minimum time between two acknowledgements to the member. Calls of `ack` in between are combined. */
 const ACK_INTERVAL_MS = 1_000;
-/** How often the other members learn what a named reader has. */
+/** How often the other members are told which entries a named reader has acknowledged. */
 const KEEP_INTERVAL_MS = 30_000;
 
 export class Log {
@@ -120,7 +121,10 @@ export class Log {
     }
   }
 
-  /** A member that was sent a snapshot lately has a shorter log than the others. */
+  /**
+   * Opens a reader, and tries the other members if the first one no longer has the entry. Logs differ in length: a member that
+   * was recently sent a snapshot has a shorter one.
+   */
   async #open(options: LogReadOptions): Promise<LogReader> {
     try {
       return await LogReader.open(this.#calls, options);
@@ -257,8 +261,9 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   }
 
   /**
-   * Everything up to this entry is stored by the reader, so the cluster need not keep it. May be called as often as you like.
-   * Repeat the last index while nothing more can be stored: the cluster forgets a silent reader after ten minutes.
+   * Tells the cluster that the reader has stored everything up to this entry, so the cluster need not keep it. May be called as
+   * often as you like. Repeat the last index while nothing more can be stored: the cluster forgets a silent reader after ten
+   * minutes.
    */
   ack(index: number): void {
     check("index", index, INTEGER);
@@ -319,7 +324,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
     this.#keepElsewhere();
   }
 
-  /** Asks the other members to keep the entries too, in case that this one fails. */
+  /** Asks the other members to keep the unacknowledged entries too, in case the reader's member fails. */
   #keepElsewhere(): void {
     const now = performance.now();
     if (this.#name === "" || now - this.#keptAtMs < KEEP_INTERVAL_MS) return;
@@ -347,7 +352,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
     this.#finish(reason);
   }
 
-  /** Only the first end counts. Batches that were received before it are still delivered. */
+  /** Ends the reader, unless it has ended already. Batches that were received before are still delivered. */
   #finish(error: unknown): void {
     if (this.#end !== null) return;
     this.#end = { error };
@@ -393,7 +398,7 @@ class Pings {
     return await pong.promise;
   }
 
-  /** The next ping opens another stream. */
+  /** Rejects the pending pings and closes the stream. The next ping opens another stream. */
   close(reason: unknown): void {
     this.#stream?.then((stream) => stream.cancel()).catch(() => {});
     this.#stream = null;
@@ -421,7 +426,7 @@ function endedBy(endpoint: string): ClientError {
   return new ClientError("unavailable", "the member has ended the stream", { endpoint });
 }
 
-/** Never rejects: a member that cannot be reached is asked again later. */
+/** Asks a member to keep entries for the reader. Never rejects: a member that cannot be reached is asked again later. */
 async function keepAt(calls: Calls, endpoint: string, request: LogOpen): Promise<void> {
   const over = deferred<void>();
   try {
@@ -432,6 +437,6 @@ async function keepAt(calls: Calls, endpoint: string, request: LogOpen): Promise
     await over.promise;
     clearTimeout(timer);
   } catch {
-    // The reader goes on where it is.
+    // The reader continues at its own member.
   }
 }

@@ -1,9 +1,9 @@
 /**
  * Looks up the names of other machines, so that one name that hangs does not hold up the others.
  *
- * `getaddrinfo` cannot be canceled, and runs on at most half of libuv's threads. Callers that give up and try
- * again would fill its queue. So each name has one lookup at a time, which its callers share. While that is slow or fails for
- * the time being, they get the previous answer.
+ * `getaddrinfo` cannot be canceled, and runs on at most half of libuv's threads. Callers that give up and try again would fill
+ * its queue. So each name has one lookup at a time, which its callers share. If that lookup is slow or fails temporarily, the
+ * callers get the previous answer.
  */
 import type { LookupAddress } from "node:dns";
 import dns from "node:dns/promises";
@@ -11,12 +11,12 @@ import { isIP } from "node:net";
 
 /** How long a caller waits for a new answer if there is a previous one. */
 const REFRESH_MS_MAX = 500;
-/** Without a previous answer. The lookup goes on, and the next caller may get its answer. */
+/** How long a caller waits if there is no previous answer. The lookup goes on, and the next caller may get its answer. */
 const LOOKUP_MS_MAX = 30_000;
-/** The names in the certificates of peers are looked up too, and may be many. */
+/** Maximum number of remembered names. The names in the certificates of peers are looked up too, and may be many. */
 const NAMES_MAX = 1_024;
 
-/** DNS fails or has not answered yet, or it says that the name does not exist. */
+/** "dnsFailing": DNS fails or has not answered yet. "unknownName": DNS says that the name does not exist. */
 export type LookupFault = "dnsFailing" | "unknownName";
 
 interface Caller<Answer> {
@@ -92,7 +92,7 @@ function remember<Value>(values: Map<string, Value>, name: string, value: Value)
   if (values.size > NAMES_MAX) values.delete(oldest);
 }
 
-/** One for the process, like the threads that they use. */
+/** Shared by the whole process, like the threads that run the lookups. */
 const ADDRESSES = new SharedLookups(async (host) => await dns.lookup(host, { all: true }));
 const NAMES = new SharedLookups(async (address) => await dns.reverse(address));
 

@@ -182,7 +182,7 @@ export function toRangeResult(response: RangeResponse): RangeResult {
 
 export function toPutRequest(key: Bytes, value: Bytes, options: PutOptions = {}): PutRequest {
   check("key", key, BYTES);
-  // A row can serve as the options: the key then gets the row's lease.
+  // A caller may pass a `KeyValue` as the options. The key then gets the lease of that `KeyValue`.
   const isRow: boolean = options instanceof KeyValue;
   if (!isRow) check("options", options, PUT_OPTIONS);
   return putRequest({
@@ -217,14 +217,14 @@ export function mismatched(): ClientError {
   return new ClientError("internal", "the responses of a transaction do not match its operations");
 }
 
-/** In `keys.map(op.delete)`, the second argument is an index and the third is the array. */
+/** Returns the options, or undefined for a call like `keys.map(op.delete)`, which passes an index and the array instead. */
 function unlessMapped<Options>(options: Options, all: IArguments): Options | undefined {
   return typeof options === "number" && Array.isArray(all[2]) ? undefined : options;
 }
 
 /** The operations of a transaction. */
 export const op = {
-  /** Results in the key's row, or null. */
+  /** Results in the key with its value and revisions, or null if it does not exist. */
   get(key: Bytes, options: GetOptions = {}): Op<KeyValue | null> {
     check("key", key, RANGE);
     const { request, isRead, read } = op.range(key, unlessMapped(options, arguments));

@@ -1,7 +1,7 @@
 /** Detects for a reader of the log that the cluster was emptied or restored under the same ID. */
 import { ClientError } from "./error.ts";
 
-/** By these words a member says that its log does not continue what the reader has. */
+/** A member's error contains these words if its log does not continue the entries that the reader has. */
 export const OTHER_HISTORY_MARKER = "another history";
 
 export function isOtherHistory(thrown: unknown): boolean {

@@ -4,10 +4,10 @@ import { rereadUserBytes } from "../base/user-file.ts";
 import type { Client } from "./client.ts";
 import { ClientError } from "./error.ts";
 
-/** Errors that only a call gets whose password was accepted. */
+/** A call gets these errors only after its password was accepted. */
 const AFTER_LOGIN: ReadonlySet<string> = new Set(["permissionDenied", "unimplemented"]);
 
-/** A client with the first of these passwords that the members accept; null if they accept none. */
+/** Returns a client with the first of these passwords that the members accept, or null if they accept none. */
 export async function firstAccepted(
   passwords: readonly string[],
   build: (password: string) => Client,
@@ -27,7 +27,10 @@ export async function firstAccepted(
   return null;
 }
 
-/** A client with the password in a file: see `possiblePasswords`. If the password is wrong, its first call says so. */
+/**
+ * Returns a client with the password in a file, trying each reading of `possiblePasswords`. If the password is wrong, the
+ * client's first call reports that.
+ */
 export async function openWithPasswordFile(
   path: string,
   where: string,

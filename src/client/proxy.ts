@@ -1,7 +1,7 @@
 /**
- * Whether a connection to a member goes through an HTTP proxy. The rule is that of etcd's client, which has it from Go:
- * `HTTPS_PROXY` applies with and without TLS, `HTTP_PROXY` never, and neither loopback nor the hosts in `NO_PROXY` use the proxy.
- * `grpc_proxy` and `no_grpc_proxy`, the variables of grpc-js, override them.
+ * Decides whether a connection to a member goes through an HTTP proxy. The rule is that of etcd's client, and so of Go:
+ * `HTTPS_PROXY` applies with and without TLS, and `HTTP_PROXY` never applies. Loopback addresses and the hosts in `NO_PROXY`
+ * bypass the proxy. The variables of grpc-js, `grpc_proxy` and `no_grpc_proxy`, override `HTTPS_PROXY` and `NO_PROXY`.
  */
 import { BlockList, isIP } from "node:net";
 
@@ -17,7 +17,7 @@ export interface Proxy {
 
 const LOOPBACK = "127.0.0.0/8,::1";
 
-/** Null for a direct connection. `host` is a name, or an address without brackets and zone. */
+/** Returns the proxy to use, or null for a direct connection. `host` is a name, or an address without brackets and zone. */
 export function proxyFor(
   host: string,
   port: number,
@@ -36,7 +36,7 @@ export function proxyFor(
   return isDirect ? null : parseProxy(url);
 }
 
-/** Null if the text is neither a URL nor `host:port`: Go ignores such a value too. */
+/** Parses a URL or `host:port`. Returns null for any other text, which Go ignores too. */
 function parseProxy(text: string): Proxy | null {
   const whole = text.includes("://") ? text : `http://${text}`;
   if (!URL.canParse(whole)) return null;
@@ -56,7 +56,10 @@ function decode(text: string): string {
   }
 }
 
-/** An entry is `*`, a network, or an address or a domain with an optional port. A leading dot leaves out the domain itself. */
+/**
+ * Whether an entry of `NO_PROXY` matches. An entry is `*`, a network, or an address or a domain with an optional port. A domain
+ * with a leading dot matches only its subdomains.
+ */
 function matches(entry: string, host: string, port: number): boolean {
   if (entry === "*") return true;
   const [, network, bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];

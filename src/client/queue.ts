@@ -113,7 +113,7 @@ export async function assertHeld(
   throw new ClientError("aborted", API_ERRORS.lockSessionExpired.text);
 }
 
-/** Also resolves if the deletion may have been compacted. The caller reads the queue again. */
+/** Resolves when the key is deleted, or if its deletion may have been compacted. The caller then reads the queue again. */
 async function awaitDeletion(
   client: CoordinationClient,
   key: string,

@@ -11,7 +11,7 @@ import { readServerStream } from "./server-stream.ts";
 
 /** If a server does not know the method, the client tries again after this time: the server may have been upgraded. */
 const ASK_AGAIN_MS = 10 * 60_000;
-/** Up to this limit a unary call is as good. */
+/** For a request with a limit of at most this many keys, a unary call is as good as a stream. */
 const SHORT_ROWS = 1_000;
 
 export class RangeStreams {
@@ -83,7 +83,9 @@ export class RangeStreams {
     return { ...last, kvs };
   }
 
-  /** A stream's own timeout ends with its first message, so this aborts `read` when the time for the whole call is over. */
+  /**
+   * Runs `read`, and aborts it at the deadline of the whole call. A stream's own timeout covers only the opening of the stream.
+   */
   async #untilDeadline<T>(
     options: MemberCallOptions,
     read: (signal: AbortSignal) => Promise<T>,

@@ -11,7 +11,7 @@ type Experimental = typeof GrpcJs.experimental;
 type Listener = GrpcJs.experimental.ResolverListener;
 type Target = GrpcJs.experimental.GrpcUri;
 
-/** A name's addresses, each with the local address to connect from, if the system must not choose. */
+/** Returns a name's addresses. Each may come with a local address to connect from; otherwise the system chooses one. */
 export type Locate = (
   host: string,
 ) => Promise<readonly { address: string; localAddress?: string }[]>;
@@ -24,14 +24,14 @@ export const DIRECT: GrpcJs.ChannelOptions = { "grpc.enable_http_proxy": 0 };
 
 const SCHEME = "quorate";
 const STAND_IN = "name.invalid";
-/** grpc-js asks again after each connection that fails, and at once if the lookup has failed. */
+/** Pause between two lookups. grpc-js asks again after each connection that fails, and at once if the lookup has failed. */
 const BETWEEN_LOOKUPS_MS = 1_000;
 /** A bundle can contain several copies of grpc-js, each with its own resolvers. */
 const registered = new WeakSet<Experimental>();
 
 /**
- * The options of a channel to `host:port`. grpc-js gives its target to node:http2 as a URL, which must not have a name that ends
- * in a number, such as `etcd.1`. Then it gets a stand-in, and the real name in these options.
+ * Returns the options of a channel to `host:port`. grpc-js passes its target to node:http2 as a URL, and a URL cannot have a name
+ * that ends in a number, such as `etcd.1`. For such a name, grpc-js gets `STAND_IN`, and these options carry the real name.
  */
 export function optionsFor(host: string, port: number): GrpcJs.ChannelOptions {
   if (suitsHttp2(withoutZone(host))) return DIRECT;
@@ -95,7 +95,7 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
               addresses: [{ host: address, port, localAddress }],
             })),
           ),
-        // By these words, retry.ts knows that the request was not sent.
+        // retry.ts recognizes these words as proof that the request was not sent.
         ({ message }: Error) =>
           statusOrFromError<never>({
             code: GRPC_STATUS.unavailable,

@@ -101,11 +101,13 @@ export function decideRetry(
 ): RetryDecision {
   if (!failure.sent) return "elsewhere";
   if (isTokenRejected(failure.text, context.lacksToken)) {
-    // Without a password the client may be authenticated by its certificate. The same request then works after a change of users.
+    // Without a password, the client may be authenticated by its certificate. If its request only failed because the users have
+    // changed meanwhile, the same request works when it is repeated.
     const again = context.hasCredentials || failure.text === API_ERRORS.authOldRevision.text;
     return again ? "authenticate" : "fail";
   }
-  // A member reports these errors before it proposes anything. Behind a load balancer, one endpoint leads to other members too.
+  // A member reports these errors before it proposes anything, so even a write can be repeated. That is worthwhile with a single
+  // endpoint too, which may be a load balancer in front of several members.
   if (failure.text === API_ERRORS.noLeader.text || isSidelined(failure.text)) return "elsewhere";
   if (failure.text === API_ERRORS.notSupportedForLearner.text)
     return context.hasOthers ? "elsewhere" : "fail";

@@ -57,7 +57,7 @@ export function routeTo(endpoint: string, useHttpsProxy: boolean): Route {
   };
 }
 
-/** Null if the endpoint is neither `host`, `host:port`, `:port` nor such a URL. As in etcd, the path of a URL is ignored. */
+/** Parses `host`, `host:port`, `:port` or an HTTP URL. Returns null for other text. As in etcd, a URL's path is ignored. */
 export function hostAndPort(endpoint: string): { host: string; port: number } | null {
   const [scheme = ""] = /^https?:\/\//i.exec(endpoint) ?? [];
   const rest = endpoint.slice(scheme.length).replace(/^:/, "localhost:");

@@ -10,8 +10,8 @@ import { onAborted } from "./time.ts";
 const QUEUE_MAX = 16;
 
 /**
- * Rejects if the stream ends with an error, but opens another one if the token is rejected before the first message. `timeoutMs`
- * limits only the time to open a stream.
+ * Yields the messages of a server stream, and rejects if the stream ends with an error. If the token is rejected before the first
+ * message, opens another stream instead. `timeoutMs` limits only the time to open a stream.
  */
 export async function* readServerStream<Request, Response>(
   calls: Calls,

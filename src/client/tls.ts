@@ -32,9 +32,11 @@ export interface TlsOptions {
 }
 
 /**
- * Like `createSsl` of grpc-js, but as in Go, a CA may be trusted without the one that signed it: an issuer such as Vault often
- * gives out only that. Null: the CAs of Node.js, or no certificate.
- * `names` are those that `options` accept in the place of the host.
+ * Creates TLS credentials like `createSsl` of grpc-js. But as in Go, an intermediate CA may be trusted without the CA that signed
+ * it, because an issuer such as Vault often gives out only the intermediate one.
+ *
+ * A null `ca` means the CAs of Node.js, and a null `key` or `cert` means no client certificate. `names` are the names that
+ * `options` accepts in place of the host.
  */
 function secureChannel(
   ca: Buffer | null,
@@ -61,7 +63,7 @@ function secureChannel(
     const shown = { raw: leaf.raw, subject: {}, subjectaltname: leaf.subjectAltName };
     const wrongName = checkName(host, shown as PeerCertificate);
     if (wrongName !== undefined) return wrongName.message;
-    // Go's rules for the chain come with Go's stricter rules for the name.
+    // OpenSSL has rejected the chain, so Go's rules decide. Then the name must also pass Go's stricter check.
     const reasons = (names.length > 0 ? names : [host]).map((name) => findNameError(leaf, name));
     if (!reasons.includes(null)) return reasons.join("; ");
     trusted ??= parseCertificates(ca.toString("latin1"));
@@ -69,14 +71,17 @@ function secureChannel(
   });
 }
 
-/** The check of Node.js, which reads names as a browser does, or else Go's: only that accepts a name such as `etcd.1`. */
+/**
+ * Checks that a certificate is for `host`. It passes if either the rules of Node.js or those of Go accept it. Node.js reads names
+ * as a browser does, so only Go's rules accept a name such as `etcd.1`.
+ */
 export function checkHost(host: string, shown: PeerCertificate): Error | undefined {
   const error = checkServerIdentity(host, shown);
   if (error === undefined) return undefined;
   return findNameError(new X509Certificate(shown.raw), host) === null ? undefined : error;
 }
 
-/** What the handshake says that it wants to reach. RFC 6066 allows no IP address there, and Node 25 throws on one. */
+/** Returns the server name (SNI) for the handshake. Empty for an IP address: RFC 6066 forbids it, and Node 25 throws on it. */
 export function indicatedName(host: string): string {
   return isIP(host) === 0 ? host : "";
 }
@@ -84,7 +89,7 @@ export function indicatedName(host: string): string {
 type CreateConnector = ChannelCredentials["_createSecureConnector"];
 type FindError = (socket: TLSSocket, host: string) => string | null;
 
-/** Credentials that give grpc-js a connection only if `findError` has nothing against it. */
+/** Credentials that give grpc-js a connection only if `findError` finds no error in it. */
 class VerifyingChannel extends ChannelCredentials {
   readonly #inner: ChannelCredentials;
   readonly #findError: FindError;
@@ -107,7 +112,8 @@ class VerifyingChannel extends ChannelCredentials {
     ...parameters: Parameters<CreateConnector>
   ): ReturnType<CreateConnector> {
     const inner = this.#inner._createSecureConnector(...parameters);
-    // grpc-js indicates even an IP address, and has no option against that. It checks the certificate for the host either way.
+    // grpc-js would send even an IP address as the server name, and has no option against that. It still checks the certificate
+    // for the host when the server name is empty.
     const options = Reflect.get(inner, "connectionOptions") as ConnectionOptions;
     const host = options.servername ?? "";
     options.servername = indicatedName(host);

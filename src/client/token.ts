@@ -30,7 +30,7 @@ export class Tokens {
     return this.user === null ? this.#issued : this.#known;
   }
 
-  /** Returns an empty text if no token is needed. After a failure the next call tries again. */
+  /** Returns the token, and logs in if necessary. Empty if no token is needed. After a failure, the next call tries again. */
   async get(): Promise<string> {
     if (this.user === null) return this.#issued;
     const requested = (this.#current ??= this.#authenticate(this.user));

@@ -2,8 +2,8 @@
  * A watch delivers every change of its keys once and in order. If its stream breaks, it opens another one, also at another
  * member. Each watch has its own stream, so that a slow reader does not delay other watches.
  *
- * A watch that hears nothing asks for its progress. Otherwise its place would fall behind the compactions while other keys
- * change, and it could not be resumed.
+ * A watch that receives nothing for a while asks the member for its progress. Otherwise its revision would fall behind the
+ * compactions while other keys change, and the watch could not be resumed.
  *
  * Invariant: exactly the events below revision `#next` have been put into the queue.
  */
@@ -48,8 +48,8 @@ export interface WatchOptions {
   /** Closes the watch. The iteration ends without an error. */
   readonly signal?: AbortSignal | undefined;
   /**
-   * Whether the server may split a large response, which it does by default. An etcd then needs a long time for a revision with
-   * very many events.
+   * Whether the server may split a large response into fragments, which it does by default. With fragments, an etcd server takes
+   * a long time for a revision with very many events.
    */
   readonly fragments?: boolean | undefined;
   /** The member to use for the whole watch. The default is any member. */
@@ -84,7 +84,7 @@ const WATCH_OPTIONS = object<WatchOptions>({
   endpoint: optional(STRING),
 });
 
-/** Numbers of unread batches at which the stream is paused and resumed, and the size of their keys and values. */
+/** The stream is paused at `QUEUE_MAX` unread batches or `QUEUE_BYTES_MAX` of keys and values, and resumed at `QUEUE_RESUME`. */
 const QUEUE_MAX = 64;
 const QUEUE_RESUME = 16;
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024;
@@ -122,12 +122,13 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Whether the member has created the watch on this stream. */
   #isListening = false;
   /**
-   * Whether the member answers progress requests at once, even ahead of events, as etcd did before 3.5.8. It then also answers
-   * the request with which each stream begins, before there is a watch. Other members ignore that one.
+   * Whether the member answers progress requests at once, even ahead of pending events, as etcd did before 3.5.8. The watch does
+   * not ask such a member by itself. To detect it, each stream begins with a progress request before there is a watch. Only a
+   * hasty member answers that one.
    */
   #isHasty = false;
   #quietTimer: NodeJS.Timeout | null = null;
-  /** Whether the watch has asked for its progress by itself, and had no answer. A member that still has events gives none. */
+  /** Whether the watch's own progress request is still unanswered. A member that has events left to send does not answer. */
   #hasAsked = false;
   #isProgressWanted = false;
   #hasReceived = false;
@@ -276,7 +277,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   #onEnd(stream: OpenStream<WatchRequest>, error: ClientError | null): void {
     if (error === null || isStreamRetryable(error.code)) return;
-    // A watch that has had to move looks further for a voter.
+    // A watch that was running and has moved to a learner does not fail, but keeps looking for a voter.
     if (this.#wasCreated && error.is("notSupportedForLearner")) return;
     if (!stream.maybeDiscardToken(error) || ++this.#rejections > REJECTIONS_MAX) throw error;
   }
@@ -330,7 +331,8 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     this.#next = Math.max(this.#next, header.revision + 1);
     if (this.#hasAsked && watchId === ALL_WATCHES) {
       this.#hasAsked = false;
-      // This answer may be older than a request of the application, or be the only one to both.
+      // This answers the watch's own request. If the application has asked too, ask again: this answer may be older than the
+      // application's request, or the member may send only one answer to both.
       if (this.#isProgressWanted) this.requestProgress();
       return;
     }

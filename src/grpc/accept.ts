@@ -13,7 +13,7 @@ export type ListenAddress = TcpAddress | { readonly path: string };
 
 /** The kernel lowers this to its own limit, `net.core.somaxconn`, which Go uses. Node's default is 511. */
 const BACKLOG = 65_535;
-/** Another member holds the lock of a port until its threads have started. */
+/** How often and how many times to try the lock of a port. Another member holds that lock until its threads have started. */
 const LOCK_RETRY_MS = 20;
 const LOCK_ATTEMPTS = 500;
 
@@ -36,8 +36,9 @@ export async function listenOn(
 }
 
 /**
- * Calls `listen`, which opens listeners with `reusePort`, and resolves with their port. They would share it with another member
- * as well. So this first listens alone, which fails if the address is in use, and holds a lock until they listen.
+ * Calls `listen`, which opens listeners with `reusePort`, and resolves with their port. Such listeners would silently share the
+ * port with another member. To prevent that, this function takes a lock on the port and first listens without `reusePort`, which
+ * fails if the address is in use. It holds the lock until `listen` is done.
  *
  * Resolves with null, without calling `listen`, if the system or a sandbox lacks `reusePort` or the lock.
  */
@@ -54,7 +55,8 @@ export async function listenShared(
   try {
     await probe(at);
     if ((await listenOn(placeholder, at, true).catch(() => null)) === null) return null;
-    // While threads start, the kernel could give a port of its choice to another process. At a known port, clients would arrive.
+    // If the kernel chose the port, the placeholder keeps it from giving the port to another process while the threads start. At
+    // a configured port the placeholder is closed, because clients would connect to it.
     if (wanted.port !== 0) placeholder.close();
     await listen(at);
     return at.port;
@@ -64,7 +66,7 @@ export async function listenShared(
   }
 }
 
-/** Listens for a moment: alone, unless the address may be shared. */
+/** Listens for a moment, and returns the port. Rejects if the address is in use, unless `at.reusePort` allows sharing it. */
 async function probe(at: TcpAddress): Promise<number> {
   const listener = createServer();
   const port = await listenOn(listener, at, false);
@@ -73,8 +75,9 @@ async function probe(at: TcpAddress): Promise<number> {
 }
 
 /**
- * The lock is an abstract Unix socket: like a port, it belongs to the network namespace, and ends with its process. It covers
- * all hosts, because their addresses can overlap. Null if it is not available.
+ * Takes the lock of a port, or returns null if it is not available. The lock is an abstract Unix socket: like a port, it belongs
+ * to the network namespace, and ends with its process. One lock covers the port on all hosts, because their addresses can
+ * overlap.
  */
 async function lockPort(port: number): Promise<Server | null> {
   for (let left = LOCK_ATTEMPTS; left > 0; left--) {

@@ -30,11 +30,12 @@ export interface CallHost {
   hold(stream: Stream, bytes: number): boolean;
   /** Counts handlers that still run although the client has canceled their call. */
   onAbandoned(delta: 1 | -1): void;
+  /** Asks the client to use a new connection: see `ServerCall.reconnect`. */
   reconnect(ageMsLeast: number): boolean;
 }
 
 const DEADLINE_EXCEEDED = "context deadline exceeded";
-/** A shorter deadline has passed before the call begins. */
+/** A call with a timeout shorter than this fails at once. */
 const TIMEOUT_MS_MIN = 1e-3;
 
 const UNFINISHED = "grpc: too many unfinished messages";
@@ -60,15 +61,15 @@ export class Call
   #request: Buffer | null = null;
   #handled = false;
   /**
-   * The client canceled, or the deadline passed, while the handler was running. The connection counts the call until it
-   * returns.
+   * True if the client canceled, or the deadline passed, while the handler was running. The connection keeps counting the call
+   * until the handler returns.
    */
   #abandoned = false;
   #drainedAt = 0;
   #onDrained: (() => void) | null = null;
-  /** Counted in the backlog by `expectReply`. */
+  /** What `expectReply` has added to the connection's backlog, which counts the bytes that are queued for the client. */
   #expectedBytes = 0;
-  /** The callback in the backlog; null if there is none. */
+  /** The callback of `onConnectionDrained` that waits for the connection's backlog to shrink; null if none waits. */
   #onDrainedConnection: (() => void) | null = null;
 
   constructor(

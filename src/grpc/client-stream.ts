@@ -132,7 +132,7 @@ export class ClientStream
     return this.#socket !== null;
   }
 
-  /** When the last data arrived, or the connection was made: `performance.now()`. */
+  /** The `performance.now()` at which the last data arrived, or at which the connection was made. */
   get lastReceivedAtMs(): number {
     return this.#heardAtMs;
   }
@@ -147,7 +147,7 @@ export class ClientStream
     this.#stream.writeMessage(message);
   }
 
-  /** Gives the socket what the windows allow. */
+  /** Writes as much to the socket as the flow-control windows allow. */
   flush(): void {
     const socket = this.#socket;
     if (socket === null || this.#ended) return;
@@ -286,7 +286,7 @@ export class ClientStream
     if ((flags & Flag.endStream) !== 0) this.onRemoteEnd();
   }
 
-  /** Returns the windows before they are used up. */
+  /** Counts received DATA, and sends a WINDOW_UPDATE when half of a receive window is used up. */
   #countReceived(bytes: number): void {
     const stream = this.#stream;
     this.#receivedBytes += bytes;
@@ -370,7 +370,7 @@ export class ClientStream
     if (this.output.size > EARLY_FLUSH_BYTES) this.flush();
   }
 
-  /** No sender of requests reuses their memory. */
+  /** Nothing to do: no sender on this stream waits to reuse the memory of its messages. */
   onSent(): void {}
 
   /** Nothing to do: `#resume` continues when a window or the socket has room. */

@@ -6,8 +6,8 @@ const SLOTS = 1024;
 const MASK = SLOTS - 1;
 
 /**
- * The last 1024 closed streams. A late frame is ignored on a stream that the server reset, and an error on one that ended
- * normally (RFC 9113 section 5.1).
+ * Remembers how the last 1024 closed streams ended. A late frame is ignored if the server reset its stream, and is an error if
+ * the stream ended normally (RFC 9113 section 5.1).
  */
 export class ClosedStreams {
   /** Stream ids, negative if the server reset the stream. */

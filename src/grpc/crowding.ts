@@ -1,7 +1,7 @@
 /** Closes idle connections when the server is near its connection limit, to make room for new clients and probes. */
 import type { Duplex } from "node:stream";
 
-/** The share of the limit from which a server is crowded. */
+/** A server is crowded when it has at least this share of its maximum number of connections. */
 const CROWDED_SHARE = 0.9;
 
 export interface CrowdingLimits {
@@ -19,8 +19,8 @@ export class Crowding {
   }
 
   /**
-   * Every `crowdedIdleMs`, closes `socket` if the server is crowded and `wasUnused` says that nothing has happened since its
-   * last call. The returned function stops that.
+   * Every `crowdedIdleMs`, closes `socket` if the server is crowded and the socket is idle. `wasUnused` tells whether the socket
+   * was idle since the previous check. Returns a function that stops the checks.
    */
   watch(socket: Duplex, wasUnused: () => boolean = () => true): () => void {
     const { connectionsMax, crowdedIdleMs } = this.#limits;

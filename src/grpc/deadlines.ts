@@ -1,7 +1,7 @@
 /**
- * The deadlines of all calls of a server, in one timing wheel: adding and removing one is a few pointer writes, and one timer
- * serves all. It sleeps until the first deadline, so calls that end in time cause no wake-ups. A deadline fires up to 10 ms late,
- * never early.
+ * The deadlines of all calls of a server, in one timing wheel: a ring of slots, each with a list of the calls that are due in it.
+ * Adding or removing a deadline takes a few pointer writes. A single timer sleeps until the first deadline, so calls that end in
+ * time cause no wake-ups. A deadline fires up to 10 ms late, never early.
  */
 import type { TurnClock } from "./clock.ts";
 
@@ -11,7 +11,7 @@ const MASK = SLOTS - 1;
 
 /** The fields that link a call into the wheel. */
 export interface DeadlineEntry {
-  /** Slots since the clock's zero; -1 while the entry is not in the wheel. */
+  /** The deadline in units of `SLOT_MS` since the clock's zero; -1 while the entry is not in the wheel. */
   deadlineSlot: number;
   deadlineNext: DeadlineEntry | null;
   deadlinePrevious: DeadlineEntry | null;
@@ -70,7 +70,7 @@ export class DeadlineWheel {
     this.#wakeSlot = Number.POSITIVE_INFINITY;
   }
 
-  /** The timer waits for one round of the wheel at most, so it cannot overflow. */
+  /** Makes sure that the timer fires by `slot`. It waits for one round of the wheel at most, so its delay cannot overflow. */
   #wakeBy(slot: number, nowMs: number): void {
     if (slot >= this.#wakeSlot) return;
     this.close();

@@ -47,14 +47,14 @@ export interface TurnEndListener {
   onTurnEnd(): void;
 }
 
-/** Output that is not urgent. All connections share a timer for it. */
+/** Has output that is not urgent. All connections share one timer for such output. */
 export interface DelayedFlush {
   onDelayPassed(): void;
 }
 
 /** The delay of a `DelayedFlush`. */
 const FLUSH_DELAY_MS = 1_000;
-/** A flush can cause new output. After so many rounds the rest waits for the next turn. */
+/** A flush can cause new output, which is flushed in another round. After this many rounds, the rest waits for the next turn. */
 const FLUSH_ROUNDS_MAX = 4;
 
 export class Engine {

@@ -92,7 +92,7 @@ export function expectLength(length: number, expected: number): void {
     );
 }
 
-/** Where the payload of a padded DATA or HEADERS frame ends. It begins at `from + 1`, after the length of the padding. */
+/** Returns where the data of a padded DATA or HEADERS frame end. They begin at `from + 1`, after the length of the padding. */
 export function unpaddedEnd(bytes: Uint8Array, from: number, end: number): number {
   if (from >= end)
     throw new ConnectionError(

@@ -32,7 +32,7 @@ export function staticValue(index: number): string {
   return STATIC[(index - 1) * 2 + 1] as string;
 }
 
-/** More entries do not fit into TABLE_BYTES_MAX. A power of two. */
+/** The most entries that fit into TABLE_BYTES_MAX. A power of two. */
 const SLOTS = TABLE_BYTES_MAX / ENTRY_OVERHEAD_BYTES;
 const MASK = SLOTS - 1;
 

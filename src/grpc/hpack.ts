@@ -12,7 +12,7 @@ import {
 
 /** Headers of more than this many times `listBytesMax` end the connection. */
 const COUNTED_RATIO_MAX = 2;
-/** Fields that the decoder keeps in memory between two blocks. */
+/** The decoder frees its arrays before the next block if they have more fields than this. */
 const FIELDS_KEPT_MAX = 256;
 
 /**
@@ -36,7 +36,7 @@ export class HpackDecoder {
     this.#listBytesMax = listBytesMax;
   }
 
-  /** Throws COMPRESSION_ERROR. The connection must then be closed, because the tables of both sides differ. */
+  /** Decodes a header block. If it throws COMPRESSION_ERROR, close the connection, because the tables of both sides differ. */
   decode(bytes: Buffer, from: number, end: number): void {
     this.count = 0;
     this.listBytes = 0;

@@ -44,7 +44,7 @@ export const FAILED: HttpResponse = {
   body: "internal server error\n",
 };
 
-/** Window that a body gets at a time while memory is short. */
+/** While memory is short, a request's body gets this much flow-control window at a time. */
 const WINDOW_BYTES = 1_048_576;
 
 export class HttpExchange implements StreamConsumer, HttpStream {

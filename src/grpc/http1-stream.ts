@@ -58,7 +58,8 @@ export class Http1Stream implements HttpStream {
       this.#response.end(body);
       return;
     }
-    // The end of this reply closes the connection. While the client still sends, that would reset it, and lose the reply.
+    // Ending this reply closes the connection. While the client is still sending, that would reset the connection and lose the
+    // reply. So the reply ends only after the request has.
     this.#response.write(body);
     this.#request.resume().on("end", () => this.end());
   }

@@ -4,9 +4,9 @@ import type { Limits } from "./service.ts";
 export const BACKPRESSURE_BYTES = 33_554_432;
 
 /**
- * The same limits as in etcd, if it has one: 16 MiB of headers (grpc-go's default), 1.5 MiB for a request plus 512 KiB of
- * overhead, ten seconds for a TLS handshake, five minutes for the headers of an HTTP/1 request, and the defaults of
- * --max-concurrent-streams and --grpc-keepalive-…. etcd has no limit for the first bytes of a plaintext connection.
+ * The default limits. Where etcd has a limit, they are the same: 16 MiB of headers (grpc-go's default), 1.5 MiB for a request
+ * plus 512 KiB of overhead, ten seconds for a TLS handshake, five minutes for the headers of an HTTP/1 request, and the defaults
+ * of --max-concurrent-streams and --grpc-keepalive-…. etcd has no limit for the first bytes of a plaintext connection.
  */
 export const defaultLimits: Limits = {
   headerListBytesMax: 16_777_216,
@@ -28,30 +28,31 @@ export const defaultLimits: Limits = {
 
 /** The receive window of a stream. A client sends smaller messages without waiting for a WINDOW_UPDATE. */
 export const STREAM_WINDOW_BYTES = 4_194_304;
-/** The receive window of a connection. It bounds what can arrive before a client learns that windows became small. */
+/** The receive window of a connection. It bounds what a client can send before it learns that stream windows were reduced. */
 export const CONNECTION_WINDOW_BYTES = 8_388_608;
 /** A stream's window while memory is short (`connection-intake.ts`). Smaller requests still arrive at once. */
 export const SMALL_WINDOW_BYTES = 4_096;
 /** Bytes of larger messages that all clients together may send at a time while memory is short. */
 export const LARGE_MESSAGES_BYTES = 16_777_216;
 /**
- * Memory for unfinished messages and headers, for each connection. A call that needs more fails with RESOURCE_EXHAUSTED. This
- * is rare: windows become small long before.
+ * The memory that one connection may use for unfinished messages and headers. A call that needs more fails with
+ * RESOURCE_EXHAUSTED. This is rare, because flow control slows the client down long before.
  */
 export const ASSEMBLY_BYTES_MAX = 67_108_864;
-/** With so much in the socket's queue it gets nothing more, and streams wait in their own queues. */
+/** Once the socket's queue exceeds this size, nothing more is written to it, and streams wait in their own queues. */
 export const SOCKET_QUEUE_BYTES = 1_048_576;
 /**
  * A connection with this many times `connectionQueueBytesMax` queued is closed at once, even if the client reads. The factor
  * leaves room for the replies to many requests that arrive together, before the client can read any.
  */
 export const QUEUE_LEEWAY = 8;
-/** Output of a client stream that is larger than this leaves before the end of the turn. */
+/** A `ClientStream` sends its output before the end of the event-loop turn once the output is larger than this. */
 export const EARLY_FLUSH_BYTES = 262_144;
-/** Open streams of one connection, and of all. More are rejected with REFUSED_STREAM, which clients retry. */
+/** Maximum open streams of one connection. More are rejected with REFUSED_STREAM, which clients retry. */
 const CONNECTION_STREAMS_MAX = 65_536;
 
 export function streamsMaxOf({ concurrentStreamsMax }: Limits): number {
   return Math.min(concurrentStreamsMax, CONNECTION_STREAMS_MAX);
 }
+/** Like `CONNECTION_STREAMS_MAX`, for all connections together. */
 export const SERVER_STREAMS_MAX = 262_144;

@@ -6,7 +6,7 @@ import { writeSync, writevSync } from "node:fs";
 import { Socket, type SocketConstructorOpts } from "node:net";
 
 export class PlainSocket extends Socket {
-  /** Negative on systems whose sockets have none. */
+  /** The socket's file descriptor; negative on systems whose sockets have none. */
   readonly #descriptor: number;
 
   /** `options` has the handle of a connected socket. */
@@ -35,7 +35,7 @@ export class PlainSocket extends Socket {
     }
   }
 
-  /** Once the socket is closed, its descriptor may belong to another file. */
+  /** Whether a direct write is safe: nothing is queued, and the socket is open. A closed socket's descriptor may be reused. */
   get #isIdle(): boolean {
     return this.#descriptor >= 0 && this.writable && this.writableLength === 0;
   }

@@ -28,17 +28,17 @@ const SWEEP_MS_MAX = 1_000;
 const SWEEP_MS_MIN = 10;
 /** How long `close` waits for clients to close their half of the connections. */
 const CLOSE_MS_MAX = 100;
-/** Between two calls of `takeTraffic`, the traffic of so many closed connections is kept. */
+/** Between two calls of `takeTraffic`, the traffic of at most this many closed connections is kept. */
 const CLOSED_TRAFFIC_MAX = 2_000;
 
 /**
  * libuv accepts one connection from each listener in a turn of the event loop. With a single listener, clients that connect for
- * each request would get one request a turn, and so a sync of the log for each write.
+ * each request would get only one request through per turn. Their writes could then never share a sync of the log.
  */
 const LISTENERS_PER_ADDRESS = 8;
 
 export interface GrpcServerOptions extends EngineOptions {
-  /** How many threads accept TCP connections and read and write their sockets. With none of them, the event loop does. */
+  /** How many threads accept TCP connections and read and write their sockets. With 0, the event loop does that itself. */
   readonly networkThreads?: number;
   /** Whether many clients may connect at once. The event loop then has several listeners for each TCP address. */
   readonly manyClients?: boolean;
@@ -113,14 +113,14 @@ export class GrpcServer {
     return all;
   }
 
-  /** Finds the oldest connection that has all the streams that it may have. A client holds back further calls on it. */
+  /** Finds the oldest connection that has reached its limit of open streams. Its client holds back further calls. */
   fullConnection(): { readonly remoteAddress: string; readonly streams: number } | null {
     for (const { hasAllStreams, remoteAddress } of this.#connections)
       if (hasAllStreams) return { remoteAddress, streams: streamsMaxOf(this.#engine.limits) };
     return null;
   }
 
-  /** Of each open connection. */
+  /** Returns the client's address for each open connection. */
   remoteAddresses(): string[] {
     return Array.from(this.#sockets.keys(), addressOf);
   }
@@ -257,7 +257,7 @@ export class GrpcServer {
           socket.destroy();
           return;
         }
-        // The threads have counted it.
+        // Unlike in `#admit`, the counters are not updated here: the threads have already reported this socket.
         this.#track(
           socket,
           socket.tls === null ? (tls?.onPlaintext?.(addressOf(socket)) ?? null) : null,

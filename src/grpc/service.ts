@@ -52,8 +52,8 @@ export interface ServerCall {
   /** Streams: set by the observer when the call begins, to have its messages counted; null if they are not. */
   messages?: MessageCounts | null;
   /**
-   * Calls back once the socket has sent all that was queued so far, so that the memory of its parts may be reused. This can take
-   * a second longer. Never calls back for parts that were dropped, nor if the connection is lost.
+   * Calls back once the socket has sent all that was queued so far, so that the memory of its parts may be reused. The callback
+   * can be up to a second late. It never comes for parts that were dropped, nor if the connection is lost.
    */
   onSent(callback: () => void): void;
   /** Bytes queued for all calls of this kind (unary or streaming) on the connection, this call included. */
@@ -61,7 +61,8 @@ export interface ServerCall {
   /** Whether so much is queued on the connection that the service should produce more only after `onConnectionDrained`. */
   readonly hasBackpressure: boolean;
   /**
-   * Calls back once, when half of the allowed bytes or less are queued; calls are served in order. Not called after the end.
+   * Calls back once, when the connection's queue has shrunk to half of its limit. Waiting calls are served in order. Does not
+   * call back after the call has ended.
    */
   onConnectionDrained(callback: () => void): void;
   /** Ends the call with a status, after the queued messages. `text` is sent as grpc-message. */
@@ -81,8 +82,8 @@ export interface ServerCall {
 /** Makes the parts of a reply. */
 export interface ReplySource {
   /**
-   * Called for each part when the client has window for it. The part must not change until `onSent`. Null gives the reply up
-   * for lack of resources, and an error because it has failed. Both reset the stream.
+   * Returns the next part. Called when the client has window for it. The part must not change until `onSent`. Return null to give
+   * the reply up for lack of resources, or throw if it has failed. Both reset the stream.
    */
   next(): Uint8Array | null | Promise<Uint8Array | null>;
   /** The memory of the part may be reused: see `ServerCall.onSent`. */
@@ -167,11 +168,14 @@ export interface Limits {
   /** Size of one gRPC message after decompression. A larger one fails with RESOURCE_EXHAUSTED. */
   readonly messageBytesMax: number;
   readonly concurrentStreamsMax: number;
-  /** For each kind of frame that costs the server work without asking for any (`abuse.ts`), on each connection. */
+  /** Per connection, the limit for each kind of frame that costs the server work without asking for any (`abuse.ts`). */
   readonly abusiveFramesPerSecondMax: number;
-  /** Bytes queued for a client that reads nothing for keepaliveTimeoutMs; one that does read may have eight times as many. */
+  /**
+   * A connection with more bytes queued than this is closed if its client reads nothing for `keepaliveTimeoutMs`. With eight
+   * times as many, it is closed even if the client reads.
+   */
   readonly connectionQueueBytesMax: number;
-  /** With so much queued for one connection, services should wait before they produce more (`ServerCall.hasBackpressure`). */
+  /** Once this much is queued for a connection, services should wait before producing more (`ServerCall.hasBackpressure`). */
   readonly backpressureBytes: number;
   /** Memory for the unfinished messages and headers of all connections. A call that needs more fails with RESOURCE_EXHAUSTED. */
   readonly heldBytesMax: number;
@@ -180,7 +184,7 @@ export interface Limits {
   /** For a TLS handshake, and on a port without plaintext also for its first bytes. A pause of the server does not count. */
   readonly tlsHandshakeTimeoutMs: number;
   readonly connectionsMax: number;
-  /** Near `connectionsMax`, a connection that has not begun, or an HTTP/1 one without a request, is closed after so long. */
+  /** Near `connectionsMax`, this idle time closes a connection that has not begun, or an HTTP/1 one without a request. */
   readonly crowdedIdleMs: number;
   /** A client that sends PING more often is disconnected with too_many_pings (gRPC proposal A8). */
   readonly keepaliveMinTimeMs: number;
@@ -236,7 +240,7 @@ export interface HttpStream {
   writeHead(status: number, headers: Readonly<Record<string, string>>): void;
   /** Queues a part of the body, after `writeHead`. The bytes must not change afterwards. Never blocks; see `queuedBytes`. */
   write(bytes: Uint8Array): void;
-  /** Only over HTTP/1, where each `write` is a chunk: makes one chunk of the next writes, which must have `bytes` in all. */
+  /** Makes the next writes, which must have `bytes` in all, one HTTP/1 chunk. Otherwise each is a chunk. Absent for HTTP/2. */
   beginChunk?(bytes: number): void;
   /** See `ServerCall.reconnect`. */
   reconnect(ageMsLeast: number): boolean;

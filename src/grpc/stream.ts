@@ -1,6 +1,6 @@
 /**
- * The sending half of one HTTP/2 stream, with its windows. What the client can take now is written into the connection's
- * output; the rest waits here.
+ * The sending half of one HTTP/2 stream, with its flow-control windows. What the client can take now is written into the
+ * connection's output; the rest waits here.
  */
 import { assertDefined } from "../base/assert.ts";
 import type { Backlog } from "./send/backlog.ts";
@@ -50,7 +50,7 @@ export interface StreamHost {
   onBlocked(stream: Stream): void;
   /** Calls back once the socket has sent what is in `output` now; never if the connection is lost. */
   onSent(callback: () => void): void;
-  /** The backlog for the messages of streaming calls. */
+  /** The backlog, which counts queued bytes, for the messages of streaming calls. */
   readonly messages: Backlog;
   /** `bytes` more are queued, or fewer if negative. The stream's backlog counts them already. */
   onQueued(bytes: number): void;
@@ -64,7 +64,7 @@ const LINK_BYTES_MIN = 4_096;
 export class Stream {
   readonly id: number;
   readonly host: StreamHost;
-  /** Counts what is queued here. Set it before anything is. */
+  /** The backlog that counts the bytes queued here. Set it before anything is queued. */
   backlog: Backlog;
   /** Set right after construction. */
   consumer: StreamConsumer | null = null;
@@ -85,14 +85,14 @@ export class Stream {
   /** Null if nothing is queued. */
   #queue: SendQueue | null = null;
   #source: ReplySource | null = null;
-  /** Whether the source has promised its next part. */
+  /** Whether the source has returned a promise of its next part that is still pending. */
   #awaitsPart = false;
   /** Bytes that the source has still to return. At 0 it is not called again, so that the trailers do not wait for window. */
   #sourceBytes = 0;
-  /** Bytes that were taken from the queue, now and when the consumer last heard of it. */
+  /** Total bytes taken from the queue: now, and at the consumer's last `onQueueShrunk`. */
   #takenBytes = 0;
   #reportedBytes = 0;
-  /** Callbacks of `onSent`, at values of `#takenBytes`; null until there is one. */
+  /** Callbacks of `onSent`, each waiting for a value of `#takenBytes`. Null until there is one. */
   #unsent: ByteMarks | null = null;
   /** How the reply ends: with a block of trailers, or with an empty DATA frame; null until `finish`. */
   #ending: Uint8Array | "data" | null = null;
@@ -202,7 +202,7 @@ export class Stream {
     this.#ending = TRAILERS_OK_BLOCK;
     (this.#queue ??= new SendQueue()).push(prefix);
     this.#count(MESSAGE_PREFIX_BYTES);
-    // It waits its turn. If it began at once, new replies could keep an older one waiting for good.
+    // The reply waits for its turn. If it began at once, new replies could keep an older one waiting forever.
     this.host.onBlocked(this);
   }
 
@@ -261,7 +261,7 @@ export class Stream {
   /** Called by the connection when it can send again. Like `pump`, but also calls the consumer's `onQueueShrunk`. */
   resume(quantum: number): boolean {
     const done = this.pump(quantum);
-    // A message that was written meanwhile may have sent what was queued before it.
+    // Compare with the last report, not with the start of this call: writing a new message also sends what was queued.
     const hasShrunk = this.#takenBytes > this.#reportedBytes;
     this.#reportedBytes = this.#takenBytes;
     if (hasShrunk) this.consumer?.onQueueShrunk();
@@ -321,7 +321,7 @@ export class Stream {
       this.reset(ErrorCode.internalError);
     }
     this.#awaitsPart = false;
-    // The first frame makes the connection flush, which sends the rest within its limit for a turn.
+    // Write only one frame. That makes the connection flush, and the flush sends the rest within its limit for a turn.
     if (!this.pump(1)) this.host.onBlocked(this);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Finds clients that disappeared without closing the connection, as etcd does: after 30 s of silence, by nine probes 15 s apart.
- * With Node's ten probes a second apart, a short outage of the network would end each idle watch.
+ * Configures TCP keepalive to detect clients that disappeared without closing the connection. As in etcd, it sends nine probes 15
+ * s apart, after 30 s of silence. With Node's ten probes a second apart, a short network outage would end every idle watch.
  */
 import type { Socket } from "node:net";
 import { type CFunction, loadKoffi } from "../base/koffi.ts";
@@ -26,7 +26,7 @@ export function keepAlive(socket: Socket): void {
   setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, Int32Array.of(PROBES), 4);
 }
 
-/** Without koffi, connections keep Node's probes. */
+/** Returns `setsockopt`. Without koffi, returns a function that does nothing, so connections keep Node's probes. */
 function loadSetOption(): CFunction {
   try {
     return loadKoffi().load(null).func("int setsockopt(int, int, int, const void *, unsigned int)");

@@ -10,7 +10,7 @@ export const UNIT_MS: Readonly<Record<string, number>> = {
 
 const DIGITS_MAX = 8;
 
-/** `grpc-timeout` (one to eight digits and a unit) in milliseconds; null if it is malformed. */
+/** Parses `grpc-timeout` (one to eight digits and a unit) into milliseconds. Returns null if it is malformed. */
 export function parseTimeout(text: string): number | null {
   const digits = text.length - 1;
   if (digits < 1 || digits > DIGITS_MAX) return null;

@@ -42,7 +42,7 @@ const SECURE_OPTIONS = constants.SSL_OP_NO_RENEGOTIATION | constants.SSL_OP_NO_T
 
 /** A handshake takes one or two milliseconds of the event loop. */
 const HANDSHAKES_PER_TURN = 4;
-/** The time for a handshake passes in so many steps. A pause of the event loop takes one, however long it is. */
+/** The handshake's timeout is counted in this many timer steps. A pause of the event loop, however long, counts as one step. */
 const DEADLINE_STEPS = 10;
 
 /**
@@ -84,11 +84,14 @@ export class HandshakeQueue {
     if (!this.#scheduled) this.#begin();
   }
 
-  /** After a pause, a single timer would fire before the bytes that have arrived meanwhile are read. */
+  /**
+   * Starts the handshake's timeout, and returns a function that stops it. It counts steps, because after a pause of the event
+   * loop a single timer would fire before the bytes that have arrived meanwhile are read.
+   */
   #deadline(socket: Socket): () => void {
     let stepsLeft = DEADLINE_STEPS;
     const timer = setInterval(() => {
-      // The time in the queue is not the client's fault either.
+      // Time in the queue does not count, because it is not the client's fault.
       if (!this.#begun.has(socket) || !this.#seesHandshakesEnd) return;
       if (--stepsLeft === 0) socket.destroy(new Error("TLS handshake timeout"));
     }, this.#timeoutMs / DEADLINE_STEPS).unref();
@@ -126,13 +129,13 @@ const authorities = new WeakMap<Server, readonly X509Certificate[]>();
 export function setCertificates(listener: Server, options: SecureContextOptions): void {
   listener.setSecureContext({ ...options, secureOptions: SECURE_OPTIONS });
   authorities.set(listener, parseCertificates([options.ca ?? []].flat().join("\n")));
-  // As in Go, a CA may be trusted without the one that signed it. Node.js offers this to clients only.
+  // As in Go, an intermediate CA may be trusted without the CA that signed it. Node.js has that option only for clients.
   (listener as Contexts)._sharedCreds?.context?.setAllowPartialTrustChain?.();
 }
 
 /**
  * Creates a server that calls `onSocket` after each accepted handshake. It does not listen itself: a `HandshakeQueue` gives it
- * the sockets. `deadlineMs` limits the check, and the handshake if the queue cannot.
+ * the sockets. `deadlineMs` limits `checkClient`. It also limits the handshake, in case the queue cannot time that out.
  */
 export function createTlsListener(
   tls: TlsListenerOptions,

@@ -1,12 +1,12 @@
 /** A binary heap of times. Each entry knows its position, so that it can be moved without a search. */
 import { assert } from "../base/assert.ts";
 
-/** An item with a time. Belongs to at most one heap at a time, and only that changes it. */
+/** An item with a time. It belongs to at most one heap at a time, and only that heap changes its fields. */
 export interface HeapEntry<T> {
   readonly item: T;
   /** Monotonic milliseconds. Outdated outside the heap: see `timeOf`. */
   at: number;
-  /** Index in the heap. Outdated outside the heap, which does not visit all its entries when it is cleared. */
+  /** Index in the heap. Outdated once the entry has left the heap, because `clear` does not visit the entries. */
   position: number;
 }
 
@@ -30,7 +30,7 @@ export class ExpiryHeap<T> {
     return this.#entries[entry.position] === entry;
   }
 
-  /** Infinity if the entry is not in the heap. */
+  /** Returns the entry's time, or Infinity if the entry is not in the heap. */
   timeOf(entry: HeapEntry<T>): number {
     return this.has(entry) ? entry.at : Infinity;
   }
@@ -62,7 +62,10 @@ export class ExpiryHeap<T> {
     this.#down(last);
   }
 
-  /** Replaces all entries by others, which takes less time than to set each. `order` has their positions by ascending time. */
+  /**
+   * Replaces the content of the heap, which is faster than a `set` for each entry. `times` has the time of each entry, and
+   * `order` has the indexes of `entries`, sorted by ascending time.
+   */
   fill(entries: readonly HeapEntry<T>[], times: Float64Array, order: Uint32Array): void {
     const filled: HeapEntry<T>[] = [];
     const positions = new Uint32Array(order.length);
@@ -70,7 +73,7 @@ export class ExpiryHeap<T> {
       positions[at] = filled.length;
       filled.push(entries[at] as HeapEntry<T>);
     }
-    // Not in the loop above, since memory is read faster in the order in which it was allocated.
+    // A separate loop, because visiting the entries in the order of their allocation is faster than in sorted order.
     for (let at = 0; at < entries.length; at++) {
       const entry = entries[at] as HeapEntry<T>;
       entry.at = times[at] as number;

@@ -1,6 +1,7 @@
 /**
- * Leases. The replicated part is the same on all members and only changed by log entries: leases, their checkpoints, and the keys
- * attached to them. The deadlines exist only on the leader, in monotonic milliseconds that the caller passes in.
+ * Keeps the leases. The replicated part is the same on all members and only changed by log entries: leases, the keys attached to
+ * them, and their checkpoints. A checkpoint records how much time a lease has left, so that a new leader need not start it over.
+ * The deadlines exist only on the leader (the "primary"), in monotonic milliseconds that the caller passes in.
  *
  * A lease never expires early: not after a change of leader (the new one starts with the TTL left at the last checkpoint, or the
  * full TTL), not after a pause, and not because of a checkpoint from before a renewal.
@@ -20,7 +21,7 @@ export const NO_LEASE = 0n;
 export const LEASE_TTL_MAX = 9_000_000_000;
 /** A lease that has more time left than this is checkpointed after each interval. */
 export const CHECKPOINT_INTERVAL_MS: number = 5 * 60_000;
-/** A new leader writes its first checkpoints sooner. Otherwise no long lease would end while leadership keeps moving. */
+/** A new leader writes its first checkpoints sooner. Otherwise long leases would never end while the leader keeps changing. */
 export const FIRST_CHECKPOINT_MS: number = 30_000;
 const CHECKPOINTS_A_BATCH = 1_000;
 const SCAN_INTERVAL_MS = 500;
@@ -55,7 +56,7 @@ export type RenewOutcome =
   | { readonly kind: "checkpointFirst"; readonly checkpoint: Checkpoint }
   | { readonly kind: "notPrimary" };
 
-/** Gets the lease and the time of its renewal, so that it need not look them up again. */
+/** Is told of each renewal. It gets the lease and the time, so that it need not look them up again. */
 export interface Renewer {
   onRenewed(lease: LeaseView, nowMs: number): void;
 }
@@ -92,11 +93,11 @@ class Lease implements LeaseRecord, LeaseView {
   remainingTtl: number;
   /** The `remainingTtl` of the last checkpoint that this member has proposed; null once that is applied. */
   proposedTtl: number | null = null;
-  /** Most leases have one key, for which a set would take more memory than all the rest of the lease. */
+  /** A single key is stored without a set. Most leases have one key, and a set would take more memory than the whole lease. */
   #keys: Key | Set<Key> | null = null;
   /** In the heap of deadlines while this member leads, until the revoke is proposed. */
   readonly expiry: HeapEntry<Lease> = heapEntry<Lease>(this);
-  /** Null for a lease that never had enough time left for a checkpoint. */
+  /** The entry in the heap of due checkpoints. Null for a lease that never had enough time left for a checkpoint. */
   checkpoint: HeapEntry<Lease> | null = null;
   holder: object | null = null;
 
@@ -243,7 +244,7 @@ export class Lessor {
     return { kind: "revoked", keys };
   }
 
-  /** An unknown lease is ignored: it was revoked after the checkpoint was proposed. */
+  /** Applies a checkpoint. An unknown lease is ignored: it was revoked after the checkpoint was proposed. */
   checkpoint(checkpoint: Checkpoint, nowMs: number): void {
     const lease = this.#leases.get(checkpoint.id);
     if (lease === undefined) return;
@@ -253,7 +254,8 @@ export class Lessor {
     lease.remainingTtl = Math.min(checkpoint.remainingTtl, lease.ttl);
     this.#store(lease);
     if (!this.#primary) return;
-    // A cleared checkpoint is a renewal. That of the previous leader may be applied after this one has set the deadlines.
+    // A checkpoint of 0 means that the lease was renewed. The previous leader's checkpoint may be applied after this leader has
+    // set the deadlines, so extend the deadline now.
     const renewedMs = nowMs + lease.ttl * 1000;
     if (lease.remainingTtl === 0 && this.#expiries.timeOf(lease.expiry) < renewedMs)
       this.#expiries.set(lease.expiry, renewedMs);
@@ -334,7 +336,7 @@ export class Lessor {
     const lease = this.#leases.get(id);
     if (lease === undefined) return { kind: "notFound" };
     if (this.#deadlineOf(lease) <= nowMs) return { kind: "expiring" };
-    // A checkpoint that is applied after the renewal would shorten it for the next leader.
+    // Clear a stored or proposed checkpoint first. Otherwise the next leader would use it, and cut the renewal short.
     if (lease.remainingTtl > 0 || lease.proposedTtl !== null) {
       lease.proposedTtl = 0;
       return { kind: "checkpointFirst", checkpoint: { id, remainingTtl: 0 } };
@@ -344,7 +346,7 @@ export class Lessor {
     return { kind: "renewed", ttl: lease.ttl };
   }
 
-  /** Gives a lease that has not expired its full time again. Unlike a renewal, this does not hold under the next leader. */
+  /** Gives a lease that has not expired its full time again. Unlike a renewal, this is forgotten when the leader changes. */
   postpone(id: bigint, nowMs: number): void {
     const lease = this.#leases.get(id);
     if (!this.#primary || lease === undefined) return;
@@ -367,8 +369,8 @@ export class Lessor {
   }
 
   /**
-   * Expired leases whose revoke must be proposed now: at most 500 in half a second, and 16 in flight. Each is returned again
-   * after 3 s if it still exists. Call this again after a revoke was applied, or after `revokeFailed`.
+   * Returns the expired leases whose revoke must be proposed now: at most 500 in half a second, and 16 in flight. Each is
+   * returned again after 3 s if it still exists. Call this again after a revoke was applied, or after `revokeFailed`.
    */
   expired(nowMs: number): readonly bigint[] {
     if (!this.#primary) return [];
@@ -412,7 +414,7 @@ export class Lessor {
       const lease = entry.item;
       this.#scheduleCheckpoint(lease, nowMs);
       const leftMs = this.#deadlineOf(lease) - nowMs;
-      // With 0, a renewal is about to give the lease its whole time.
+      // A proposed checkpoint of 0 means that a renewal is about to give the lease its whole time.
       if (leftMs <= 0 || lease.proposedTtl === 0) continue;
       lease.proposedTtl = Math.ceil(leftMs / 1000); // rounded up, so that no lease expires early
       due.push({ id: lease.id, remainingTtl: lease.proposedTtl });
@@ -442,7 +444,7 @@ export class Lessor {
   }
 }
 
-/** Seconds at the last checkpoint, or all if there was none. */
+/** Returns the seconds that the lease had left at its last checkpoint, or its full TTL if it has none. */
 function secondsLeft({ remainingTtl, ttl }: LeaseRecord): number {
   return remainingTtl > 0 ? remainingTtl : ttl;
 }

@@ -3,7 +3,7 @@ import type { ValueRead } from "../backend/backend.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Revision } from "./revision.ts";
 
-/** The record of a put that is in a value file. Its size is known, so that it can be read into its place in an event. */
+/** The record of a put that is still in a value file. Its size is known, so it can later be read straight into an event. */
 export interface UnreadRecord {
   readonly main: number;
   readonly sub: number;
@@ -53,8 +53,8 @@ export interface History {
     change: Change<EventRecord>,
   ): EventRecord | undefined | Promise<Uint8Array | undefined>;
   /**
-   * Reads records without blocking the event loop. They belong to changes from the revision `from` on, or are the previous ones
-   * of these, and no compaction has reached `from` since they were found.
+   * Reads records from value files without blocking the event loop. Each must belong to a change at revision `from` or later, or
+   * be the previous record of such a change. No compaction may have reached `from` since the records were found.
    */
   readRecords(reads: readonly ValueRead[], from: number): Promise<void>;
   /** Reads a record that was found in this turn of the event loop, or returns false if that might wait for the disk. */

@@ -1,6 +1,6 @@
 /**
- * Writes a copy of the index to disk, so that a start must read only the records written since. If the copy is missing or
- * cannot be used, the index is rebuilt from all records.
+ * Writes a checkpoint: a copy of the index on disk, so that a start must read only the records written since. If the checkpoint
+ * is missing or cannot be used, the index is rebuilt from all records.
  *
  * ```
  * checkpoint = block*      block = length u32 | crc32c of the payload u32 | payload       numbers little-endian
@@ -10,7 +10,8 @@
  * lease      = 0 none | 1 and 8 bytes of its id | 2 must be read from the record
  * generation = create | version | flags (1 ended, 2 subs) | n | n times main, as difference | with subs: n times sub
  * ```
- * With 0 generations the main and the sub revision of the put that created the key follow.
+ * A generation is the life of a key from its creation to its deletion (`key-index.ts`). A key whose only revision is the put that
+ * created it has 0 generations, followed by the main and the sub revision of that put.
  *
  * The checkpoint contains the state at the main revision in its header. It is written in slices while the store serves
  * requests, and leaves out newer changes. A compaction meanwhile makes it invalid.
@@ -43,7 +44,7 @@ export interface CheckpointHeader {
   readonly compactRevision: number;
 }
 
-/** Called with one block after the other. It may keep them. */
+/** Receives the blocks of a checkpoint in order. It may keep them. */
 export type CheckpointSink = (block: Uint8Array) => Promise<void>;
 
 /**
@@ -76,7 +77,8 @@ export async function writeCheckpoint(
     const block = writer.take();
     if (block !== null) await sink(block);
     await core.scheduler.sleep(PAUSE_MS);
-    // Changes of an unfinished write are recognized by their revision, but the leases of keys have none.
+    // Wait for the end of a write. Its changes to keys could be left out by their revision, but its changes to the leases of keys
+    // have no revision.
     while (core.writing && !core.closed) await core.scheduler.turn();
   }
   await sink(writer.end());

@@ -24,15 +24,18 @@ import { OPEN_END } from "./tree-node.ts";
 
 const SCHEDULED: Uint8Array = Buffer.from("scheduledCompactRev", "latin1");
 const FINISHED: Uint8Array = Buffer.from("finishedCompactRev", "latin1");
-/** Keys of the index in one slice: about a millisecond of work. A write needs several turns, and waits for a slice in each. */
+/**
+ * Keys of the index in one slice: about a millisecond of work. Slices are short, because a client's write needs several turns of
+ * the event loop, and waits for a slice in each.
+ */
 const INDEX_SLOTS = 512;
 /** Records in one slice, also about a millisecond. Each slice is followed by its share of the configured pause. */
 const SLICE_ROWS = 125;
-/** Runs that are taken over in one slice. */
+/** Number of unchanged runs of records (`kept-runs.ts`) that one slice takes over from the previous compaction. */
 const SLICE_RUNS = 4_096;
 /** Bytes of records in one slice. With fewer, one turn of writes could add more than a slice removes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
-/** For fewer revisions it is not worth opening the store's tables. */
+/** For a range with fewer revisions than this, it is not worth opening LevelDB's table files. */
 const TABLE_REVISIONS_MIN = 4_096;
 
 export type CompactOutcome =
@@ -42,7 +45,7 @@ export type CompactOutcome =
 
 /** The last scheduled and the last finished compaction, as stored. */
 export interface CompactionProgress {
-  /** -1 before the first one, for `finished` too. */
+  /** Both fields are -1 before the first compaction. */
   readonly scheduled: number;
   readonly finished: number;
 }
@@ -64,11 +67,11 @@ export interface CompactionObserver {
 }
 
 interface Job {
-  /** Rises while the job waits, if it takes the place of later ones. */
+  /** The revision to compact at. It rises if later compactions are merged into this job while it waits. */
   main: number;
   /** The compact revision before this compaction. */
   readonly before: number;
-  /** Whether the previous compaction was finished. Only then this one reads every record since, and its hash is valid. */
+  /** Whether the previous compaction had finished. Only then does this one see all records since, and compute a valid hash. */
   readonly gapless: boolean;
   readonly done: Deferred<void>;
 }
@@ -78,7 +81,7 @@ interface Pass {
   readonly retained: Retained;
   readonly hasher: HistoryHasher;
   readonly kept: KeptRuns;
-  /** The part of the pauses that is too short for a timer so far. */
+  /** Pause that is due but was too short for a timer. It adds up from slice to slice. */
   owedMs: number;
 }
 
@@ -162,8 +165,8 @@ export class Compactor {
   #enqueue(main: number, before: number, gapless: boolean): Promise<void> {
     const waiting = this.#jobs.length > 1 ? this.#jobs.at(-1) : undefined;
     if (waiting?.gapless === false) {
-      // A job may take longer than the writes that it compacts, so a queue of them could grow for good.
-      // This one has no hash to lose.
+      // Merge this compaction into the waiting job. A job may take longer than the writes that it compacts, so the queue could
+      // otherwise grow forever. Merging loses no hash, because a job that is not `gapless` has none.
       waiting.main = main;
       return waiting.done.promise;
     }
@@ -193,7 +196,7 @@ export class Compactor {
     }
   }
 
-  /** False if the store was closed before the end. */
+  /** Removes the job's records, and then compacts the index. Returns false if the store was closed before the end. */
   async #remove(job: Job): Promise<boolean> {
     const core = this.#core;
     const { main } = job;
@@ -250,7 +253,7 @@ export class Compactor {
     const core = this.#core;
     const { rowsMax, pauseMs } = this.#slices;
     for (;;) {
-      // A compaction for which the next one waits is too slow already.
+      // If the next compaction is already waiting, this one is too slow. It then uses larger slices and no pauses.
       const isHurried = this.#jobs.length > 1;
       const batch = await rows.next(
         isHurried ? rowsMax : Math.min(rowsMax, SLICE_ROWS),
@@ -288,7 +291,7 @@ export class Compactor {
     core.counts.compactedRecords++;
   }
 
-  /** Comes after the records were removed, because the index decides which ones to remove. */
+  /** Drops the removed revisions from the index. This must come last, because the index decides which records to remove. */
   async #compactIndex(main: number): Promise<void> {
     const core = this.#core;
     let from: Key | null = OPEN_END;
@@ -301,7 +304,7 @@ export class Compactor {
     }
   }
 
-  /** Waits for the end of a long write. A seal during it would commit a part of an entry. */
+  /** Waits for the end of a long write. Sealing the buffer for a commit during the write would commit only part of an entry. */
   async #waitForWrite(): Promise<void> {
     while (this.#core.writing && !this.#core.closed) await this.#core.scheduler.turn();
   }

@@ -40,7 +40,7 @@ export class Core {
   readonly pending: PendingChanges = new PendingChanges();
   readonly pins: Pins = new Pins();
   readonly storedRecords: StoredRecords;
-  /** They are told by how much each write changes the size of a key. */
+  /** Listeners that are told by how much each write changes the size of a key. */
   readonly sizeTrackers: { onWrite(key: Key, addedBytes: number): void }[] = [];
   readonly counts: StoreCounts = {
     ranges: 0,

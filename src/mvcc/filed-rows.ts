@@ -1,9 +1,12 @@
-/** The rows of a range that are in value files. Their sizes are known, so each is read only when its place in a message is. */
+/**
+ * The results ("rows") of a range whose records are in value files. Their sizes are known without reading them, so each record is
+ * read only once its place in a message is known.
+ */
 import type { ValueRead } from "../backend/backend.ts";
 import type { Core } from "./core.ts";
 import type { Pin, Position } from "./pins.ts";
 
-/** Keeps the position of the rows pinned until `release`. */
+/** Pins the position of the range until `release`, so that no compaction removes the records. */
 export class FiledRows {
   readonly #core: Core;
   readonly #pin: Pin;
@@ -11,7 +14,7 @@ export class FiledRows {
   readonly #subs: number[] = [];
   /** The row that is read next. */
   #next = 0;
-  /** The reads that `read` has left to `finish`. */
+  /** The reads that `read` has queued for `finish`. */
   #reads: ValueRead[] = [];
 
   constructor(core: Core, { main, sub }: Position) {
@@ -34,14 +37,14 @@ export class FiledRows {
     this.#subs.push(sub);
   }
 
-  /** Has `finish` read the next record into `into`. */
+  /** Queues a read of the next record into `into` at the offset `at`. `finish` performs the read. */
   read(into: Uint8Array, at: number): void {
     const main = this.#mains[this.#next] as number;
     const sub = this.#subs[this.#next++] as number;
     this.#reads.push({ main, sub, into, at });
   }
 
-  /** Makes the reads so far. Returns a promise if some must wait for the disk. */
+  /** Performs the queued reads. Returns null if all are done, or a promise if some must wait for the disk. */
   finish(): Promise<void> | null {
     const reads = this.#reads;
     this.#reads = [];
@@ -60,7 +63,7 @@ export class FiledRows {
 
   async #readLate(late: readonly ValueRead[]): Promise<void> {
     const core = this.#core;
-    // `release` may be called before the reads have ended.
+    // These reads need a pin of their own, because `release` may be called before they have ended.
     const pin = core.pins.pin(this.#pin.main, this.#pin.sub);
     try {
       await core.backend.values.readMany(late);

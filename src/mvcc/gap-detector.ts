@@ -1,6 +1,7 @@
 /**
- * Finds records that are missing in a part of the history. A gap within a main revision always means that one is missing. A gap
- * between main revisions may come from a restore that raised the revision, so the index is asked whether it has a revision there.
+ * Finds records that are missing in a part of the history. A gap between the sub revisions of one main revision always means that
+ * a record is missing. A gap between main revisions may come from a restore that raised the revision, so it counts only if the
+ * index has a revision there.
  */
 import { Bucket } from "../backend/buckets.ts";
 import { corruption, toRecordKey } from "../backend/record.ts";
@@ -15,7 +16,7 @@ interface Gap {
   readonly end: number;
 }
 
-/** Gets the revisions of a read, in order. Ignores compacted ones, where gaps are normal. */
+/** Call `add` with the revision of each record that is read, in order. Compacted revisions are ignored: gaps are normal there. */
 export class GapDetector {
   readonly #compactRevision: number;
   readonly #gaps: Gap[] = [];

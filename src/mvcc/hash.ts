@@ -52,7 +52,7 @@ export interface HashPart {
 const tombstoneKey = Buffer.alloc(REVISION_KEY_BYTES + 2, "_");
 const putKey = tombstoneKey.subarray(0, REVISION_KEY_BYTES + 1);
 
-/** Valid until the next call. */
+/** Returns the revision key in etcd's form, with `_` between main and sub. The result is valid until the next call. */
 function etcdKeyOf(revisionKey: Uint8Array): Uint8Array {
   for (let at = 0; at < revisionKey.length; at++)
     tombstoneKey[at < 8 ? at : at + 1] = revisionKey[at] as number;
@@ -90,7 +90,7 @@ export class HistoryHasher {
     this.#crc = crc32c(payload, crc32c(etcdKeyOf(revisionKey), this.#crc));
   }
 
-  /** Whether the hash includes a record. `isKept` answers in place of `keeps`. */
+  /** Whether the hash includes a record. For a record at or below the compact revision, it asks `isKept` instead of `keeps`. */
   includes(
     { main, tombstone }: { readonly main: number; readonly tombstone: boolean },
     isKept: () => boolean,
@@ -136,9 +136,9 @@ export class RecentHashes {
 const RECENT_HASHES_MAX = 10;
 
 /**
- * The hash at `revision`, or at the newest one if it is 0. A negative revision has the hash of no records, as in etcd. With
- * `compactedAt` it is the hash that a store with the same data has after a compaction there. Rejects with "corruption" if a
- * record is damaged.
+ * Computes the hash at `revision`, or at the newest revision if that is 0. A negative revision has the hash of no records, as in
+ * etcd. If `compactedAt` is not 0, the result is the hash that this store would have after a compaction at that revision. Rejects
+ * with "corruption" if a record is damaged.
  */
 export async function hashHistory(
   core: Core,
@@ -214,7 +214,7 @@ export function recordKeyOf(main: number): Uint8Array {
   return key;
 }
 
-/** Which records at or below `compactRevision` the hash at `revision` includes. */
+/** Returns a function that tells which records at or below `compactRevision` the hash at `revision` includes. */
 export async function keptBelow(
   core: Pick<Core, "index" | "scheduler">,
   compactRevision: number,

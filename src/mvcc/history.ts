@@ -12,7 +12,10 @@ import { keyOf } from "./record.ts";
 import { readRevisionKey, type Revision } from "./revision.ts";
 
 const ROWS_MAX = 512;
-/** A slice ends after the revision with which it exceeds this size. Unread records count with their summaries. */
+/**
+ * A slice ends after the revision with which it exceeds this size. A record in a value file is not read, and counts only with its
+ * summary, the short stand-in that LevelDB holds for it.
+ */
 const SLICE_BYTES = 4 * 1024 * 1024;
 
 export async function readChanges(
@@ -22,13 +25,15 @@ export async function readChanges(
   revisionsMax: number,
 ): Promise<ChangeSlice> {
   const slice = new Slice(revisionsMax);
-  // There is no await before the view is taken, so every change is pending or in the view, and a revision never in part.
+  // There is no await before the view is taken. So every change is either pending (not committed yet) or in the view, and no
+  // revision is split between the two.
   const pending = core.pending.slice(from, end);
   const storedEnd = Math.min(end, core.pending.firstMain);
   if (from < storedEnd) {
     const continuity = new GapDetector(from, core.compactRevision);
     const view = core.backend.view();
-    // A running compaction may still remove a record of its own revision, which then only the view has.
+    // Read whole records, not summaries, at the compact revision. A running compaction may still remove such a record, and then
+    // only the view has it.
     const summaries = from > core.compactRevision;
     const rows = view.iterate(recordKeyOf(from), recordKeyOf(storedEnd), { summaries });
     try {
@@ -43,7 +48,7 @@ export async function readChanges(
   return { changes: slice.changes, next: slice.next ?? end };
 }
 
-/** False if the slice was full before the last row. */
+/** Adds the stored records to the slice. Returns false if the slice was full before the last one. */
 async function addStored(
   slice: Slice,
   rows: BackendIterator,
@@ -84,7 +89,7 @@ class Slice {
     this.#revisionsMax = revisionsMax;
   }
 
-  /** False if the change begins a revision that does not fit any more. */
+  /** Adds a change. Returns false, without adding it, if it begins a revision that does not fit any more. */
   add(change: Change<EventRecord>, bytes: number): boolean {
     if (this.next !== null) return false;
     if (change.main !== this.#main) {

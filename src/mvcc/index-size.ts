@@ -15,7 +15,7 @@ const LEAF_OBJECT_BYTES = 1_000;
 const HISTORY_BYTES = 136;
 /** A revision in such an array, with its share of the spare places. */
 const REVISION_BYTES = 10;
-/** Histories are counted in one of so many leaves, which keeps the walk at a few milliseconds for millions of keys. */
+/** Histories are counted only in every Nth leaf, which keeps the walk at a few milliseconds for millions of keys. */
 const LEAVES_PER_SAMPLE = 16;
 
 /** `revisions` is the number of retained revisions of all keys. */

@@ -8,7 +8,7 @@ import type { HashPart } from "./hash.ts";
 import { type Generation, retainedAt } from "./key-index.ts";
 import type { Leaf } from "./tree-node.ts";
 
-/** Reading this many records takes a few times as long as seeking past them. */
+/** Records in a run. Reading this many takes a few times as long as seeking past them. */
 const RUN_RECORDS = 64;
 
 /** The records from the main revision `from` up to the next run. */
@@ -26,7 +26,7 @@ interface OpenRun {
   isTouched: boolean;
 }
 
-/** A run to take over unread, or the main revisions [from, end) to read. */
+/** A step of a compaction: either a run to take over without reading it, or the main revisions [from, end) to read. */
 export type Step = Run | { readonly from: number; readonly end: number };
 
 export class KeptRuns {
@@ -87,7 +87,7 @@ export class KeptRuns {
   }
 }
 
-/** The main revision of the one record at or below `main` that a compaction there keeps of a key. */
+/** Returns the main revision of the key's one record at or below `main` that a compaction at `main` keeps, or null. */
 function keptMain(history: Generation, main: number): number | null {
   const kept = retainedAt(history, main);
   return kept === null ? null : (kept.generation.mains[kept.at] as number);

@@ -1,7 +1,7 @@
 /**
  * Searches the separator keys of an inner node with few cache misses. The separators are strings that are scattered over the
- * heap. So the search first compares numbers, which are the four bytes after the prefix that all separators share. It compares
- * strings only if those bytes are equal.
+ * heap. So the search first compares their "heads": numbers made of the four bytes after the prefix that all separators share. It
+ * compares strings only if the heads are equal.
  */
 import type { Key } from "../base/bytes.ts";
 
@@ -77,7 +77,7 @@ export function firstHeadFrom(heads: Uint32Array, count: number, head: number): 
   return from;
 }
 
-/** Four bytes of the key as a number that orders as they do. A key that ends before counts as if zeros followed. */
+/** Returns the four bytes from `from` on as a number that sorts like them. A shorter key counts as if zeros followed. */
 export function headOf(key: Key, from: number): number {
   const { length } = key;
   if (from + 4 <= length) {

@@ -1,4 +1,4 @@
-/** Lists from the index the changes of one key, through all its generations, or the revisions of all keys. */
+/** Lists revisions from the index: either all changes of one key, or the retained revision of every key. */
 import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import { anySlot } from "./hash.ts";
@@ -12,7 +12,10 @@ export interface PastChange {
   readonly version: Version | null;
 }
 
-/** At most `count` changes below the revision `before`, the newest first. Pin the compact revision to read their records. */
+/**
+ * Returns at most `count` changes of the key below the revision `before`, the newest first. To read their records, pin the
+ * compact revision, so that no compaction removes them.
+ */
 export function pastChanges(core: Core, key: Key, before: number, count: number): PastChange[] {
   const { index, revision, compactRevision } = core;
   const changes: PastChange[] = [];
@@ -30,8 +33,9 @@ export function pastChanges(core: Core, key: Key, before: number, count: number)
 }
 
 /**
- * Visits, in slices, the revision of each version that a compaction at `main` would keep from up to there. Nothing is pinned, so
- * it may leave out what another compaction removes meanwhile. Resolves with false if the store was closed before the end.
+ * For each key, visits the one revision at or below `main` that a compaction at `main` would keep. Runs in slices and pins
+ * nothing, so it may miss revisions that another compaction removes meanwhile. Resolves with false if the store was closed before
+ * the end.
  */
 export async function forEachRevisionAt(
   core: Core,

@@ -1,7 +1,7 @@
 /**
  * The revisions of one key, in generations as in etcd: a generation begins with the put that creates the key, and ends with the
  * tombstone that deletes it. A key has no `Generation` object if its only retained revision is a put, because the leaf of the
- * index contains all about that.
+ * index already describes that put.
  *
  * ```
  * put 2, put 3, delete 5, put 8      Generation{create 8, [8]} -> older Generation{create 2, [2, 3, 5], ended}
@@ -17,11 +17,11 @@ import { Version } from "./version.ts";
 export const SUB_MAX: number = Number.MAX_SAFE_INTEGER;
 
 /**
- * Arrays of at least `SPARE` revisions have room for the next multiple of `SPARE`: a copy for each revision would cost more than
- * the rest of a put. V8 alone would reserve at least 16 places, and most keys have few revisions.
+ * Arrays of revisions grow in steps of this many elements. Copying the array for each revision would cost more than the rest of a
+ * put. Leaving the growth to V8 would reserve at least 16 places, although most keys have few revisions.
  */
 const SPARE = 4;
-/** Longer arrays leave it to V8. */
+/** From this length on, V8 decides how an array grows. */
 const SPARING_MAX = 64;
 
 export class Generation {
@@ -37,7 +37,7 @@ export class Generation {
   ended: boolean;
   /** The previous generation, which has ended. */
   older: Generation | null;
-  /** The size of the records of the last `sized` revisions. The others are read when they are needed (`key-sizes.ts`). */
+  /** `bytes` is the total size of the records of the last `sized` revisions. `key-sizes.ts` reads the others when needed. */
   bytes = 0;
   sized = 0;
 
@@ -224,7 +224,7 @@ export function withRoom(numbers: number[]): number[] {
 
 const ZEROS: readonly (readonly number[])[] = [[], [0], [0, 0], [0, 0, 0], [0, 0, 0, 0]];
 
-/** A copy with room for `spare` more. V8 keeps the memory of elements that are removed one by one. */
+/** Returns a copy with room for `spare` more elements. It adds elements and pops them, because V8 then keeps their memory. */
 function extended(numbers: readonly number[], spare: number): number[] {
   const copy = numbers.concat(ZEROS[spare] as readonly number[]);
   for (let at = 0; at < spare; at++) copy.pop();

@@ -1,8 +1,8 @@
 /**
- * Tells the size of each key and of its history, in the order of keys. The index has most sizes. Those that it lacks are read
- * from the store, and then stay in the index.
+ * Reports the size of each key and of its history, in key order. The index has most sizes. Those that it lacks are read from the
+ * store, and then stay in the index.
  *
- * Nothing is pinned, so that no compaction waits for this. Each key counts as it is when the walk reaches it.
+ * The walk pins no revision, so no compaction waits for it. Each key counts as it is when the walk reaches it.
  */
 import { Bucket } from "../backend/buckets.ts";
 import { LARGE_VALUE_BYTES } from "../backend/values/summary.ts";
@@ -15,13 +15,13 @@ import { type Revision, toRevisionKey } from "./revision.ts";
 import type { TreeIndex } from "./tree-index.ts";
 import type { Leaf } from "./tree-node.ts";
 
-/** One or two milliseconds of work. */
+/** Keys in one slice: one or two milliseconds of work. */
 const SLICE_KEYS = 2_048;
-/** A key has one for each time that it was created since the last compaction. */
+/** Generations in one slice. A key has a generation for each time that it was created since the last compaction. */
 const SLICE_GENERATIONS = 16_384;
 /** Bytes of keys, or of records that are read, in one slice. */
 const SLICE_BYTES = 512 * 1024;
-/** Without value files, LevelDB has records of any size. This allows 16 of them in a slice. */
+/** The assumed size of a record if there are no value files, so that LevelDB has records of any size. A slice then reads 16. */
 const ANY_VALUE_BYTES = SLICE_BYTES / 16;
 
 export interface SizeQuery {
@@ -39,14 +39,16 @@ interface Unsized {
   readonly key: Key;
   readonly main: number;
   readonly sub: number;
-  /** Null if it is wanted as the newest record of its key. */
+  /**
+   * The generation whose total lacks this size. Null if the size is wanted for the key's newest record, which the leaf stores.
+   */
   readonly generation: Generation | null;
   readonly isTombstone: boolean;
 }
 
 /**
- * `pause` is awaited after each slice, and ends the walk if it rejects. It gets the key at which the walk continues, or null at
- * the end. Rejects with "unavailable" if the store is closed.
+ * Calls `query.visit` for each key, in slices. `pause` is awaited after each slice, and ends the walk if it rejects. It gets the
+ * key at which the walk continues, or null at the end. Rejects with "unavailable" if the store is closed.
  */
 export async function measureKeys(
   core: Core,
@@ -172,7 +174,7 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
   }
 }
 
-/** Adds the sizes of a slice of `records` to the index. False if there were none left. */
+/** Adds the sizes of a slice of `records` to the index. Returns false if no records were left. */
 async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<boolean> {
   const { values } = core.backend;
   const valueBytes = values.separates && values.isConverted ? LARGE_VALUE_BYTES : ANY_VALUE_BYTES;
@@ -194,13 +196,14 @@ async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<
   });
   let read = 0;
   for (const [record, size] of sizes) {
-    // A compaction removes a record before it drops the revision from the index. Any size but 0 will do until then.
+    // The record may be missing, because a compaction removes it before it drops the revision from the index. Until then, any
+    // size will do except 0, which means unknown.
     noteSize(core.index, record, size >= 0 ? size : (payloads[read++]?.length ?? 1));
   }
   return sizes.length > 0;
 }
 
-/** Does nothing if a write, a compaction or another walk has come first. */
+/** Stores a size in the index. Does nothing if a write, a compaction or another walk has changed the entry meanwhile. */
 function noteSize(index: TreeIndex, { key, main, sub, generation }: Unsized, bytes: number): void {
   if (generation === null) {
     index.sizeRead(key, main, sub, bytes);

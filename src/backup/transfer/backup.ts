@@ -16,7 +16,7 @@ import { type Source, type SourceOptions, openSource } from "./source.ts";
 import { Meter, checkedSnapshot, compressed } from "./streams.ts";
 import { type ExpectedHashes, verifySnapshot } from "./verify.ts";
 
-/** A pod that is stopped has thirty seconds. */
+/** Time limit for deleting an unverified snapshot. A pod that is being stopped has only thirty seconds left. */
 const DELETE_MS = 10_000;
 
 export interface BackupOptions {
@@ -36,7 +36,7 @@ export interface BackupOptions {
   readonly log: (line: string) => void;
 }
 
-/** If a previous attempt completed the backup but its result was lost, returns that result again. */
+/** Makes the backup. If a previous attempt completed the backup but its result was lost, returns that result again. */
 export async function runBackup(options: BackupOptions): Promise<BackupResult> {
   const { store, backup, signal, log } = options;
   const began = options.now();
@@ -77,8 +77,8 @@ export async function runBackup(options: BackupOptions): Promise<BackupResult> {
 }
 
 /**
- * Verifies a snapshot before its manifest exists. If that fails or is interrupted, it deletes the file, which nothing would name:
- * the next attempt stores another.
+ * Verifies a snapshot before its manifest exists. Deletes the snapshot if verification fails or is interrupted, because no
+ * manifest would ever refer to it: the next attempt stores a new snapshot.
  */
 export async function verifyUpload(
   store: ObjectStore,
@@ -97,13 +97,16 @@ export async function verifyUpload(
   }
 }
 
-/** A pod on a node that Kubernetes has given up may still run when its successor has completed the backup. */
+/**
+ * Deletes the snapshot unless its folder has a manifest. A manifest can exist if Kubernetes has given up on this pod's node, and
+ * a replacement pod has completed the backup while this pod was still running.
+ */
 async function deleteUnnamed(store: ObjectStore, key: string, signal: AbortSignal): Promise<void> {
   const manifest = normalize(manifestKey(dirname(key)));
   if ((await store.head(manifest, signal)) === null) await store.delete(key, signal);
 }
 
-/** Null if there is no manifest. Rejects with "SnapshotDamaged" if it is invalid. */
+/** Returns the folder's manifest, or null if there is none. Rejects with "SnapshotDamaged" if the manifest is invalid. */
 export async function readManifest(
   store: ObjectStore,
   folder: string,

@@ -31,7 +31,7 @@ export async function downloadSnapshot(
   return sizeBytes;
 }
 
-/** Reports a full volume as such. `path` is the file that is written. */
+/** Runs `write`, and converts an out-of-space error to "VolumeFull". `path` is the file that is written. */
 export async function explainFull<T>(path: string, write: () => Promise<T>): Promise<T> {
   try {
     return await write();

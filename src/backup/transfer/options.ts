@@ -69,7 +69,7 @@ export function wantedOf(
   return { archive, target: restoreTargetOf(options), clusterId: options["cluster-id"], ...io };
 }
 
-/** The same target as flags of `quorate snapshot`. */
+/** Returns the time or revision to restore, as flags of `quorate snapshot`. */
 export function targetFlags(options: FlagValues<typeof TARGET>): string[] {
   const names = (["to-time", "to-revision"] as const).filter((name) => options[name] !== null);
   return names.map((name) => `--${name}=${options[name]}`);
@@ -115,8 +115,9 @@ export function relayKeyOf(options: FlagValues<typeof RELAY_KEY>): Uint8Array {
 }
 
 /**
- * A Secret that was made from a file gives a Job's variables the file's newline and byte-order mark. The operator's check of the
- * store ignores those too. The variables themselves change, because Amazon's library reads them.
+ * Strips whitespace from the credentials in the environment. If a Secret was made from a file, a Job's variables contain that
+ * file's newline and byte-order mark. The operator ignores those too when it checks the store. The variables are changed in
+ * place, because Amazon's library reads them directly.
  */
 function trimCredentials(): void {
   for (const name of KEY_VARIABLES) {

@@ -11,9 +11,9 @@ export interface RestoredMember {
   readonly peerUrls: string;
   /** Added to the snapshot's revision, so that watchers of the previous cluster never see a revision go back. */
   readonly bumpRevision: number;
-  /** The cluster's recovery epoch, which has to match the fence in its boot files. */
+  /** The cluster's incarnation, which increases with each recovery. It has to match the one in the members' boot files. */
   readonly incarnation: number;
-  /** What the cluster is that the restored one follows from then on; absent: it follows none. */
+  /** The kind of cluster that the restored cluster will follow. Absent if it follows none. */
   readonly follow?: "etcd" | "quorate";
 }
 
@@ -23,7 +23,7 @@ export interface BuiltMember {
   readonly revision: number;
 }
 
-/** Length of the error output in messages. */
+/** How much of the end of the program's error output is quoted in a message. */
 const ERROR_CHARACTERS = 2_000;
 const EXIT_USAGE = 2;
 
@@ -36,7 +36,7 @@ export async function restoreMember(
   signal: AbortSignal,
   more: readonly string[] = [],
 ): Promise<BuiltMember> {
-  // What comes next from the followed cluster has the revisions of that one.
+  // A cluster that follows another gets no bump, because it must continue with the revisions of the followed cluster.
   const bump = member.bumpRevision > 0 && member.follow === undefined;
   const args = [
     "snapshot",
@@ -112,7 +112,7 @@ async function run(
   }
 }
 
-/** The first release had no archives. */
+/** Rejects if this `quorate` program cannot restore archives, as in the first release. */
 export async function checkRestoresArchives(
   quorate: readonly string[],
   signal: AbortSignal,

@@ -1,7 +1,7 @@
 /**
- * `transfer restore`: builds the data directory of the restored cluster's first member from a stored snapshot. `transfer
- * restore-copy` builds it from the data that a copied volume already has, which belong to a member of another cluster. Files
- * beside a data directory `D` on the mounted volume:
+ * `transfer restore` builds the data directory of the restored cluster's first member from a stored snapshot. `transfer
+ * restore-copy` builds it from a copied volume, which holds the data of a member of another cluster. A restore uses these files
+ * beside the data directory `D` on the mounted volume:
  *
  * ```
  * D                    data directory of the member
@@ -9,8 +9,9 @@
  * D.before-<nonce>     previous data, kept until a user deletes them
  * D.restored           marker: JSON with the nonce and the phase
  * ```
- * A restore may be killed at any moment and continues with the same nonce. The marker says "built" before `D` is touched and
- * "done" afterwards. In between are two renames; which of them happened shows in the files.
+ * The nonce identifies the restore. A restore may be killed at any moment, and continues when it runs again with the same nonce.
+ * The marker says "built" before `D` is touched and "done" afterwards. In between are two renames, and the files that exist show
+ * which of them have happened.
  */
 import { mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -35,23 +36,23 @@ export interface StoredSnapshot {
 
 /** A snapshot with the log after it. */
 export interface StoredLog {
-  /** Copies both to this folder. `checkSpace` is called with the size of the snapshot before. */
+  /** Copies the snapshot and the log to `folder`. First calls `checkSpace` with the size of the snapshot. */
   readonly fetch: (
     folder: string,
     checkSpace: (bytes: number) => Promise<void>,
   ) => Promise<{ readonly base: string; readonly log: string; readonly bytes: number }>;
-  /** For the program `quorate`, beside the log: the time or the revision to restore. */
+  /** Flags for `quorate`, in addition to `--log`: the time or the revision to restore. */
   readonly flags: readonly string[];
 }
 
 export interface RestoreOptions {
-  /** Null: the volume is a copy of a member's, and its data are the source. */
+  /** What to restore. Null if the volume is a copy of a member's volume, and the data on it are the source. */
   readonly snapshot: StoredSnapshot | StoredLog | null;
   readonly dataDir: string;
   readonly nonce: string;
   /** Whether existing data are moved aside. Otherwise the restore refuses a volume with data. */
   readonly inPlace: boolean;
-  /** Ends with the marker "built", so that the member can still start with its previous data. */
+  /** Stops once the marker says "built", so that the member can still start with its previous data. */
   readonly buildOnly?: boolean;
   /** Command line of the program `quorate`. */
   readonly quorate: readonly string[];
@@ -80,14 +81,15 @@ type Target = Pick<RestoreOptions, "dataDir" | "nonce" | "log">;
 
 export async function runRestore(options: RestoreOptions): Promise<RestoreResult> {
   const { dataDir, nonce, log } = options;
-  // The VolumeSnapshot still has them, and without their links the new data take no space twice. A followed cluster has them too.
+  // The previous data are deleted if the VolumeSnapshot or the followed cluster still has them. They may share files with the new
+  // data through hard links, and without those links no space is taken twice.
   const dropsPrevious = options.snapshot === null || options.member.follow !== undefined;
   let marker = await readMarker(dataDir);
   if (marker?.nonce !== nonce) {
     await rejectIfInUse(options);
     const result = await retryIfDamaged(() => build(options), log).catch(
       async (thrown: unknown) => {
-        // The member starts again, and needs the space.
+        // Frees the space, because the member will start again and needs it.
         await rm(workDirOf(options), { recursive: true, force: true }).catch(() => {});
         throw thrown;
       },
@@ -218,7 +220,8 @@ async function swap(options: Target, dropsPrevious: boolean): Promise<void> {
   const { dataDir, log } = options;
   const built = join(workDirOf(options), "data");
   const aside = asideOf(options);
-  // The work directory stays until the marker says "done". Without it, the old data would pass for the restored ones.
+  // The work directory stays until the marker says "done". If it is gone earlier, the next check would conclude that the swap has
+  // happened, and the old data would pass for the restored ones.
   if (!(await exists(dirname(built))))
     throw new TransferError("NotFound", `the restored data in ${built} was deleted`);
   if (!(await exists(built))) return;

@@ -1,6 +1,6 @@
 /**
- * The result of a transfer: one line of JSON in the container's termination message, from which the operator reads it. Nothing
- * else is known of a finished transfer.
+ * The result of a transfer: one line of JSON in the container's termination message. That message is all that the operator knows
+ * of a finished transfer.
  */
 import { StoreError, type StoreErrorKind } from "../store.ts";
 
@@ -75,12 +75,12 @@ export interface ExistsResult {
   readonly missing: readonly number[];
 }
 
-/** What `archive verify` has read. Without a failure, all of it was whole. */
+/** What `archive verify` has read. All of it was intact, or the result would be a failure. */
 export interface ArchiveVerifyResult {
   readonly kind: "archiveVerify";
   readonly segments: number;
   readonly bases: number;
-  /** Of the log. */
+  /** Size of the archived log. */
   readonly bytes: number;
   readonly gaps: readonly { readonly from: string; readonly to: string }[];
   readonly seconds: number;
@@ -134,7 +134,7 @@ function cut(text: string, bytesMax: number): string {
   return Buffer.byteLength(text) * 2 <= bytesMax ? text : `${text.slice(0, bytesMax / 6)}…`;
 }
 
-/** Null if the text is not a result: the transfer was killed or evicted, or ran out of memory. */
+/** Parses a termination message. Returns null if it is not a result: the transfer was killed, evicted, or out of memory. */
 export function decodeResult(text: string): TransferResult | null {
   try {
     const parsed: unknown = JSON.parse(text);
@@ -195,7 +195,10 @@ const PERMANENT: ReadonlySet<FailureReason> = new Set([
   "StoreConflict",
   "VolumeInUse",
 ]);
-/** Permanent for `restore` and `verify`, which have fetched the file twice; a retry would only keep a stopped cluster waiting. */
+/**
+ * Reasons that are permanent only for commands that read a backup. Those have already fetched a damaged file twice, and a retry
+ * would only keep a stopped cluster waiting.
+ */
 const PERMANENT_FOR_READERS: ReadonlySet<FailureReason> = new Set(["NotFound", "SnapshotDamaged"]);
 const READERS: ReadonlySet<string> = new Set(["restore", "restore-copy", "replace", "verify"]);
 
@@ -203,7 +206,7 @@ const EXIT_FAILURE = 1;
 /** Exit code of permanent failures. The failure policy of the Jobs does not retry after it. */
 export const EXIT_PERMANENT = 2;
 
-/** `command`: the argument after "transfer". */
+/** Returns the exit code for a result. `command` is the argument after "transfer". */
 export function exitCodeOf(result: TransferResult, command: string): number {
   if (result.kind !== "failure") return 0;
   const isPermanent =

@@ -21,9 +21,9 @@ export interface SourceOptions {
   readonly endpoints: readonly string[];
   /** Folder with `tls.crt`, `tls.key` and `ca.crt`; null: the cluster does not use TLS. */
   readonly tlsDir: string | null;
-  /** Names of which each member's certificate has one; empty: the host of its endpoint. */
+  /** Each member's certificate must have one of these names. If empty, it must name the host of the member's endpoint. */
   readonly serverNames: readonly string[];
-  /** JSON file with candidates for root's password. Null or missing: none is needed. */
+  /** JSON file with candidates for root's password. If null, or if the file is missing, no password is needed. */
   readonly passwordsFile: string | null;
   readonly policy: SourcePolicy;
   readonly signal: AbortSignal;
@@ -43,11 +43,11 @@ export interface Candidate {
 interface Reported extends Candidate {
   readonly clusterId: bigint;
   readonly isFrozen: boolean;
-  /** Of its database. */
+  /** Size of the member's database. */
   readonly sizeBytes: number;
 }
 
-/** The last log entry that a snapshot contains; 0 if the member does not tell it. */
+/** The last log entry that a snapshot contains. Both fields are 0 if the member does not report them. */
 export interface SnapshotPosition {
   readonly index: number;
   readonly term: number;
@@ -59,7 +59,7 @@ export interface Source {
   readonly authEnabled: boolean;
   /** The snapshot contains at least this revision. */
   readonly revision: number;
-  /** Begins the snapshot. */
+  /** Starts reading the snapshot, and returns its position in the log. */
   position(): Promise<SnapshotPosition>;
   /** The snapshot as a stream. */
   readonly bytes: AsyncGenerator<Uint8Array, void, undefined>;
@@ -71,7 +71,10 @@ const STATUS_MS = 3_000;
 const CATCH_UP_MS = 5_000;
 const RETRY_MS = 250;
 const IDLE_MS = 60_000;
-/** A member reads its whole database before it sends the first piece. For each so many bytes it gets `IDLE_MS` more. */
+/**
+ * A member reads its whole database before it sends the first piece. So the wait for that piece is extended by `IDLE_MS` for
+ * every `BYTES_PER_IDLE` bytes of the database.
+ */
 const BYTES_PER_IDLE = 128 * 1024 * 1024;
 
 /**
@@ -146,7 +149,10 @@ function readPasswords(path: string | null): readonly string[] {
   return parsePasswords(readUserText(path));
 }
 
-/** Fails if the snapshot stops arriving. The client itself notices a member that hangs, but not one whose disk does. */
+/**
+ * Yields the pieces of a member's snapshot, and fails if they stop arriving. The client by itself notices a member that hangs,
+ * but not a member whose disk hangs.
+ */
 export async function* snapshotPieces(
   client: Client,
   { endpoint, sizeBytes }: Pick<Reported, "endpoint" | "sizeBytes">,
@@ -252,7 +258,7 @@ function describe({ name, revision, isFrozen, isCorrupt, isLearner, isLeader }: 
   return `${member} (${isLearner ? "learner" : isLeader ? "leader" : "follower"})`;
 }
 
-/** The member to read from; null if none is suitable yet. Pure. */
+/** Returns the member to read from, or null if none is suitable yet. The member must have reached revision `floor`. Pure. */
 export function chooseMember<T extends Candidate>(
   candidates: readonly T[],
   floor: number,
@@ -311,7 +317,7 @@ function candidateOf(
   };
 }
 
-/** A failure of a member or of the way to it. */
+/** Converts a failure of a member, or of the connection to it, to a `TransferError`. */
 export function toTransferError(thrown: unknown): TransferError {
   if (thrown instanceof TransferError) return thrown;
   const text = thrown instanceof Error ? thrown.message : String(thrown);

@@ -1,11 +1,11 @@
 /** Checks that the member's volume has the free space that a restore needs. */
 
-/** For each byte of the snapshot: the file, the new store, and what LevelDB rewrites meanwhile. */
+/** Space needed per byte of the snapshot: for the file, the new store, and what LevelDB rewrites meanwhile. */
 const SPACE_FACTOR = 2.5;
 /** For the first segments of the WAL. */
 const SPACE_EXTRA_BYTES = 256 * 1024 * 1024;
 
-/** Null if the space is enough. */
+/** Returns a message that says how much space the restore needs, or null if there is enough. */
 export function spaceShortage(freeBytes: number, snapshotBytes: number): string | null {
   const needed = snapshotBytes * SPACE_FACTOR + SPACE_EXTRA_BYTES;
   return freeBytes >= needed

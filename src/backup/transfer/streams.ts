@@ -6,7 +6,10 @@ import { TransferError } from "./result.ts";
 
 type Bytes = AsyncIterable<Uint8Array>;
 
-/** Two thirds of the best compression in a third of the time. Meanwhile the member has to keep an old view of its store. */
+/**
+ * This level gives two thirds of the best compression in a third of the time. Speed matters, because the member has to keep an
+ * old view of its store until the backup ends.
+ */
 const GZIP_LEVEL = 3;
 const CHUNK_BYTES = 256 * 1024;
 export const DIGEST_BYTES = 32;
@@ -27,7 +30,7 @@ export class Meter {
     }
   }
 
-  /** Lowercase hexadecimal. May be called once, at the end. */
+  /** Returns the hash in lowercase hexadecimal. May be called only once, after the last bytes. */
   sha256(): string {
     return this.#hash.digest("hex");
   }

@@ -1,8 +1,9 @@
 /**
- * Flow control for requests: how much the client of one connection may send. While there is enough memory, windows are
- * returned as data arrive, and no request waits. When memory is short, streams get small windows: small requests still arrive
- * at once, and a large message gets the rest of its window when it is its turn (`intake.ts`). So the client waits instead of
- * getting an error.
+ * Flow control for requests: decides how much the client of one connection may send, which HTTP/2 calls its window.
+ *
+ * While there is enough memory, the server returns window as data arrive, and no request waits. When memory is short, streams get
+ * small windows. Small requests still arrive at once. A large message waits for its turn (`intake.ts`), and is then "admitted":
+ * it gets enough window for all of its bytes. So the client waits instead of getting an error.
  */
 import type { NumberMap } from "../../base/number-map.ts";
 import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
@@ -19,13 +20,13 @@ import type { Stream } from "../stream.ts";
 
 /** Bytes received between two checks of the memory in use. */
 const CHECK_BYTES = 262_144;
-/** So many bytes are worth a sign of progress. An idle peer sends fewer in a second, and the sign would wake it. */
+/** Bytes that must have arrived before `sweep` signals progress. An idle peer sends fewer in a second, and so is not woken. */
 const PROGRESS_BYTES = 4_096;
-/** If a connection's unfinished messages and headers need more, its windows become small. */
+/** If a connection's unfinished messages and headers need more memory than this, its windows become small. */
 const MEMORY_BYTES = 8 * 1024 * 1024;
 /** After this time a connection may send its next large message even if other clients use all the memory. */
 const WAIT_MS_MAX = 1_000;
-/** A message stops counting as being sent when nothing of it has arrived for this time. */
+/** An admitted message counts as stalled when none of its bytes have arrived for this time. */
 const STALL_MS = 1_000;
 
 /** A message for which the client has got the whole window. */
@@ -51,7 +52,7 @@ export class ConnectionIntake {
   #initialBytes: number = STREAM_WINDOW_BYTES;
   /** SETTINGS that the client has not acknowledged. Until it has, it may use the old window. */
   #unacknowledged = 1;
-  /** Streams whose message needs more window than they have, in order, with the time since when. */
+  /** Streams whose message needs more window than they have, in order, each with the time at which it began to wait. */
   readonly #waiting: Map<Stream, number> = new Map();
   readonly #admitted: Map<Stream, AdmittedMessage> = new Map();
   #admittedBytes = 0;
@@ -130,14 +131,15 @@ export class ConnectionIntake {
     if (this.#waiting.delete(stream) && this.#waiting.size === 0) this.#engine.intake.leave(this);
   }
 
-  /** Gives the first waiting message its window, if it fits into `roomBytes`. */
+  /** Admits the first waiting message if it fits into `roomBytes`. Returns whether it did. */
   admitNext(roomBytes: number): boolean {
     const [next] = this.#waiting;
     if (next === undefined) return false;
     const [stream, sinceMs] = next;
     const nowMs = this.#engine.clock.now();
     const missing = stream.consumer?.missingBytes ?? 0;
-    // Each connection may always send one, so that clients that do not finish theirs do not stop the others.
+    // A connection with no large message under way may send one of any size, after `WAIT_MS_MAX` even if there is no room. So
+    // clients that never finish their messages cannot block the others.
     const fits =
       this.#admittedBytes === 0
         ? roomBytes > 0 || nowMs - Math.max(sinceMs, this.#admittedAtMs) >= WAIT_MS_MAX
@@ -161,10 +163,11 @@ export class ConnectionIntake {
   }
 
   /**
-   * Called about once a second. While others wait, a message that does not arrive loses its place, and later its call fails.
+   * Called about once a second. While other messages wait, an admitted message that stalls no longer counts against the limits.
+   * If it is still incomplete after `keepaliveTimeoutMs`, its call fails.
    */
   sweep(nowMs: number, heldBytes: number): void {
-    // On a thin link the client's probes wait behind its message. This tells it that bytes still arrive.
+    // On a slow link, the client's probes wait behind its own message. The WINDOW_UPDATE tells it that bytes still arrive.
     if (heldBytes > 0 && this.#receivedBytes >= PROGRESS_BYTES) this.#returnWindow();
     if (this.#initialBytes === STREAM_WINDOW_BYTES) return;
     if (this.#waiting.size === 0) {
@@ -184,7 +187,7 @@ export class ConnectionIntake {
         stream.consumer?.onOverdue();
       }
     }
-    // Lets connections send that have waited for `WAIT_MS_MAX`, even if nothing else happens.
+    // Even if nothing else happens, connections that have waited for `WAIT_MS_MAX` must get their turn.
     this.#engine.wake();
   }
 

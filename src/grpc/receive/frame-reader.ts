@@ -37,7 +37,7 @@ export class FrameReader {
     return this.#carried;
   }
 
-  /** Throws a ConnectionError for a frame that is too long, and what the sink throws. */
+  /** Passes the chunk's frames to the sink. Throws a ConnectionError for a frame that is too long, and what the sink throws. */
   read(chunk: Buffer): void {
     let at = this.#carried > 0 ? this.#finishCarried(chunk) : 0;
     const available = chunk.length;

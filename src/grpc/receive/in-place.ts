@@ -11,12 +11,12 @@ import { PlainSocket } from "../plain-socket.ts";
 /** Size of one read from the kernel. */
 const READ_BYTES = 64 * 1024;
 /**
- * Once large requests were read for so long, their connections wait for the next turn. Otherwise up to 2 MiB of each connection
- * would be one pause.
+ * After large requests were read for this long in one event-loop turn, their connections wait for the next turn. Otherwise a
+ * single turn could read up to 2 MiB from each connection, and pause everything else.
  */
 const SLICE_MS = 4;
 const shared: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
-/** When the first full read of this turn began; 0 if there was none. */
+/** When the first read of this turn that filled the buffer happened; 0 if there was none. */
 let fullSinceMs = 0;
 
 function noteFullRead(): void {
@@ -59,7 +59,8 @@ export function readInPlace(
         if (isFull) noteFullRead();
         onBytes((buffer as Buffer).subarray(0, size));
         if (!isFull || performance.now() - fullSinceMs < SLICE_MS) return true;
-        // If it was paused meanwhile, reading on would keep a network thread full, and its other sockets paused.
+        // Resume in the next turn, unless the socket was paused meanwhile. A network thread pauses all its sockets when it is
+        // full. Reading on would keep the thread full, and its other sockets paused.
         setImmediate(() => own.isPaused() || own.resume());
         return false; // Stops reading.
       },

@@ -1,7 +1,7 @@
 /** Decides which connection may send its next large message while memory is short. */
 import { LARGE_MESSAGES_BYTES } from "../limits.ts";
 
-/** If the unfinished messages and headers of all connections need this share of their limit, windows become small. */
+/** Memory is short once the unfinished messages and headers of all connections use this share of `heldBytesMax`. */
 const SHORT_SHARE = 1 / 4;
 
 /** The part of `Engine` that is used here. */
@@ -53,8 +53,8 @@ export class Intake {
   }
 
   /**
-   * Makes the windows of all connections small: many clients that each send a little need as much memory as one that sends
-   * much.
+   * Makes the flow-control windows of all connections small, not only those of heavy senders. Many clients that each send a
+   * little need as much memory as one that sends much.
    */
   shrinkWindows(): void {
     for (const connection of this.#connections) connection.shrinkWindows();
@@ -90,7 +90,7 @@ export class Intake {
       for (const connection of this.#waiting) {
         if (!connection.admitNext(this.roomBytes)) continue;
         moved = true;
-        // Moves behind the connections whose message was too large for now.
+        // The connection moves to the back, behind those whose message was too large for now.
         this.#waiting.delete(connection);
         if (connection.isWaiting) this.#waiting.add(connection);
       }

@@ -1,7 +1,8 @@
 /**
  * Reads gRPC messages (compression flag, 1 byte; length, 4 bytes big-endian; body) from the DATA of a stream. A message within
- * one frame is passed on without a copy. One that is split over frames is copied into a buffer that grows with the bytes that
- * have arrived, not with the length that the client claims, or into a spare buffer of an earlier message.
+ * one frame is passed on without a copy. A message that is split over frames is copied into a buffer. That is either a spare
+ * buffer from an earlier message, or a new one that grows with the bytes that have arrived, not with the length that the client
+ * claims.
  */
 import { MESSAGE_PREFIX_BYTES, readUint32 } from "../frame.ts";
 
@@ -10,7 +11,7 @@ const GATHER_BYTES_MIN = 4_096;
 const SPARE_BYTES_MIN = 2 * GATHER_BYTES_MIN;
 const SPARE_BYTES_MAX = 512 * 1024;
 
-/** One spare buffer of each size, by its binary logarithm. The links between members need one in every turn. */
+/** One spare buffer of each size, indexed by the size's binary logarithm. The links between members need one in every turn. */
 const spares: (Buffer | null)[] = [];
 
 /** Drops the spare buffers, to give memory back while the process is idle. */
@@ -18,7 +19,7 @@ export function dropGatherBuffers(): void {
   spares.length = 0;
 }
 
-/** A spare buffer for `bytes`, at most twice as large; null if there is none. */
+/** Takes a spare buffer for `bytes`, at most twice as large. Returns null if there is none. */
 function takeSpare(bytes: number): Buffer | null {
   if (bytes > SPARE_BYTES_MAX) return null;
   const place = 32 - Math.clz32(Math.max(bytes, SPARE_BYTES_MIN) - 1);
@@ -157,7 +158,10 @@ export class MessageReader {
   }
 }
 
-/** At least twice the old size, so that copying stays cheap, and a power of two if the buffer can become a spare. */
+/**
+ * Returns the new size of a growing buffer. The size doubles, so that copying stays cheap, and is a power of two if the buffer
+ * can become a spare.
+ */
 function sizeFor(needed: number, total: number, held: number): number {
   const least = Math.max(needed, Math.min(total, Math.max(held * 2, GATHER_BYTES_MIN)));
   if (total <= GATHER_BYTES_MIN || least > SPARE_BYTES_MAX) return least;

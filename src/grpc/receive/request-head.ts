@@ -11,7 +11,7 @@ export interface RequestHead {
   readonly names: readonly string[];
   /** The value of grpc-timeout is that of the first request. Later requests may have another one. */
   readonly values: readonly string[];
-  /** The bits of all names. Every call looks for optional headers, and this rules out most of them without a search. */
+  /** A bit mask with `bitOf` each name. Every call looks for optional headers, and the mask rules out most without a search. */
   readonly nameBits: number;
   /** Index of grpc-timeout; -1 if it is absent. */
   readonly timeoutAt: number;
@@ -105,7 +105,7 @@ export function buildHead(
   };
 }
 
-/** Whether the headers are those of a gRPC call. They may be cut at the limit. */
+/** Whether the headers are those of a gRPC call. The list may be incomplete, because it is cut at the size limit. */
 export function isGrpcList(
   names: readonly string[],
   values: readonly string[],
@@ -132,7 +132,7 @@ function toLength(text: string | undefined): number | null {
   return text !== undefined && DIGITS.test(text) ? Number(text) : null;
 }
 
-/** What violates sections 8.2 and 8.3; null if nothing does. */
+/** Returns how the headers violate sections 8.2 and 8.3, or null if they do not. */
 function findFault(names: readonly string[], values: readonly string[]): string | null {
   let regular = false;
   const seen = new Set<string>();
@@ -178,7 +178,7 @@ export function hasFaultyTrailers(
   return false;
 }
 
-/** The errors have the texts of grpc-go. */
+/** Returns the error with which a gRPC call ends at once, or null. The errors have the texts of grpc-go. */
 function findCallError(
   router: Router,
   method: Method | null,

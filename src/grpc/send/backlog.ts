@@ -2,13 +2,13 @@
 import { BACKPRESSURE_BYTES } from "../limits.ts";
 
 /**
- * Each connection has one for unary replies and one for streams, so that a stream that the client does not read delays no
+ * Each connection has one backlog for unary replies and one for streams, so that a stream that the client does not read delays no
  * reply.
  */
 export class Backlog {
   /** Queued, and not yet given to the socket. */
   bytes = 0;
-  /** What the replies that services are reading now will probably add. Without it, all of them could begin at once. */
+  /** Estimated size of the replies that services are still reading. If it did not count, all those reads could begin at once. */
   expectedBytes = 0;
   readonly #waiting = new Set<() => void>();
   readonly #bytesMax: number;
@@ -27,7 +27,7 @@ export class Backlog {
     return this.#waiting.size > 0 && bytes <= this.#bytesMax / 2;
   }
 
-  /** Calls back once, from `resumeWaiting`. Callbacks run in the order in which they were added. */
+  /** Registers a callback that `resumeWaiting` calls once. Callbacks run in the order in which they were added. */
   onDrained(callback: () => void): void {
     this.#waiting.add(callback);
   }
@@ -36,7 +36,7 @@ export class Backlog {
     this.#waiting.delete(callback);
   }
 
-  /** Calls back until the limit is reached again. Call this with no service on the stack. */
+  /** If the backlog has drained, runs the waiting callbacks until it is full again. Call this with no service on the stack. */
   resumeWaiting(): void {
     if (!this.hasDrained) return;
     for (const callback of this.#waiting) {

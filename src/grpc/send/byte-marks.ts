@@ -2,12 +2,12 @@
 export class ByteMarks {
   readonly #marks: { readonly at: number; readonly callback: () => void }[] = [];
 
-  /** `at` must not be lower than in the call before. */
+  /** Adds a callback for the position `at`, which must not be lower than in the previous call. */
   add(at: number, callback: () => void): void {
     this.#marks.push({ at, callback });
   }
 
-  /** Calls back what waits for the first `bytes` bytes. */
+  /** Runs and removes the callbacks for all positions up to `bytes`. */
   reach(bytes: number): void {
     const marks = this.#marks;
     for (let next = marks[0]; next !== undefined && next.at <= bytes; next = marks[0]) {

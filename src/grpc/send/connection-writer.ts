@@ -1,4 +1,7 @@
-/** The sending side of one connection. Output leaves at the end of the turn, or waits for flow control or the socket. */
+/**
+ * The sending side of one connection. Output is written at the end of the event-loop turn, unless it has to wait for flow control
+ * or the socket.
+ */
 import type { PingPolicy } from "../abuse.ts";
 import { Backlog } from "./backlog.ts";
 import { ByteMarks } from "./byte-marks.ts";
@@ -25,20 +28,20 @@ export interface ConnectionWriterOwner {
 /** Bytes that one of several waiting streams may write before the next one. */
 const QUANTUM_BYTES = 65_536;
 /**
- * Bytes for which one large reply goes ahead of the other large ones. A client can use a reply only when it has all of it, so it
- * then decodes one while the next is sent, instead of getting all at the end.
+ * Large replies take turns: one has the "lead" and sends this many bytes while the other large ones wait. A client can use a
+ * reply only when it has all of it. This way it decodes one reply while the next is sent, instead of getting all at the end.
  */
 const LEAD_BYTES = 2_097_152;
-/** Limits the lead on a slow link, since a service may give up a reply that makes no progress. */
+/** A lead also ends after this time. On a slow link, a service might otherwise give up a waiting reply for lack of progress. */
 const LEAD_MS = 100;
 /** Bytes that one connection may send in a turn. */
 const TURN_BYTES = 1_835_008;
 /**
- * Bytes that its waiting streams may send in a turn. Large replies are read and encoded while they are sent, and a write needs
- * several turns, each of which waits for this work.
+ * Bytes that a connection's waiting streams may send in one turn. This keeps turns short. Large replies are read and encoded
+ * while they are sent, and that work delays each of the several turns that a client's write needs.
  */
 const PUMP_BYTES = 262_144;
-/** More output leaves before the end of the turn. Each write wakes the client, so what `pump` sends should fit into one. */
+/** Output beyond this size is written before the turn ends. Each write wakes the client, so one `pump` should fit into one. */
 const PUSH_BYTES = 393_216;
 /** The payload of the PINGs by which grpc-go sizes its windows (`bdpPing` in its bdp_estimator.go). */
 const WINDOW_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
@@ -60,22 +63,24 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   readonly #pings: PingPolicy;
   /** Streams that wait for the connection's window or the socket. One that has used up its own window is added by `onWidened`. */
   readonly #blocked: Set<Stream> = new Set();
-  /** The stream whose large reply goes ahead, or 0, and what it has sent since it took the lead. */
+  /** The id of the stream whose large reply has the lead, or 0, and what it has sent since it took the lead. */
   #leadId = 0;
   #leadBytes = 0;
   #leadUntilMs = 0;
   #dirty = false;
   /** Whether a `WINDOW_PING` is not answered yet. */
   #owesPong = false;
-  /** `onDelayPassed` will be called. */
+  /** Whether a call of `onDelayPassed` is scheduled. */
   #waits = false;
-  /** `onTurnEnd` will be called. */
+  /** Whether a call of `onTurnEnd` is scheduled. */
   #settles = false;
-  /** Bytes given to the socket in all. `#takenBytes` of them had left it at `#takenAtMs`, when that number last changed. */
+  /**
+   * Total bytes given to the socket. `#takenBytes` of them had left the socket at `#takenAtMs`, the time of the last progress.
+   */
   #pushedBytes = 0;
   #takenBytes = 0;
   #takenAtMs: number;
-  /** Callbacks of `onSent`, at values of `#pushedBytes`. */
+  /** Callbacks of `onSent`. Each waits until the socket has sent everything up to a value of `#pushedBytes`. */
   readonly #unsent = new ByteMarks();
   /** Bytes given to the socket in this turn, or since `#turnMs`. */
   #turnBytes = 0;
@@ -115,9 +120,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   /**
-   * Answers a PING, whose payload begins at `from`. grpc-go measures the link with a PING after each reply, unless one is still
-   * open, and each costs both sides about as much as a call. The result can only widen its windows, so such a PING stays open
-   * for a while, unless a stream waits.
+   * Answers a PING, whose payload begins at `from`. The answer to a `WINDOW_PING` is delayed, unless a stream waits for window.
+   *
+   * grpc-go sends such a PING after each reply, unless one is still unanswered, and each costs both sides about as much as a
+   * call. The delay is harmless, because the result can only widen the client's windows.
    */
   answerPing(bytes: Buffer, from: number): void {
     if (this.#owesPong || WINDOW_PING.compare(bytes, from, from + 8) !== 0) {

@@ -76,7 +76,7 @@ export function writePing(
   output.bytes.set(payload.subarray(from, from + 8), at + FRAME_HEADER_BYTES);
 }
 
-/** `text` explains the code for debugging the client. ASCII. */
+/** Writes a GOAWAY. `text` is ASCII, and explains the code to people who debug the client. */
 export function writeGoaway(
   output: OutputBuffer,
   lastStreamId: number,

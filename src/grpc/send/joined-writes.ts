@@ -5,7 +5,7 @@
 import type { Writable } from "node:stream";
 import { giveBuffer, takeBuffer } from "../../base/buffer-pool.ts";
 
-/** malloc reuses smaller allocations itself (`MALLOC` in node/main.ts). */
+/** Smaller writes are not joined, because malloc reuses small allocations itself (`MALLOC` in node/main.ts). */
 const JOINED_BYTES_MIN = 32 * 1024;
 
 export function joinLargeWrites(socket: Writable): void {

@@ -1,6 +1,6 @@
 /**
- * What a connection sends at the end of the turn. Frames are written into pooled segments, so that all replies of a turn are
- * one write and need no buffers of their own. Large parts are linked in between instead of being copied.
+ * Collects what a connection sends at the end of the event-loop turn. Frames are written into pooled buffers, called segments. So
+ * all replies of a turn take one write and need no buffers of their own. Large parts are inserted by reference, not copied.
  */
 import type { ServerSocket } from "../peer.ts";
 import { PlainSocket } from "../plain-socket.ts";

@@ -20,7 +20,7 @@ export const TRAILERS_OK_FRAME: Buffer = toFrame(
   Flag.endHeaders | Flag.endStream,
 );
 
-/** Like `HEADERS_BLOCK`, with one more. */
+/** Returns a block like `HEADERS_BLOCK`, with one more header. */
 export function headersBlockWith(name: string, value: string): Buffer {
   return encodeFields([...HEADERS, [name, value]]);
 }
@@ -45,5 +45,5 @@ export function statusBlock(status: Status, text: string, trailersOnly: boolean)
   return encodeFields(fields);
 }
 
-/** Characters. Each can become nine bytes, and the block must fit into 16 KiB, the smallest legal frame size. */
+/** In characters. Each can become nine bytes, and the block must fit into 16 KiB, the smallest legal frame size. */
 const STATUS_TEXT_MAX = 1_024;

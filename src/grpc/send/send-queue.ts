@@ -2,16 +2,17 @@
 import { MESSAGE_PREFIX_BYTES, writeUint32 } from "../frame.ts";
 
 /**
- * Large enough for malloc to return it to the system (`MALLOC` in node/main.ts), so that slow clients do not fragment the heap.
+ * A chunk of this size is large enough for malloc to return it to the system (`MALLOC` in node/main.ts). So slow clients do not
+ * fragment the heap.
  */
 const CHUNK_BYTES_MAX = 65_536;
-/** Sent parts that stay in the list before it is cut. */
+/** Parts that were sent are removed from the list once there are this many. */
 const SENT_PARTS_MAX = 64;
 const NONE: Buffer = Buffer.alloc(0);
 
 /**
- * Messages are copied into shared chunks: a buffer for each would cost several times the bytes of a watch event. Parts that
- * must not change are kept without a copy.
+ * Messages are copied into shared chunks, because a buffer for each would cost several times the bytes of a watch event. Parts
+ * that the caller promises not to change are kept without a copy.
  */
 export class SendQueue {
   bytes = 0;

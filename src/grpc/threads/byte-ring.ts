@@ -4,22 +4,23 @@
  */
 import { untilChanged } from "../../base/until-changed.ts";
 
-/** Slots of the control block, an `Int32Array`. Both positions count bytes since the start, and wrap after 2^32. */
+/** Slots of the control block, an `Int32Array`. The positions `WRITTEN` and `READ` count bytes, and wrap after 2^32. */
 const WRITTEN = 0;
 const READ = 1;
 /**
- * 1 while the receiver waits for records, or the sender for room. A thread sets its flag, checks the other's position again, and
- * then sleeps on the flag. If it slept on the position, a wake-up that came too early could clear the flag and be lost.
+ * Flags that are 1 while the receiver waits for records, or the sender for room. A thread sets its flag, checks the other
+ * thread's position again, and then sleeps on the flag. If it slept on the position instead, an early wake-up could clear the
+ * flag and be lost.
  */
 const RECEIVER_SLEEPS = 2;
 const SENDER_SLEEPS = 3;
 const CONTROL_BYTES = 16;
 const RING_BYTES = 1_048_576;
-/** The size of the payload, the connection and the kind. */
+/** A record's header has three int32s: the size of the payload, the connection, and the kind. */
 const HEADER_BYTES = 12;
 /** Larger payloads cross the ring in parts. */
 export const PAYLOAD_BYTES_MAX = 65_536;
-/** The kind of a part that the next one continues. */
+/** The kind of every part of a split record except the last. */
 const CONTINUED = -1;
 /** Bytes that the receiver takes out of the ring at a time: at least one record. */
 const BATCH_BYTES = 131_072;
@@ -91,7 +92,7 @@ export class RingSender {
     wake(this.#control, RECEIVER_SLEEPS);
   }
 
-  /** Whether the receiver has taken all that was sent when `sentBytes` was `mark`. */
+  /** Whether the receiver has taken everything up to `mark`, which is an earlier value of `sentBytes`. */
   hasDelivered(mark: number): boolean {
     const underWay = (this.sentBytes - Atomics.load(this.#control, READ)) >>> 0;
     return this.sentBytes - underWay >= mark;

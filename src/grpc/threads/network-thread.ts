@@ -23,11 +23,14 @@ import {
   type Rejection,
 } from "./protocol.ts";
 
-/** The event loop learns of taken bytes in steps of this size. */
+/** The thread tells the event loop how much a client has taken once that has grown by this many bytes. */
 const REPORT_BYTES = 65_536;
-/** With so much waiting for the event loop, the thread reads nothing more. */
+/** Once this many bytes wait for the event loop, the thread stops reading from all its sockets. */
 const WAITING_BYTES_MAX = 4_194_304;
-/** A connection is not read while its last two steps of this size wait for the event loop, and others behind them. */
+/**
+ * A connection is read in steps of this size. It is paused while its last two steps still wait for the event loop, so that it
+ * does not delay the connections whose data come behind them.
+ */
 const STEP_BYTES = 131_072;
 
 /** Given to a thread when it starts. */
@@ -35,7 +38,7 @@ export interface ThreadData {
   readonly networkThread: {
     readonly toThread: SharedArrayBuffer;
     readonly toLoop: SharedArrayBuffer;
-    /** One int32 that all threads share: their open sockets. */
+    /** One int32 that all threads share: the number of their open sockets. */
     readonly sockets: SharedArrayBuffer;
     readonly limits: Limits;
   };
@@ -44,7 +47,7 @@ export interface ThreadData {
 /** One connection, as its thread sees it. */
 interface Carried {
   readonly socket: Socket;
-  /** Bytes that the socket got in all, and how many of them the event loop knows to be taken. */
+  /** Total bytes given to the socket, and how many of them were reported to the event loop as taken by the client. */
   givenBytes: number;
   reportedBytes: number;
   /** Called after each write. */
@@ -54,7 +57,7 @@ interface Carried {
   /** Bytes read in the current step, and the ring's `sentBytes` when the step before ended. */
   stepBytes: number;
   stepMark: number;
-  /** The event loop has not taken the step before the last one yet. */
+  /** The socket is paused, because the event loop has not taken its last two steps yet. */
   isAhead: boolean;
 }
 
@@ -302,7 +305,8 @@ class NetworkThread {
   }
 
   #write({ socket, onWritten }: Carried, payload: Buffer): void {
-    // What a slow client takes later must not keep the memory of the whole batch, except for the first time.
+    // `payload` is a view of the ring's batch. The first write that has to wait keeps that batch in memory. Later writes are
+    // copied, so that a slow client does not keep a whole batch for each of them.
     if (socket.writableLength > 0) socket.write(Buffer.from(payload), onWritten);
     else {
       socket.write(payload, onWritten);

@@ -26,7 +26,7 @@ export interface NetworkThreadsOptions {
   readonly count: number;
   /** `connectionsMax` counts the sockets of all threads together. */
   readonly limits: Limits;
-  /** The threads have one socket more, or so many fewer. */
+  /** `onAccepted` is called for each socket that a thread has accepted, and `onReleased` with the number that have closed. */
   readonly onAccepted: () => void;
   readonly onReleased: (count: number) => void;
   /** A connection was refused, because there were `connectionsMax`. */
@@ -49,7 +49,7 @@ export class NetworkThreads {
     );
   }
 
-  /** Listens on one more address, with the results of `listenShared`. */
+  /** Listens on one more address. Resolves with the port, or with null if the system does not allow it: see `listenShared`. */
   async listen(wanted: TcpAddress, listener: ThreadListener): Promise<number | null> {
     this.#listeners.push(listener);
     const number = this.#listeners.length - 1;
@@ -88,9 +88,9 @@ class NetworkThread {
   readonly #listeners: readonly ThreadListener[];
   readonly #options: NetworkThreadsOptions;
   readonly #sockets: Map<number, ThreadSocket> = new Map();
-  /** Takes the answers to orders, in their order. */
+  /** Callbacks that wait for the thread's answers to orders, oldest first. */
   readonly #answers: ((answer: Answer) => void)[] = [];
-  /** Sockets that the thread has, with those whose protocol is not known yet. */
+  /** Number of the thread's open sockets, including those whose protocol is not known yet. */
   #open = 0;
   #publishes = false;
   #stopped = false;
@@ -158,7 +158,7 @@ class NetworkThread {
   }
 
   #onRecord(kind: number, connection: number, payload: Buffer): void {
-    // The buffers in a deserialized certificate are views of what it was read from, and `payload` is borrowed.
+    // Copy `payload` first. It is only borrowed, and the buffers in a deserialized certificate would be views of it.
     if (kind === Kind.open) this.#begin(connection, deserialize(Buffer.from(payload)) as Opening);
     else if (kind === Kind.accepted) {
       this.#open++;

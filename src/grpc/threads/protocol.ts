@@ -19,7 +19,7 @@ export const Kind = {
   failed: 7,
   /** From the thread: there were too many connections, so one was refused. */
   refused: 8,
-  /** From the thread: it has one socket more or less, with those whose protocol is not known yet. */
+  /** From the thread: it has accepted or released one socket. This includes sockets whose protocol is not known yet. */
   accepted: 9,
   released: 10,
   /** To the thread: close its half of the connection once everything before was sent. From the thread: that has happened. */
@@ -70,7 +70,7 @@ export type Order =
 /** An error's text and code, or null if the thread did as ordered. */
 export type Answer = { readonly message: string; readonly code: string } | null;
 
-/** A record has 32 bits for the number of its connection, so the numbers begin again, and skip those that are still open. */
+/** Returns the number for a new connection. A record has 32 bits for it, so numbers wrap around, and skip those in use. */
 export function nextConnection(last: number, open: ReadonlyMap<number, unknown>): number {
   let next = last;
   do next = (next % 0x7fff_ffff) + 1;

@@ -19,7 +19,7 @@ export class ThreadSocket extends Duplex {
   readonly #toThread: RingSender;
   readonly #publish: () => void;
   #onBytes: ((chunk: Buffer) => void) | null = null;
-  /** Written, and not yet taken by the client as far as the thread has told. */
+  /** Bytes that were written, and that the thread has not yet reported as taken by the client. */
   #untakenBytes = 0;
   /** Ends the write that waits until the client has taken enough. */
   #onTaken: Done | null = null;
@@ -80,8 +80,8 @@ export class ThreadSocket extends Duplex {
   }
 
   /**
-   * The client sends no more. This ends the connection, as without threads: in the next turn, so that a request that came
-   * together with it is answered first.
+   * Called when the client sends no more. As without threads, this ends the connection. It does so in the next turn, so that a
+   * request that arrived just before is answered first.
    */
   onHalfClosed(): void {
     setImmediate(() => this.push(null));
@@ -111,7 +111,7 @@ export class ThreadSocket extends Duplex {
     return this;
   }
 
-  /** The thread has turned this on for all sockets. */
+  /** Does nothing, because the thread has already turned on `noDelay` for all sockets. */
   setNoDelay(): this {
     return this;
   }
