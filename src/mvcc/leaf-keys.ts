@@ -2,13 +2,13 @@
  * The keys of one leaf of the index, one after the other in a buffer. With a string for each key, V8's garbage collector would
  * have to visit every key of the store: four million stopped the event loop for up to a second.
  *
- * Keys are found by numbers first: the four bytes of each that follow what all of them have in common. Further bytes are compared
- * only if these are equal.
+ * A search first compares heads. The head of a key is a number made of the four bytes after the prefix that all keys of the leaf
+ * share. Further bytes are compared only if two heads are equal.
  */
 import { type Key, keyIn } from "../base/bytes.ts";
 import { firstHeadFrom, headOf } from "./key-heads.ts";
 
-/** A new buffer has room for a full leaf of keys like the present ones, unless that needs more. */
+/** A new buffer is sized for a full leaf of keys of the present average length. This caps that prediction. */
 const PREDICTED_BYTES_MAX = 16 * 1024;
 /** Up to this length a loop writes a key faster than the call into Node. */
 const LOOP_BYTES_MAX = 32;
@@ -105,7 +105,7 @@ export class LeafKeys {
     heads[slot] = headOf(key, prefix.length);
   }
 
-  /** Adds the key that is in `source`, from `from` to `end`. It must be above all others, and there must be room. */
+  /** Appends the key in the bytes [from, end) of `source`. The key must be above all others, and there must be room. */
   append(source: Buffer, from: number, end: number): void {
     const { count } = this;
     const begin = this.#beginOf(count);
@@ -122,7 +122,7 @@ export class LeafKeys {
     else this.#findHeads();
   }
 
-  /** Whether the last key is below the one that is in `source`, from `from` to `end`. */
+  /** Whether the last key is below the key in the bytes [from, end) of `source`. */
   endsBelow(source: Buffer, from: number, end: number): boolean {
     const bytes = this.#bytes;
     const begin = this.#beginOf(this.count - 1);
@@ -184,7 +184,7 @@ export class LeafKeys {
     else for (let at = 0; at < length; at++) bytes[begin + at] = key.charCodeAt(at);
   }
 
-  /** Makes room for `size` bytes of `count` keys. */
+  /** Grows the buffer to at least `size` bytes. `count` is the number of keys that these bytes will hold. */
   #reserve(size: number, count: number): void {
     if (size <= this.#bytes.length) return;
     const predicted = Math.ceil((size / count) * this.#ends.length);
@@ -194,7 +194,7 @@ export class LeafKeys {
     this.#bytes = grown;
   }
 
-  /** Finds what all keys have in common, and the numbers that follow from it. */
+  /** Recomputes the prefix that all keys share, and the head of each key. */
   #findHeads(): void {
     const { count } = this;
     if (count === 0) {
@@ -215,7 +215,7 @@ export class LeafKeys {
   }
 }
 
-/** How many bytes of `a` from `from` on equal those of `b` from `at` on, at most `most`. */
+/** Counts the equal bytes at the start of `a[from..]` and `b[at..]`, up to `most`. */
 function sharedBytes(a: Buffer, from: number, b: Buffer, at: number, most: number): number {
   let shared = 0;
   while (shared < most && a[from + shared] === b[at + shared]) shared++;

@@ -1,4 +1,4 @@
-/** Reads and compacts the revisions of the key in one slot of a leaf. */
+/** Reads and compacts the revisions of the key in one slot of a leaf of the index. */
 import type { Key } from "../base/bytes.ts";
 import { compactGenerations, Generation, hasOnlyPut, versionAt } from "./key-index.ts";
 import type { Leaf } from "./tree-node.ts";
@@ -31,7 +31,7 @@ export function revisionsAt(leaf: Leaf, slot: number): number {
   return Math.max(1, count);
 }
 
-/** The generation of a key that has a single revision and no history yet. */
+/** Creates a generation (see `key-index.ts`) for a key whose only revision is a put, and which therefore has no history yet. */
 export function onlyPut(leaf: Leaf, slot: number): Generation {
   const generation = new Generation(leaf.createAt(slot), leaf.versionAt(slot), null);
   generation.append(leaf.mains[slot] as number, leaf.subs[slot] as number);
@@ -40,7 +40,8 @@ export function onlyPut(leaf: Leaf, slot: number): Generation {
 }
 
 /**
- * Drops the revisions that a compaction at `main` removes from the slots [from, end). Adds keys without revisions to `vanished`.
+ * Drops the revisions that a compaction at `main` removes from the slots [from, end). Keys that have no revision left are added
+ * to `vanished`.
  */
 export function compactLeaf(
   leaf: Leaf,

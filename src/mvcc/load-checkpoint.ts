@@ -1,4 +1,6 @@
-/** Loads the index from a checkpoint (see `checkpoint.ts`) and from the records written since. */
+/**
+ * Loads the index from a checkpoint, which is a saved copy of the index (`checkpoint.ts`), and from the records written since.
+ */
 import type { Backend } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import type { BackendBuffer } from "../backend/buffer.ts";
@@ -22,7 +24,7 @@ import type { TreeIndex } from "./tree-index.ts";
 import { OPEN_END } from "./tree-node.ts";
 
 export interface CheckpointSource {
-  /** The next `size` bytes, valid until the next call; null if fewer are left. */
+  /** Reads the next `size` bytes, which are valid until the next call. Resolves with null if fewer are left. */
   read(size: number): Promise<Buffer | null>;
 }
 
@@ -147,7 +149,7 @@ class KeyReader {
     this.#index = index;
   }
 
-  /** False if the keys are not in ascending order. */
+  /** Adds all keys of the block to the index. Returns false if the keys are not in ascending order. */
   readAll(block: Payload): boolean {
     while (block.at < block.bytes.length) {
       const length = block.number();
@@ -176,7 +178,7 @@ class KeyReader {
     return true;
   }
 
-  /** `from` is where the key begins that ends before the lease. */
+  /** Reads the lease that follows a key. `from` is the offset of that key, which ends at the block's current offset. */
   #lease(block: Payload, from: number): void {
     const end = block.at;
     const tag = block.byte();

@@ -1,6 +1,9 @@
-/** The rows of a range that must be loaded, in parallel arrays instead of up to a million objects. */
+/**
+ * Lists the rows (keys) of a range whose records must be loaded from the store. Parallel arrays hold the row numbers and
+ * revisions, to avoid up to a million objects.
+ */
 
-/** V8 allocates arrays of this length on its heap, which is twenty times as fast. */
+/** The initial length. V8 allocates arrays this short on its own heap, which is twenty times as fast. */
 const ROWS_START = 8;
 const GROWN_ROWS_MIN = 1_024;
 /** Rows visited in one turn of the event loop: about a millisecond of work. */
@@ -26,8 +29,9 @@ export class MissingRows {
   }
 
   /**
-   * The same rows, grouped by revision in ascending order. So records that are adjacent in the store are read together, even if
-   * the keys were not written in key order. Takes linear time. `turn` yields to the event loop.
+   * Returns the same rows in groups of nearby revisions, with the groups in ascending order. Records that are adjacent in the
+   * store are then read together, even if the keys were not written in key order. Takes linear time. `turn` yields to the event
+   * loop.
    */
   async byRevision(turn: () => Promise<void>): Promise<MissingRows> {
     if (this.#isAscending) return this;

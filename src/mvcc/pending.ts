@@ -10,9 +10,9 @@ export class StoredChange implements Change {
   readonly tombstone: boolean;
   readonly main: Revision;
   readonly sub: number;
-  /** Null if there is none, or if the change was read from the store. */
+  /** The version that this change replaces. Null if there is none, or if the change was read from the store. */
   readonly previous: Version | null;
-  /** Index of the log entry before the one of this change. The change is committed once a higher index is. */
+  /** Index of the log entry before this change's entry. The change is committed once the backend commits a higher index. */
   readonly afterIndex: number;
   #record: Uint8Array | null;
 
@@ -38,7 +38,7 @@ export class StoredChange implements Change {
   }
 }
 
-/** Fills the places of committed changes, so that these can be garbage-collected before the places are removed. */
+/** Overwrites committed changes in the array, so that they can be garbage-collected before the array is shortened. */
 const COMMITTED: StoredChange = new StoredChange(
   { key: "" as Key, main: 0 as Revision, sub: 0 },
   null,

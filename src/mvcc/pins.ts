@@ -39,7 +39,10 @@ export class Pin implements Position {
 }
 
 export class Pins {
-  /** The newest pin. Pins are a list because most are released at once, and a map would leave its old tables behind. */
+  /**
+   * The newest pin, and the head of a linked list. Most pins are released at once, so a map would keep leaving old tables as
+   * garbage.
+   */
   #newest: Pin | null = null;
   #count = 0;
   #waiting: { readonly main: number; readonly done: Deferred<void> }[] = [];

@@ -24,12 +24,12 @@ export class PrefixSize {
     return this.#next === null;
   }
 
-  /** A lower bound until it is exact. */
+  /** The size of the keys that the walk has passed. It is a lower bound until `isExact`. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Walks the keys that are left. It can be called again after it has failed, but not while it runs. See `measureKeys`. */
+  /** Walks the remaining keys; see `measureKeys`. May be called again after a failure, but not while an earlier call runs. */
   async count(pause: () => Promise<void>): Promise<void> {
     if (this.#next === null) return;
     const query = {
@@ -44,7 +44,10 @@ export class PrefixSize {
     });
   }
 
-  /** `addedBytes` may be wrong for a key that the walk has not passed, since the index can lack its size. */
+  /**
+   * Adjusts the sum for a write to a key that the walk has passed. For other keys, `addedBytes` may be wrong, since the index can
+   * lack their sizes. That does no harm: such writes are ignored, and the walk counts those keys later.
+   */
   onWrite(key: Key, addedBytes: number): void {
     if (key.startsWith(this.#prefix) && (this.#next === null || key < this.#next))
       this.#bytes += addedBytes;

@@ -1,4 +1,4 @@
-/** The query and the result of a range, and the walk over the index that selects its rows. */
+/** Declares the query and the result of a range, and walks the index to select the rows: the keys that the range returns. */
 import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import { SUB_MAX } from "./key-index.ts";
@@ -10,7 +10,7 @@ import type { CachedRecord } from "./value-cache.ts";
 
 /** Number of keys in one step of a walk: well under a millisecond of work. */
 export const STEP_SLOTS = 2_048;
-/** So many unchanged keys are counted in the time that it takes to select one. */
+/** Counting this many unchanged keys takes as long as selecting one key. */
 const COUNTED_PER_SLOT = 32;
 
 export type SortOrder = "none" | "ascend" | "descend";
@@ -21,9 +21,9 @@ export interface RangeQuery {
   readonly key: Key;
   /** Exclusive. Null for the single key `key`, `OPEN_END` for no upper bound. */
   readonly end: Key | null;
-  /** 0 or below for the newest. */
+  /** 0 or below reads the newest revision. */
   readonly revision: number;
-  /** 0 or below for none. */
+  /** 0 or below means no limit. */
   readonly limit: number;
   readonly countOnly: boolean;
   readonly keysOnly: boolean;
@@ -42,7 +42,7 @@ export interface RangeSummary {
   readonly count: number;
   /** Whether there are more rows than the limit. */
   readonly more: boolean;
-  /** For a range that is not counted, the first key after the limit. Null at the end, and for all other ranges. */
+  /** The first key after the limit, if the caller asked for no count. Null if no key follows, or if the range is counted. */
   readonly next: Key | null;
   /** The current revision of the store, even if an older one was read. */
   readonly revision: Revision;
@@ -82,7 +82,7 @@ function isFiltered(query: RangeQuery): boolean {
   return query.minMod !== 0 || query.maxMod !== 0 || query.minCreate !== 0 || query.maxCreate !== 0;
 }
 
-/** Whether the query asks for the whole record of one key, whatever its revisions. */
+/** Whether the query asks for the whole record of one key, without a filter on revisions. */
 export function isGet(query: RangeQuery): boolean {
   return query.end === null && !query.countOnly && !query.keysOnly && !isFiltered(query);
 }
@@ -112,8 +112,8 @@ export interface RowTarget {
 }
 
 /**
- * Visits the keys of a query at one position, in steps. The index may change between two steps: then the position must be pinned,
- * and the walk continues from its last key.
+ * Visits the keys of a query as they were at one position in the history, in steps. If the index can change between two steps,
+ * the caller must pin the position. Each step continues after the last key of the step before.
  */
 export class RangeWalk {
   isDone = false;
@@ -127,11 +127,13 @@ export class RangeWalk {
   /** Number of rows to select. Further ones are only counted. */
   readonly #selectMax: number;
   /**
-   * With this many matches the walk can stop if the count is known. If `more` depends on matches, that is one more than
-   * selected.
+   * The walk can stop after this many matches, provided that it need not count keys. If `more` depends on matches, this is one
+   * more than `#selectMax`.
    */
   readonly #stopAt: number;
-  /** At the newest position the index knows the number of keys. At others the walk counts them. */
+  /**
+   * Whether the walk need not count keys: no count is wanted, or the position is the newest, for which the index has the count.
+   */
   readonly #countKnown: boolean;
   readonly #counted: boolean;
   readonly #revision: Revision;
@@ -169,7 +171,7 @@ export class RangeWalk {
     }
   }
 
-  /** Valid when the walk has ended. */
+  /** The result without its rows. Valid only after the walk has ended. */
   get summary(): RangeSummary {
     const { limit, countOnly } = this.#query;
     const count = this.#count;
@@ -177,7 +179,7 @@ export class RangeWalk {
     return { kind: "rows", count, more, next: this.#next, revision: this.#revision };
   }
 
-  /** Visits about `slotsMax` further keys. True when the walk has ended. */
+  /** Visits about `slotsMax` further keys. Returns true when the walk has ended. */
   step(slotsMax: number): boolean {
     this.isDone = true;
     if (this.#countKnown && this.#matched >= this.#stopAt) return true;
@@ -197,8 +199,9 @@ export class RangeWalk {
   }
 
   /**
-   * Counts the keys in the slots [from, to), and returns the work that this took. Each page of a list counts all keys after it,
-   * so this starts from the leaf's own count, and looks only at the keys that were changed after the position.
+   * Counts the keys in the slots [from, to), and returns the cost in the unit of `slotsMax`. This must be fast, because each page
+   * of a list counts all keys after it. So it starts from the leaf's own count, and corrects that only for keys that were changed
+   * after the position.
    */
   #countRest(leaf: Leaf, from: number, to: number): number {
     const { mains } = leaf;
@@ -235,7 +238,7 @@ export class RangeWalk {
     this.#target.select(leaf, slot, old.main, old.sub, old.create, old.version, null);
   }
 
-  /** Counts a key that exists at the position. Returns whether it is a row. */
+  /** Counts a key that exists at the position. Returns whether the key is selected as a row. */
   #selects(leaf: Leaf, slot: number, mod: number, create: number): boolean {
     if (!this.#countKnown) this.#count++;
     if (!this.#passes(mod, create)) return false;

@@ -1,6 +1,7 @@
 /**
- * Reads a single key, or lists the rows of an interval into `RowFields`. Both return without a promise if there is little to do
- * and nothing to wait for. Longer work pins its position, and runs in slices of a few milliseconds.
+ * Reads a single key, or lists the keys of an interval as rows in `RowFields`. Both return without a promise if there is little
+ * to do and nothing to wait for. Longer work runs in slices of a few milliseconds, and pins its position in the history, so that
+ * no compaction removes its records.
  */
 import { giveBuffer } from "../base/buffer-pool.ts";
 import type { Key } from "../base/bytes.ts";
@@ -84,12 +85,13 @@ export class Reader {
     );
   }
 
-  /** The records of `versions`, in their order. They must be pinned or not compacted. */
+  /** Resolves with the records of `versions`, in the same order. The versions must be pinned or not compacted. */
   async records(versions: readonly Version[]): Promise<readonly Uint8Array[]> {
     const { pending, storedRecords } = this.#core;
     const records = versions.map(({ record, main, sub }) => record ?? pending.record(main, sub));
     const missing = [...records.keys()].filter((at) => records[at] === undefined);
-    // The buffers also contain records that were not requested, so with many rows they would keep most of the store in memory.
+    // A load returns buffers that also contain unrequested records. With many rows, those buffers would keep most of the store in
+    // memory, so the records are copied into slabs.
     const slabs = missing.length > LOAD_ROWS_MAX ? new SlabAllocator(SLAB_BYTES) : null;
     for (let from = 0; from < missing.length; from += LOAD_ROWS_MAX) {
       const places = missing.slice(from, from + LOAD_ROWS_MAX);
@@ -200,7 +202,7 @@ export class Reader {
   }
 }
 
-/** Adds copies of the records in a part to `records`, and gives the part back. */
+/** Adds copies of the records in `part` to `records`, and returns the part's buffer to the pool. */
 function recordsIn(part: Buffer, records: Uint8Array[]): Uint8Array[] {
   splitFields(Buffer.from(part), records);
   giveBuffer(part);

@@ -1,4 +1,4 @@
-/** Rebuilds the index from all records of the store, and checks the CRC of each and their totals. */
+/** Rebuilds the index from all records of the store. Checks the CRC of each record, and the totals of all records. */
 import type { Backend } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { BucketTotals, corruption, CRC_BYTES, toRecordKey } from "../backend/record.ts";
@@ -62,13 +62,13 @@ export class IndexBuilder {
   readonly #versions = new Float64Array(CHUNK_RECORDS);
   readonly #sizes = new Uint32Array(CHUNK_RECORDS);
 
-  /** `leases` has those of the keys that are already in the index. */
+  /** `leases` holds the leases of the keys that are already in the index. */
   constructor(index: TreeIndex, leases: Map<Key, bigint> = new Map()) {
     this.#index = index;
     this.leases = leases;
   }
 
-  /** `recordKey` and `stored` are not kept. */
+  /** Checks a record and collects it for the index. Keeps no reference to `recordKey` or `stored`. */
   add(recordKey: Uint8Array, stored: Uint8Array): void {
     const summary = countRow(this.totals, recordKey, stored);
     const value = summary?.head ?? stored;

@@ -7,7 +7,7 @@
  * ```
  * The fields have this order; zero and empty ones are absent. This equals etcd's encoding byte for byte, on which HashKV depends.
  * A tombstone has only its key. A record without any field marks the revision to which a restore has raised the store
- * (`--bump-revision`). A change needs a new version of the store's format.
+ * (`--bump-revision`). Changing this layout needs a new version of the store's format.
  */
 import { assert } from "../base/assert.ts";
 import { EMPTY, type Key, keyIn } from "../base/bytes.ts";
@@ -57,7 +57,7 @@ export function headSize(keySize: number, create: number, mod: number, version: 
   return 1 + varintSize(keySize) + keySize + numbers;
 }
 
-/** Writes such a record at the offset `at`, except the bytes of its key. Returns their offset. */
+/** Writes the record of a put without value and lease at the offset `at`. Leaves a gap for the key, and returns its offset. */
 export function writeHeadAround(
   bytes: Uint8Array,
   at: number,
@@ -190,7 +190,7 @@ export class RecordReader {
     if (this.leaseTag < end && record[this.leaseTag] !== TAG_LEASE) throw damaged();
   }
 
-  /** The lease's id, 0 if there is none. The same record must have been read before. */
+  /** Returns the lease's id, or 0 if there is none. `read` must have been called with the same record. */
   lease(record: Uint8Array): bigint {
     const end = this.#end;
     if (this.leaseTag === end) return 0n;
@@ -205,13 +205,13 @@ export class RecordReader {
     throw damaged();
   }
 
-  /** The key. The same record must have been read before. */
+  /** Returns the key. `read` must have been called with the same record. */
   key(record: Uint8Array): Key {
     return keyIn(record, this.keyFrom, this.keyEnd);
   }
 
   /**
-   * An empty record. A restore with `--bump-revision` writes one at the new revision, as etcd does. It counts as the first
+   * Reads an empty record, which `--bump-revision` writes at the new revision of a restore, as etcd does. It counts as the first
    * version of the empty key, which no request can address.
    */
   #readRaised(): void {

@@ -12,7 +12,7 @@ export class Retained {
   isEmpty = true;
   readonly #index: TreeIndex;
   readonly #main: number;
-  /** A bit for the first change of each main revision, from the compaction's backward. */
+  /** One bit for each main revision, set if its first change (sub revision 0) is kept. Bit n stands for `#main - n`. */
   readonly #bits: Uint8Array;
 
   constructor(index: TreeIndex, main: number) {
@@ -21,7 +21,7 @@ export class Retained {
     this.#bits = new Uint8Array(Math.ceil(Math.min(main + 1, REVISIONS_MAX) / 8));
   }
 
-  /** Must be called for every key before `has`. */
+  /** Notes which revision of the key in the slot is kept. Must be called for every key before `has`. */
   add(leaf: Leaf, slot: number): void {
     const history = leaf.historyAt(slot);
     if (history === null) return this.#keep(leaf.mains[slot] as number, leaf.subs[slot] as number);
@@ -31,7 +31,10 @@ export class Retained {
     this.#keep(generation.mains[at] as number, generation.subAt(at));
   }
 
-  /** For a record at or below the compaction's revision. `head` is its KeyValue, with or without the value. */
+  /**
+   * Whether the compaction keeps a record, which must be at or below the compaction's revision. `head` is the record's KeyValue,
+   * with or without the value.
+   */
   has({ main, sub }: FullRevision, head: Uint8Array): boolean {
     const back = this.#main - main;
     if (sub > 0 || back >= REVISIONS_MAX)

@@ -4,7 +4,7 @@
  * ```
  * revision key: main, 8 bytes big-endian | sub, 8 bytes big-endian | 't' (0x74) if a tombstone
  * ```
- * The byte order of the keys is the order of the revisions. A change needs a new version of the store's format.
+ * The byte order of the keys is the order of the revisions. Changing this layout needs a new version of the store's format.
  */
 import { assert } from "../base/assert.ts";
 import { readU64, writeU64 } from "../base/big-endian.ts";
@@ -31,7 +31,9 @@ export function toRevisionKey(main: Revision, sub: number, tombstone: boolean): 
   return bytes;
 }
 
-/** Writes the stored key of a revision at the offset `at`. If there is room for a 17th byte, the revision is a tombstone. */
+/**
+ * Writes the stored key of a revision at the offset `at`. If `bytes` has room for a 17th byte, writes the tombstone mark there.
+ */
 export function writeRevisionKey(bytes: Uint8Array, main: number, sub: number, at = 0): void {
   writeU64(bytes, at, main);
   writeU64(bytes, at + 8, sub);

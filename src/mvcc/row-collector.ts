@@ -1,6 +1,7 @@
 /**
- * Turns the rows that a walk selects into fields. Those in memory are copied at once, and those in value files are left there.
- * The others are loaded afterward in the order of revisions, which is their order in the store, so that each block is read once.
+ * Turns the rows (keys) that a range selects into encoded fields of the response. Records in memory are copied at once. Records
+ * in value files stay there until they are sent. All other records are loaded afterward in the order of revisions, which is their
+ * order in the store, so that each block is read once.
  */
 import { EMPTY, type Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
@@ -17,7 +18,7 @@ import type { CachedRecord } from "./value-cache.ts";
 
 /** Rows loaded at a time, which take a few milliseconds of the event loop. */
 export const LOAD_ROWS_MAX = 2_048;
-/** Loads of more rows do not enter the cache, since they would evict everything else. */
+/** A load of more rows than this bypasses the cache, since it would evict everything else. */
 const CACHE_ROWS_MAX = 128;
 /** Number of loads that run ahead while the rows of an earlier one are added. */
 const LOADS_AHEAD = 2;
@@ -32,7 +33,7 @@ export class RowCollector implements RowTarget {
   readonly #keysOnly: boolean;
   /** Null until a row must be loaded. */
   #missing: MissingRows | null = null;
-  /** Keys of the first `CACHE_ROWS_MAX` missing rows. If there are no more, their records are cached. */
+  /** Keys of the first `CACHE_ROWS_MAX` missing rows. Their records are cached, unless further rows are missing. */
   readonly #missingKeys: Key[] = [];
 
   constructor(core: Core, query: RangeQuery, position: Position, rows: RowFields) {
@@ -118,7 +119,7 @@ export class RowCollector implements RowTarget {
     }
   }
 
-  /** False if the record must be loaded. */
+  /** Adds a row whose record is not in the cache. Returns false if the record is missing, so that `load` must fetch it. */
   #addUncached(main: number, sub: number): boolean {
     const core = this.#core;
     const rows = this.#rows;
@@ -135,7 +136,7 @@ export class RowCollector implements RowTarget {
     return pending !== undefined;
   }
 
-  /** The next loads run while the rows of the last one are added. */
+  /** Loads the rows in batches. The next batches are read while the rows of the current batch are added. */
   async #loadMany(ordered: MissingRows): Promise<void> {
     const rows = this.#rows;
     const ahead: Promise<StoredFields>[] = [];

@@ -1,6 +1,7 @@
 /**
- * The rows of a range as encoded `kvs` fields of a RangeResponse. They are added in any order, and taken in the order of the
- * response, a part at a time, as the client reads them. A row in a value file takes no memory until it is read into its part.
+ * Holds the rows (keys) of a range as encoded `kvs` fields of a RangeResponse. The fields are filled in any order. They are taken
+ * in the order of the response, one buffer (a part) at a time, as the client reads them. A record in a value file takes no memory
+ * until it is read into its part.
  */
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
@@ -13,19 +14,19 @@ export const PART_BYTES: number = 128 * 1024;
 export const TAG_KVS = 0x12;
 /** In place of the number of a block, for a row in a value file. */
 const FILED = 0xffff_ffff;
-/** What `FiledRows` needs for a row. */
+/** The memory that `FiledRows` needs for each row. */
 const FILED_ROW_BYTES = 16;
 const NO_PLACES = new Uint32Array(0);
 const NO_BYTES = Buffer.alloc(0);
 
-/** Fields in one buffer, which is freed with the last of them. */
+/** A buffer of fields. It is freed when its last field is taken. */
 interface Block {
   readonly bytes: Buffer;
   /** Number of rows that were not taken yet. */
   left: number;
 }
 
-/** Thrown by all that is done with rows after `release`. This ends the read that adds them. */
+/** Thrown when the rows are used after `release`. This ends the read that is still adding rows. */
 export class RowsReleased extends Error {}
 
 export class RowFields {
@@ -36,19 +37,22 @@ export class RowFields {
   takenBytes = 0;
   /** The memory that the rows take. */
   heldBytes = 0;
-  /** The buffer into which `place` points. */
+  /** The block that is being filled. `place` returns offsets into it. */
   open: Buffer = NO_BYTES;
   #openAt = 0;
   #openBlock = -1;
   /** Null until a row is in a value file. */
   filed: FiledRows | null = null;
   readonly #blocks: (Block | null)[] = [];
-  /** For each row: its block, the offset of its field (with `FILED`, the size of its record), and the size of its field. */
+  /**
+   * Three numbers for each row: its block, the offset of its field, and the size of its field (0 until it is filled). If the
+   * block is `FILED`, the second number is the size of the record.
+   */
   #places: Uint32Array = NO_PLACES;
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
 
-  /** `onHeld` is called after each change of `heldBytes`. */
+  /** `onHeld` is called with the difference after each change of `heldBytes`. */
   constructor(onHeld: (bytes: number) => void = () => {}) {
     this.#onHeld = onHeld;
   }
@@ -94,7 +98,7 @@ export class RowFields {
     this.#set(this.extend(), FILED, size, 1 + varintSize(size) + size);
   }
 
-  /** Takes over the fields of `rows`, which are in the order of the keys that the store was asked for, and their buffer. */
+  /** Takes over fields that the store has returned, with their buffer. `rows` has the row number of each key in the request. */
   add(rows: ArrayLike<number>, { bytes, from, ends }: PackedFields): void {
     this.throwIfReleased();
     const block = this.#blocks.push({ bytes, left: ends.length }) - 1;
@@ -107,8 +111,9 @@ export class RowFields {
   }
 
   /**
-   * The fields of the next rows, at least one and at most `rowsMax`, in a buffer for `giveBuffer`. No field may be missing.
-   * A promise if the disk is slow; the next rows may be taken before it settles. The last row releases the rest.
+   * Returns the fields of the next rows, at least one and at most `rowsMax`, in a buffer that the caller passes to `giveBuffer`
+   * afterward. All fields must be filled by now. Returns a promise if a record must wait for the disk; further rows may be taken
+   * before it settles. Taking the last row calls `release`.
    */
   take(rowsMax: number = this.count): Buffer | Promise<Buffer> {
     this.throwIfReleased();
@@ -130,7 +135,9 @@ export class RowFields {
     return loading === null ? part : loading.then(() => part);
   }
 
-  /** Frees the memory and the pin. Must be called unless there are rows and all are taken. */
+  /**
+   * Frees the memory, and the pin that keeps rows in value files readable. The caller must call this unless it took a last row.
+   */
   release(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
@@ -143,7 +150,10 @@ export class RowFields {
     this.#hold(-this.heldBytes);
   }
 
-  /** Writes the next row at `to`, and those before `end` that follow it in its block. Returns the offset after them. */
+  /**
+   * Copies the next row to the offset `to`, together with the rows before `end` that directly follow it in its block. Returns the
+   * offset after the copied rows.
+   */
   #takeInto(buffer: Buffer, to: number, end: number): number {
     const places = this.#places;
     const first = this.taken;
@@ -209,7 +219,7 @@ function writeHead(bytes: Buffer, at: number, size: number): number {
   return writeVarint(bytes, at + 1, size);
 }
 
-/** Adds the records in these fields to `records`, as views. */
+/** Adds the record of each encoded field to `records`, as a view of `fields`. */
 export function splitFields(fields: Uint8Array, records: Uint8Array[] = []): Uint8Array[] {
   for (let at = 0; at < fields.length;) {
     let length = 0;

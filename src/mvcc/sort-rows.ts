@@ -12,7 +12,7 @@ export interface SelectedRow {
   readonly sub: number;
   readonly create: number;
   readonly version: number;
-  /** Null if it is not in memory. */
+  /** Null if the record is not in memory. */
   readonly record: Uint8Array | null;
 }
 

@@ -49,7 +49,7 @@ export interface StoreOptions {
   readonly cacheBytesMax?: number;
   /** Number of records in one batch of a compaction; 1000 by default. */
   readonly compactionRowsMax?: number;
-  /** Pause for each batch; 10 by default. */
+  /** Milliseconds of pause for each batch; 10 by default. */
   readonly compactionPauseMs?: number;
   readonly compactionObserver?: CompactionObserver;
   /** A checkpoint that `writeCheckpoint` has written. If it is null, which is the default, all records are read. */
@@ -87,7 +87,7 @@ export class Store implements History {
       found = { ...rebuilt, header: null };
     }
     const core = new Core(backend, buffer, scheduler, index, options.onFatal);
-    // If a compaction has removed the newest record, its revision is at least as high as that of the store was.
+    // A compaction may have removed the newest record. The compaction's revision is then at least the store's last revision.
     const main = Math.max(FIRST_REVISION, found.main, progress.scheduled, progress.finished);
     core.revision = main as Revision;
     core.headMain = main;
@@ -134,7 +134,7 @@ export class Store implements History {
     return this.#core.index.liveCount;
   }
 
-  /** About the memory that all keys and their revisions take. Visits each leaf of the index. */
+  /** Estimates the memory that all keys and their revisions take. Visits each leaf of the index. */
   indexSize(): IndexSize {
     const { index, buffer } = this.#core;
     return estimateIndexSize(index, buffer.totals(Bucket.keys).count);
@@ -166,7 +166,7 @@ export class Store implements History {
     return this.#compactor.isRunning;
   }
 
-  /** The leases of all keys that have one, as found at the start. Can be taken once. */
+  /** Returns the lease of each key that had one when the store was opened. A second call returns an empty map. */
   takeLeases(): Map<Key, bigint> {
     const leases = this.#leases;
     this.#leases = new Map();
@@ -188,7 +188,7 @@ export class Store implements History {
     this.forEachAt(key, end, { main: this.#core.headMain, sub: this.#core.headSub }, visitor);
   }
 
-  /** The version of `key` at a position that the caller has pinned or has just got. */
+  /** The version of `key` at a position in the history. The caller must have pinned the position, or have just obtained it. */
   versionAt(key: Key, { main, sub }: Position): Version | null {
     return this.#core.index.at(key, main, sub);
   }
@@ -205,17 +205,20 @@ export class Store implements History {
     this.#core.index.visit(key, end, visit);
   }
 
-  /** See `pastChanges`. */
+  /** At most `count` changes of `key` below the revision `before`, the newest first. See `key-history.ts`. */
   pastChanges(key: Key, before: number, count: number): readonly PastChange[] {
     return pastChanges(this.#core, key, before, count);
   }
 
-  /** See `forEachRevisionAt`. */
+  /** Visits the revisions up to `main` that a compaction at `main` would keep. See `key-history.ts`. */
   forEachRevisionAt(main: number, visit: (revision: number) => void): Promise<boolean> {
     return forEachRevisionAt(this.#core, main, visit);
   }
 
-  /** The encoded KeyValue of a version, unless that means waiting for the disk. Copy it to keep it. Throws "corruption". */
+  /**
+   * Returns the encoded KeyValue of a version, or undefined if that would mean waiting for the disk. Copy the result to keep it.
+   * Throws "corruption".
+   */
   recordNow(version: Version): Uint8Array | undefined {
     return version.record ?? this.#core.storedRecords.now(version.main, version.sub);
   }
@@ -252,8 +255,8 @@ export class Store implements History {
   }
 
   /**
-   * Returns a short range that needs no disk immediately, valid until the next write, and others as a promise, which may reject
-   * with "corruption". The record of a single key may be read into `scratch`.
+   * Reads a range. A short range that needs no disk is returned immediately, and is valid until the next write. Any other range
+   * is returned as a promise, which may reject with "corruption". The record of a single key may be read into `scratch`.
    */
   range(
     query: RangeQuery,
@@ -262,14 +265,14 @@ export class Store implements History {
     return this.#reader.range(query, scratch);
   }
 
-  /** Like `range`, at a position that the caller has pinned or has just got. Ignores `query.revision`. */
+  /** Like `range`, at a position that the caller has pinned or has just obtained. Ignores `query.revision`. */
   rangeAt(query: RangeQuery, position: Position): RangeRows | Promise<RangeRows> {
     return this.#reader.rangeAt(query, position, null);
   }
 
   /**
-   * Adds the rows of a range of any size to `rows`, without blocking the event loop. Releasing them ends the read. Unless
-   * `counted`, it stops at the limit, and tells the next key instead of the count.
+   * Adds the keys of a range of any size to `rows`, without blocking the event loop. Releasing `rows` ends the read. If `counted`
+   * is false, the read stops at the limit, and reports the next key instead of the count.
    */
   rangeInto(
     query: RangeQuery,
@@ -279,7 +282,7 @@ export class Store implements History {
     return this.#reader.rangeInto(query, rows, counted);
   }
 
-  /** Tells the sizes of keys and their histories. See `measureKeys`. */
+  /** Reports the sizes of keys and their histories. See `measureKeys`. */
   measure(query: SizeQuery, pause: () => Promise<void>): Promise<void> {
     return measureKeys(this.#core, query, pause);
   }
@@ -315,8 +318,8 @@ export class Store implements History {
   }
 
   /**
-   * Continues a compaction that was not finished before the last stop. Must wait until all reads have ended that are compared
-   * with the totals of the store, because a compaction changes the records and then the totals.
+   * Continues a compaction that was not finished before the last stop. Call this only after all reads have ended whose results
+   * are compared with the store's totals. A compaction changes the records before the totals, so the two would disagree.
    */
   resumeCompaction(): void {
     this.#compactor.resume();

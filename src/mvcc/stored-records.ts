@@ -14,9 +14,9 @@ interface Load {
   readonly done: Deferred<Uint8Array[]>;
 }
 
-/** The fields of those requested revisions that the backend could return in this form. */
+/** The result of `loadFields`. It lacks the records that the backend could not return as fields. */
 export interface StoredFields {
-  /** For each key number in `parts`, the position of its revision in the request. */
+  /** The keys in `parts` are sorted by revision. For each key number, this has the position of that revision in the request. */
   readonly order: ArrayLike<number>;
   readonly parts: readonly PackedFields[];
 }
@@ -39,8 +39,9 @@ export class StoredRecords {
   }
 
   /**
-   * The record of a put if it is pending, or in a value file that needs no waiting for the disk. From there it is read into
-   * `scratch` if it fits. Throws "corruption".
+   * Returns the record of a put without waiting for the disk, or else undefined. That works if the put is pending (not yet
+   * committed to the backend), or in a cached part of a value file. A record from a value file is read into `scratch` if it fits.
+   * Throws "corruption".
    */
   now(main: number, sub: number, scratch: Uint8Array | null = null): Uint8Array | undefined {
     const pending = this.#pending.record(main, sub);
@@ -58,7 +59,9 @@ export class StoredRecords {
     }
   }
 
-  /** May block the event loop, so only for applying entries. Throws "corruption" if the record is absent. */
+  /**
+   * Reads the record of a put. May block the event loop, so it is only for applying entries. Throws "corruption" if it is absent.
+   */
   loadSync(main: number, sub: number): Uint8Array {
     const pending = this.#pending.record(main, sub);
     if (pending !== undefined) return pending;
@@ -94,7 +97,7 @@ export class StoredRecords {
     return await done.promise;
   }
 
-  /** The records of hundreds of puts as protobuf fields with the tag `tag`, as far as the backend can return them like this. */
+  /** Loads the records of hundreds of puts as protobuf fields with the tag `tag`. The backend may leave some records out. */
   async loadFields(
     mains: ArrayLike<number>,
     subs: ArrayLike<number>,

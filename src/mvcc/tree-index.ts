@@ -1,6 +1,6 @@
 /**
- * The index of all keys with their revisions: a B+tree. Inner nodes count the live keys below each child, so that the current
- * number of keys in a range is known after one descent for each bound.
+ * The index of all keys with their revisions: a B+tree. Inner nodes count the live (not deleted) keys below each child, so that
+ * the current number of keys in a range is known after one descent for each bound.
  *
  * Everything here is synchronous. Callers divide a long walk into slices, and continue each from the last key, because the nodes
  * may change in between.
@@ -38,7 +38,10 @@ export class TreeIndex {
   #upper: Key | null = null;
   /** Whether path, leaf and upper bound are still valid. They are not after a node was split, merged or removed. */
   #isPathValid = false;
-  /** The key of `#slot`, while the path is valid. A transaction compares a key, writes it, and looks up its prev_kv. */
+  /**
+   * The key of the last `#seek`, while the path is valid. It saves repeated searches: a transaction compares a key, writes it,
+   * and looks up its prev_kv.
+   */
   #sought: Key | null = null;
   #isFound = false;
 
@@ -153,7 +156,7 @@ export class TreeIndex {
     this.#cacheAt(this.#leaf, this.#slot, record);
   }
 
-  /** In place of `cacheLast`, for a record that is not to be cached. */
+  /** Drops the cached record of the key of the last `put`. Called instead of `cacheLast` if the new record must not be cached. */
   uncacheLast(): void {
     const entry = this.#leaf.cachedAt(this.#slot);
     if (entry === null) return;
@@ -184,7 +187,7 @@ export class TreeIndex {
     this.#leaf.setOnly(this.#slot, create, version);
   }
 
-  /** Like `restorePut`, for a tombstone. False if the key is already deleted, which means that the store is damaged. */
+  /** Like `restorePut`, for a tombstone. Returns false if the key is already deleted, which means that the store is damaged. */
   restoreTombstone(key: Key, main: number, sub: number): boolean {
     if (this.#seek(key)) return this.tombstone(key, main, sub) !== null;
     this.#insert(key, main, sub);
@@ -196,8 +199,8 @@ export class TreeIndex {
   }
 
   /**
-   * Adds the next key of a checkpoint, which is in `bytes` from `from` to `end`, with a put as its only revision. False if it is
-   * not above all keys so far.
+   * Appends the next key of a checkpoint, with a put as its only revision. The key is in the bytes [from, end) of `bytes`.
+   * Returns false if it is not above all keys so far.
    */
   restoreNext(
     bytes: Buffer,
@@ -244,7 +247,7 @@ export class TreeIndex {
     return (end === OPEN_END ? this.liveCount : this.#liveBefore(end)) - before;
   }
 
-  /** Visits the keys [from, end) in order, leaf by leaf. False if the visitor has stopped. */
+  /** Visits the keys [from, end) in order, leaf by leaf. Returns false if the visitor has stopped. */
   visit(from: Key, end: Key, visitor: LeafVisitor): boolean {
     return visitNode(this.#root, from, end, visitor);
   }
@@ -290,7 +293,7 @@ export class TreeIndex {
     if (made !== entry) leaf.setCached(slot, made);
   }
 
-  /** Sets `#leaf` and `#slot` to the position of `key`. False if it is absent. */
+  /** Sets `#leaf` and `#slot` to the position of `key`. Returns false if the key is absent. */
   #seek(key: Key): boolean {
     if (this.#isPathValid && key === this.#sought) return this.#isFound;
     if (this.#isPathValid && this.#isNear(key)) {
@@ -335,7 +338,7 @@ export class TreeIndex {
     this.#isPathValid = true;
   }
 
-  /** The last leaf, to which the path leads then; null if it has a key at or above the one in `bytes`. */
+  /** Moves the path to the last leaf and returns that leaf. Returns null if the key in `bytes` is not above all keys. */
   #lastLeaf(bytes: Buffer, from: number, end: number): Leaf | null {
     this.#sought = null;
     if (!this.#isPathValid || this.#upper !== null) this.#descend(keyIn(bytes, from, end));
@@ -364,7 +367,10 @@ export class TreeIndex {
     this.#keyCount++;
   }
 
-  /** Makes room for `key`. If it belongs at the end, the leaf stays full: else ascending keys would leave half-empty leaves. */
+  /**
+   * Splits the leaf to make room for `key`. If the key belongs at the end, the leaf stays full and the new leaf starts empty.
+   * Otherwise ascending keys would leave half-empty leaves.
+   */
   #splitLeaf(key: Key): void {
     const left = this.#leaf;
     const atEnd = this.#slot === left.count;

@@ -1,4 +1,7 @@
-/** Nodes of the index. A leaf has its keys in parallel arrays, and an inner node counts the live keys below each child. */
+/**
+ * Nodes of the index. A leaf keeps its keys in parallel arrays, with one slot for each key. An inner node counts the live (not
+ * deleted) keys below each child.
+ */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
 import { KeyHeads } from "./key-heads.ts";
@@ -7,7 +10,7 @@ import { LeafKeys } from "./leaf-keys.ts";
 import type { CachedRecord, RecordPlace } from "./value-cache.ts";
 
 export const LEAF_MAX = 128;
-/** A leaf whose keys are longer takes no more of them, because each insert moves those behind it. */
+/** A leaf is also full once its keys exceed this size in total, because each insert moves the keys behind it. */
 const LEAF_BYTES_MAX = 128 * 1024;
 export const INNER_MAX = 128;
 
@@ -21,22 +24,22 @@ export class Leaf implements RecordPlace {
   /** The newest revision of each key, which may be a tombstone. */
   readonly mains: Float64Array;
   readonly subs: Uint32Array;
-  /** The size of its record; 0 if that is not known, as after a start from a checkpoint. */
+  /** The size of each key's newest record; 0 if that is not known, as after a start from a checkpoint. */
   readonly sizes: Uint32Array;
-  /** The retained revisions of a key; null if it has only one, which is a put; null as a whole if that is true for all keys. */
+  /** The retained revisions of each key; null for a key whose only revision is a put. The array is null if no key needs it. */
   histories: (Generation | null)[] | null = null;
   /**
-   * Create revision and version of each key with a single revision, unless that is the put that created it: then both are 0. Null
-   * as a whole if that is true for all keys.
+   * Two numbers for each key with a single revision: its create revision and its version. Both are 0 if that revision is the put
+   * that created the key. The array is null if no key needs it.
    */
   #origins: Float64Array | null = null;
-  /** Null for a key without a cached record; null as a whole if no key has one. */
+  /** The cached record of each key, or null. The array is null if no key needs it. */
   cached: (CachedRecord | null)[] | null = null;
   /** Number of keys that are not deleted. */
   live = 0;
 
   constructor() {
-    // One buffer for all, since each has an overhead of hundreds of bytes.
+    // The arrays share one buffer, since each buffer has an overhead of hundreds of bytes.
     const memory = new ArrayBuffer(LEAF_MAX * 24);
     const numbers = (column: number): Uint32Array =>
       new Uint32Array(memory, LEAF_MAX * (8 + 4 * column), LEAF_MAX);
@@ -106,7 +109,7 @@ export class Leaf implements RecordPlace {
     this.#origins[2 * slot + 1] = isFirst ? 0 : version;
   }
 
-  /** Frees what is left of histories if no key has one. */
+  /** Frees the array of histories if no key has a history. */
   dropEmptyHistories(): void {
     if (this.histories?.every((history) => history === null) === true) this.histories = null;
   }
@@ -172,7 +175,7 @@ export class Leaf implements RecordPlace {
     this.keys.insert(slot, key);
   }
 
-  /** Like `insert` after the last slot, for the key that is in `bytes`, from `from` to `end`. */
+  /** Like `insert` after the last slot, for the key in the bytes [from, end) of `bytes`. */
   append(bytes: Buffer, from: number, end: number, main: number, sub: number): void {
     const slot = this.count;
     this.#origins?.fill(0, 2 * slot, 2 * slot + 2);
@@ -231,7 +234,7 @@ export class Inner {
     return live;
   }
 
-  /** Inserts `right` after the child at `at`. It has the keys of that child from `separator` on. */
+  /** Inserts `right` after the child at `at`. `right` has taken over that child's keys from `separator` on. */
   insertAfter(at: number, separator: Key, right: Node): void {
     this.separators.splice(at, 0, separator);
     this.children.splice(at + 1, 0, right);
@@ -281,7 +284,7 @@ export const OPEN_END: Key = "" as Key;
 /** Called with the slots [from, end) of a leaf. Returns false to stop. Must not change the tree. */
 export type LeafVisitor = (leaf: Leaf, from: number, end: number) => boolean;
 
-/** Visits the keys [from, end) below `node` in order. False if the visitor has stopped. */
+/** Visits the keys [from, end) below `node` in order. Returns false if the visitor has stopped. */
 export function visitNode(node: Node, from: Key, end: Key, visitor: LeafVisitor): boolean {
   if (node instanceof Leaf) {
     const first = from === "" ? 0 : node.lowerBound(from);

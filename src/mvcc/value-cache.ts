@@ -14,7 +14,7 @@ const OVERHEAD_BYTES = 96;
 /** Copies for callers are allocated from slabs of this size. */
 const COPY_SLAB_BYTES = 128 * 1024;
 
-/** What refers to an entry from the slot of its key. */
+/** The leaf of the index that refers to an entry from the slot of the entry's key. */
 export interface RecordPlace {
   /** Removes an evicted entry from its slot. */
   onEvicted(entry: CachedRecord): void;
@@ -47,8 +47,8 @@ export class CachedRecord {
   }
 
   /**
-   * A copy of the encoded KeyValue; null if a removed entry was overwritten. Not to be kept for long, because it belongs to a
-   * larger slab.
+   * A copy of the encoded KeyValue; null if the entry was removed and its bytes were overwritten. Do not keep the copy for long,
+   * because it keeps a larger slab in memory.
    */
   get record(): Uint8Array | null {
     return this.isGone ? null : this.#cache.copy(this);
@@ -179,7 +179,8 @@ export class ValueCache {
   }
 
   /**
-   * Evicts the oldest entry or, if it was used, copies it to `#head`. If it is next to the free space, that grows by its size.
+   * Evicts the oldest entry or, if the entry was used, copies it to `#head`. If the entry was next to the free space, the free
+   * space grows by its size.
    */
   #dropOldest(): void {
     const entry = this.#oldest;
@@ -187,7 +188,7 @@ export class ValueCache {
     const { at, size, next } = entry;
     const moves = entry.live && entry.used;
     if (moves && at < this.#head && this.#ringBytes - this.#head < size) this.#wrapAround();
-    // Otherwise the entry is before the free space, which reaches to the end of the ring.
+    // An entry below `#gapEnd` lies before the free space. The free space then reaches to the end of the ring, and cannot grow.
     if (at >= this.#gapEnd)
       this.#gapEnd = next === null || next.at < at ? this.#ringBytes : next.at;
     this.#oldest = next;

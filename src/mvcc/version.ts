@@ -31,8 +31,8 @@ export class Version {
   }
 
   /**
-   * The encoded KeyValue if the cache has it, or still has it after a newer one has replaced it. It is copied only when it is
-   * needed, since most writes do not ask for the previous value.
+   * The encoded KeyValue from the cache, or null. The cache may still have the record after a newer version has replaced it. The
+   * record is copied on first use, since most writes do not ask for the previous value.
    */
   get record(): Uint8Array | null {
     if (this.#cached !== null) this.#record ??= this.#cached.record;

@@ -92,7 +92,7 @@ export class WriteTxn {
     core.buffer.finishPut();
     core.index.sizeLast(record.length);
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, record.length - bytesBefore);
-    // The page cache is the cache of the value files.
+    // A large value goes to a value file and is not cached here, since the page cache already caches those files.
     if (value.length < LARGE_VALUE_BYTES || !core.backend.values.separates)
       core.index.cacheLast(record);
     else core.index.uncacheLast();

@@ -5,7 +5,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** More than a process has threads that collect. */
+/** Higher than the number of threads that collect garbage in any process. See `exposeCollector`. */
 const ATTEMPTS = 100;
 
 type Collect = (options?: NodeJS.GCOptions) => void;
@@ -28,8 +28,9 @@ export function postponeCollections(): void {
 }
 
 /**
- * Only contexts that are created while the flag is set have the function. All threads share the flag, so another one may clear it
- * too early. Each thread clears it only once, which bounds the attempts.
+ * Returns V8's `gc` function. Only contexts that are created while `--expose-gc` is set have the function. All threads share that
+ * flag, so another thread may clear it too early, and this one must try again. Each thread clears the flag only once, which
+ * bounds the attempts.
  */
 function exposeCollector(): Collect {
   let found: Collect | undefined;

@@ -18,7 +18,7 @@ export interface Command<
 
 export type NoFlags = Readonly<Record<never, flag.Flag>>;
 
-/** The operands that fit a usage. Those that it requires are known to be there. */
+/** The type of the operands that fit a usage string. Required operands are typed as present. */
 export type Operands<Usage extends string> = Usage extends "" | `${"[" | "-"}${string}`
   ? readonly string[]
   : readonly [string, ...Operands<Usage extends `${string} ${infer Rest}` ? Rest : "">];
@@ -43,7 +43,7 @@ export function fitsUsage(command: Command, operands: readonly string[]): boolea
   return operands.length >= required.length && operands.length <= max;
 }
 
-/** The commands whose names continue the words of `group`. All of them if that is empty. */
+/** The commands whose names continue the words of `group`. Returns all commands if `group` is empty. */
 export function within<Each extends Command>(commands: readonly Each[], group: string): Each[] {
   return commands.filter(({ words }) => group === "" || words.startsWith(`${group} `));
 }
@@ -86,7 +86,7 @@ export function placeholderOf({ placeholder, kind }: flag.Flag): string | undefi
   return placeholder ?? PLACEHOLDERS[kind];
 }
 
-/** For the completion of shells. */
+/** Describes a command for shell completion. */
 export function commandWords({ words, help, flags = {} }: Command): CommandWords {
   return { name: words, help, flags: flag.flagWords(flags) };
 }

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 
-/** Only a bundle has it: see node/build/bundle.ts. */
+/** Defined only in a bundle: see node/build/bundle.ts. */
 declare const BUNDLED_COMMIT: string | undefined;
 /** `git archive` fills this in, as .gitattributes asks. */
 const ARCHIVED = "$Format:%H$";
@@ -24,8 +24,8 @@ export const BUILD_INPUTS: readonly string[] = [
 let commit: string | undefined;
 
 /**
- * The full hash, with `-dirty` if the sources differ from it, or `unknown`. A server calls this when it starts, because the first
- * call in a checkout waits for Git, and the checkout may change later.
+ * Returns the commit's full hash, with `-dirty` if the sources differ from it, or `unknown`. The result is cached. A server calls
+ * this when it starts, because the first call in a checkout waits for Git, and the checkout may change later.
  */
 export function ownCommit(): string {
   commit ??= typeof BUNDLED_COMMIT === "string" ? BUNDLED_COMMIT : commitOfSources();

@@ -25,7 +25,7 @@ export function parseDuration(text: string): number | null {
   return sign === "-" ? -total : total;
 }
 
-/** For text that is already checked, as by a schema. Throws a RangeError if it is not a duration. */
+/** Like `parseDuration`, for text that was already checked, as by a schema. Throws a RangeError if it is not a duration. */
 export function durationMs(text: string): number {
   const parsed = parseDuration(text);
   if (parsed === null) throw new RangeError(`invalid duration "${text}"`);

@@ -4,20 +4,20 @@ import { misspelled } from "../base/nearest.ts";
 import type { Flag, FlagTable, FlagValues, Reading } from "./flag.ts";
 import { parseBoolean } from "./go-values.ts";
 
-/** `argument` is as the user wrote it. */
+/** What is wrong with a command line. `argument` is as the user wrote it. */
 export type FlagProblem =
   | { kind: "unknown"; argument: string; name: string; known: readonly string[] }
   | { kind: "valueMissing"; argument: string; name: string }
   | { kind: "operand"; argument: string }
   | { kind: "invalid"; name: string; flag: Flag; text: string; expected: string };
 
-/** How programs differ, since some must read a command line exactly as their counterpart in etcd does. */
+/** The parsing rules in which programs differ. Some must read a command line exactly as their counterpart in etcd does. */
 export interface Dialect extends Pick<Reading, "parseBoolean" | "parseInteger"> {
   /** Whether arguments other than flags are allowed. */
   readonly takesOperands: boolean;
   /** Whether `-name` means `--name`, as for Go's flag package. */
   readonly takesOneDash: boolean;
-  /** Whether in `--a --b` the second is the value of the first. Otherwise that value is missing. */
+  /** Whether `--b` is the value of `--a` in `--a --b`. Otherwise the value of `--a` is missing. */
   readonly takesDashedValues: boolean;
   /** Whether a value is checked where it stands, even if a later one replaces it. */
   readonly checksEveryValue: boolean;
@@ -26,7 +26,7 @@ export interface Dialect extends Pick<Reading, "parseBoolean" | "parseInteger"> 
   readonly error: (problem: FlagProblem) => Error;
 }
 
-/** Throws "configuration". Other dialects are variations of this one. */
+/** The default dialect, of which the others are variations. Its errors are QuorateError "configuration". */
 export const PLAIN: Dialect = {
   takesOperands: false,
   takesOneDash: true,
@@ -71,7 +71,7 @@ export interface Flags<Table extends FlagTable> {
   readonly isSet: (name: keyof Table & string) => boolean;
 }
 
-/** A program with further sources, such as the environment, calls `scanFlags` and `readFlags` itself. */
+/** Parses a command line. A program with further sources, such as the environment, calls `scanFlags` and `readFlags` instead. */
 export function parseFlags<Table extends FlagTable>(
   table: Table,
   args: readonly string[],
@@ -81,7 +81,7 @@ export function parseFlags<Table extends FlagTable>(
   return { ...line, ...readFlags(table, line.given, dialect) };
 }
 
-/** Separates flags from operands. Of a repeated flag the last value counts. */
+/** Separates flags from operands. If a flag is repeated, its last value counts. */
 export function scanFlags(
   table: FlagTable,
   args: readonly string[],
@@ -140,7 +140,7 @@ interface Found {
   readonly flag: Flag;
   /** The value, if it is a part of the same argument. */
   readonly attached?: string | undefined;
-  /** Further letters, as `-p` in `-fp`. */
+  /** The remaining short flags of a group, such as `-p` in `-fp`. */
   readonly grouped?: string;
 }
 
@@ -153,7 +153,7 @@ function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: D
     throw dialect.error({ kind: "unknown", argument, name: word, known: [...names.keys()] });
   const tail = argument.slice(2);
   if (tail === "") return { name, flag };
-  // In `-ftrue`, the tail is a value.
+  // After a boolean flag, the rest is a group of flags if it begins with a flag's letter (`-fp`), or else a value (`-ftrue`).
   return flag.kind === "boolean" && [...names.values()].some(({ short }) => short === tail[0])
     ? { name, flag, grouped: `-${tail}` }
     : { name, flag, attached: tail.replace(/^=/, "") };

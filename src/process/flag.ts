@@ -1,5 +1,5 @@
 /**
- * Declares flags. A table of them, by name, is all that parsing, the type of the values, help and completion need:
+ * Declares flags. Parsing, the types of the values, help, and completion all derive from one table of flags by name:
  *
  *     const FLAGS = { timeout: flag.duration("5s", "time to wait", { short: "t" }) };
  *     parseFlags(FLAGS, args).values.timeout; // in milliseconds
@@ -15,7 +15,7 @@ export interface FlagOptions {
   readonly short?: string;
   /** Stands for the value in --help, such as FILE. */
   readonly placeholder?: string;
-  /** These names still work. If the current name is given in the same place, that one counts. */
+  /** Old names that still work. If the same source also gives the current name, the current name counts. */
   readonly formerNames?: readonly string[];
   /** An invalid value is an error only if the program uses it. */
   readonly checkedOnUse?: boolean;
@@ -28,19 +28,19 @@ export interface FlagOptions {
 export interface Flag<Value = unknown> extends FlagOptions {
   /** A boolean needs no value on the command line. */
   readonly kind: "text" | "boolean" | "integer" | "duration";
-  /** As on the command line. */
+  /** The default, written as on the command line. */
   readonly default: string | null;
   /** One line. */
   readonly help: string;
   readonly read: (text: string, reading: Reading) => Value;
 }
 
-/** What the program's dialect contributes to reading one value. */
+/** The parsers and the error function with which a flag reads its value. The program's `Dialect` provides them. */
 export interface Reading {
   readonly name: string;
   readonly parseBoolean: (text: string) => boolean | null;
   readonly parseInteger: (text: string) => number | null;
-  /** `expected` continues "must be". */
+  /** Throws an error. `expected` completes the sentence "--name=value must be ...". */
   readonly reject: (expected: string) => never;
 }
 
@@ -51,7 +51,7 @@ export type FlagValues<Table extends FlagTable> = {
 
 export type OrNull<Default> = Default extends null ? null : never;
 
-/** What 0 and negative values stand for, if not for themselves. */
+/** The values that replace 0 and negative numbers. Without a replacement, a number stands for itself. */
 interface Meanings {
   readonly zero?: number | "default";
   readonly negative?: number | "default";
@@ -86,7 +86,7 @@ export function integer<Default extends number | null>(
   return { ...options, kind: "integer", default: initial?.toString() ?? null, help, read };
 }
 
-/** The value is in milliseconds. */
+/** Declares a flag that takes a Go duration. The value is in milliseconds. */
 export function duration<Default extends string | null>(
   initial: Default,
   help: string,
@@ -107,7 +107,7 @@ function meaningOf(value: number, initial: number | null, { zero, negative }: Me
   return (meaning === "default" ? initial : meaning) ?? value;
 }
 
-/** An empty value stands for the default. */
+/** Declares a flag that takes one of `choices`. An empty value stands for the default. */
 export function choice<const Choice extends string, Default extends NoInfer<Choice> | null>(
   choices: readonly Choice[],
   initial: Default,
@@ -157,7 +157,7 @@ export function flagHelp(table: FlagTable, nameColumns: number): string {
   return lines.join("");
 }
 
-/** For the completion of shells. */
+/** Describes the flags for shell completion. */
 export function flagWords(table: FlagTable): FlagWords[] {
   return Object.entries(table).map(([name, { short, kind, help }]) => ({
     name,

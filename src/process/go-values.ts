@@ -5,7 +5,7 @@ const BOOLEANS: ReadonlyMap<string, boolean> = new Map([
   ...["0", "f", "false"].map((text): [string, boolean] => [text, false]),
 ]);
 
-/** Null if `text` is not a boolean. */
+/** Returns the boolean that `text` stands for, or null if it stands for none. */
 export function parseBoolean(text: string): boolean | null {
   return BOOLEANS.get(text.toLowerCase()) ?? null;
 }
@@ -16,9 +16,9 @@ const INTEGER_MIN = -(2n ** 63n);
 const INTEGER_MAX = 2n ** 64n - 1n;
 
 /**
- * Null if `text` is not a whole number of 64 bits. `0x` marks hexadecimal numbers, `0b` binary and a leading zero octal
- * ones, and underscores may separate digits. Numbers above 2^53 lose precision, which only matters for limits that are
- * never reached.
+ * Parses a whole number of 64 bits, or returns null if `text` is none. `0x` marks hexadecimal numbers, `0b` binary ones, and a
+ * leading zero octal ones. Underscores may separate digits. Numbers above 2^53 lose precision, which only matters for limits that
+ * are never reached.
  */
 export function parseInteger(text: string): number | null {
   const [, sign = "", digits = ""] = /^([+-]?)(.*)$/s.exec(text.toLowerCase()) ?? [];

@@ -3,8 +3,8 @@ import { type DestinationStream, destination, pino } from "pino";
 import type { Logger } from "../base/ports.ts";
 
 /**
- * By default it writes synchronously to standard error, so that the last line before an exit is not lost. That suits programs
- * with few lines. `shown` converts the fields of each line.
+ * Creates the logger. By default it writes synchronously to standard error, so that the last line before an exit is not lost.
+ * That suits programs with few lines. `shown` converts the fields of each line.
  */
 export function openLog(
   level: string,

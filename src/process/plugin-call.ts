@@ -1,5 +1,6 @@
 /**
- * Declares the variable that the kubectl plugin sets when it runs `quorate ctl`. The plugin's connection lasts only as long as
- * that command, so the variable has the words that run another ctl command on the same cluster, as a JSON array.
+ * Declares the variable that the kubectl plugin sets when it runs `quorate ctl`. Its value is a JSON array: the words of a
+ * command line that runs another ctl command on the same cluster. That is needed because the plugin's connection ends with the
+ * current command.
  */
 export const PLUGIN_CALL_VARIABLE = "KUBECTL_QUORATE_CTL";

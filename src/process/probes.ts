@@ -1,4 +1,4 @@
-/** /livez, /readyz, /metrics and pages of the program, over plain HTTP. */
+/** Serves /livez, /readyz, /metrics, and a program's own pages over plain HTTP. */
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Registry } from "prom-client";

@@ -7,7 +7,7 @@ import { isSea } from "node:sea";
 import { inspect } from "node:util";
 import { postponeCollections } from "./collect-garbage.ts";
 
-/** Each program calls this once, before it may exit. */
+/** Installs the listeners that make an exit prompt. Each program calls this once, before it may exit. */
 export function ensurePromptExit(): void {
   // Node prints an uncaught error only after the listeners of "exit" have returned.
   let unprinted = "";
@@ -24,12 +24,13 @@ export function ensurePromptExit(): void {
 }
 
 /**
- * A name lookup cannot be canceled, and takes many seconds if DNS is down. Node has no `_exit`, but `execve` ends all threads.
- * It is not the usual way out, because it does not restore the modes of the standard streams. Returns if it is not possible.
+ * Ends the process without waiting for its threads, because a name lookup cannot be canceled and takes many seconds if DNS is
+ * down. Node has no `_exit`, so this uses `execve` to run a program that only exits with `code`. Other exits avoid that, because
+ * it does not restore the modes of the standard streams. Returns if `execve` is not possible.
  */
 function abandonThreads(code: number, unprinted: string): void {
   const { execPath, env, platform } = process;
-  // The standalone program evaluates no script.
+  // The standalone program cannot evaluate a script, so a shell exits in its place.
   const [program, ...args] = isSea()
     ? (["/bin/sh", "-c", `exit ${code}`] as const)
     : ([execPath, "--eval", `process.exitCode = ${code}`] as const);

@@ -22,7 +22,7 @@ interface Library {
   readonly fcntl: CFunction;
   readonly fadvise: CFunction;
   readonly mmap: CFunction;
-  /** Null if the call might end the process. */
+  /** Null if a seccomp filter might kill the process for this call. */
   readonly mincore: CFunction | null;
   readonly munmap: CFunction;
   readonly pageBytes: number;
@@ -31,8 +31,9 @@ interface Library {
 let library: Library | null | undefined;
 
 /**
- * Fills `into` from `position` on if all of that is cached. Otherwise its content is undefined, and Linux fetches the rest.
- * An error and the end of the file count as misses, so the ordinary read that follows reports them.
+ * Fills `into` with the file's bytes from `position` on, if all of them are cached. After a miss, the content of `into` is
+ * undefined, and Linux fetches the rest. An error and the end of the file count as misses, so the ordinary read that follows
+ * reports them.
  */
 export function readCached(fd: number, into: Uint8Array, position: number): CachedRead {
   load();
@@ -45,9 +46,11 @@ export function readCached(fd: number, into: Uint8Array, position: number): Cach
 }
 
 /**
- * Call it after opening a file, without O_APPEND or O_DIRECT. Even a cached read would otherwise wait for the file system's
- * journal, to update the time of the last access. Only the owner of a file may turn that off. It also ends reading ahead,
- * since Linux takes a read that follows a few cached pages for a part of a sequence.
+ * Prepares a file for `readCached`. Call this after opening the file, without O_APPEND or O_DIRECT.
+ *
+ * It turns off updates of the access time, for which even a cached read would wait for the file system's journal. Only the file's
+ * owner may do that. It also turns off reading ahead, since Linux mistakes a read that follows a few cached pages for a
+ * sequential one.
  */
 export function prepareCachedReads(fd: number): void {
   load();
@@ -55,7 +58,7 @@ export function prepareCachedReads(fd: number): void {
   advise(fd, "random");
 }
 
-/** Only advice, which changes nothing in the file. A `length` of 0 reaches to its end. */
+/** Tells Linux how a part of the file will be used. That changes nothing in the file. A `length` of 0 reaches to its end. */
 export function advise(fd: number, advice: keyof typeof POSIX_FADV, from = 0, length = 0): void {
   load();
   library?.fadvise(fd, from, length, POSIX_FADV[advice]);
@@ -81,7 +84,10 @@ export function uncachedParts(fd: number, size: number): { from: number; end: nu
   return parts;
 }
 
-/** systemd's usual list of system calls, `@system-service`, lacks `mincore`. Unlike a container's filter, it kills for a call. */
+/**
+ * Whether systemd runs this process with a seccomp filter. systemd's usual list of system calls, `@system-service`, lacks
+ * `mincore`. Unlike a container's filter, systemd's filter kills a process that makes an unlisted call.
+ */
 function isFilteredService(): boolean {
   if (process.env["INVOCATION_ID"] === undefined) return false;
   try {

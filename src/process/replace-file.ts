@@ -10,8 +10,8 @@ export interface ReplaceOptions {
   readonly draft?: string;
   readonly mode?: number;
   /**
-   * Does not sync the directory, so a power cut may bring back the old content. For callers that ignore errors: a failed sync
-   * is reported only once, and may have lost the names of other files.
+   * Skips the sync of the directory, so a power cut may bring back the old content. Callers that ignore errors must set this. A
+   * failed sync is reported only once and may have lost the names of other files, so such a caller would hide that loss.
    */
   readonly isAdvisory?: boolean;
 }
@@ -20,7 +20,9 @@ const OWNER_ONLY = 0o600;
 /** A user may choose a directory that is writable but not readable, or a file system that cannot sync directories. */
 const CANNOT_SYNC: ReadonlySet<string | null> = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP"]);
 
-/** Resolves with the result of `write`. A failure leaves no draft, since the disk may be full. */
+/**
+ * Replaces the file with what `write` writes, and resolves with its result. A failure deletes the draft: the disk may be full.
+ */
 export async function replaceFile<T>(
   path: string,
   write: (file: FileHandle) => Promise<T>,
@@ -47,13 +49,13 @@ export async function replaceFile<T>(
   return result;
 }
 
-/** Blocks the thread. A failure may leave the draft, which the next call overwrites. */
+/** Like `replaceFile`, but blocks the thread. A failure may leave the draft, which the next call overwrites. */
 export function replaceFileNow(path: string, text: string): void {
   writeDraftNow(path, text);
   adoptDraftNow(path);
 }
 
-/** The first half of `replaceFileNow`, which needs space on the disk. */
+/** Writes and syncs the draft. This is the half of `replaceFileNow` that needs space on the disk. */
 export function writeDraftNow(path: string, text: string): void {
   const file = openSync(draftOf(path), "w", OWNER_ONLY);
   try {

@@ -1,8 +1,8 @@
-/** Where a restore builds the data that will replace a data directory. */
+/** Names and deletes work directories, in which a restore builds the data that will replace a data directory. */
 import { readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 
-/** The path of a work directory, up to the restore's nonce. */
+/** The path of a work directory without its last part, which is the restore's nonce. */
 export function workDirPrefix(dataDir: string): string {
   return `${dataDir}.restore-`;
 }
@@ -13,9 +13,9 @@ export async function deleteWorkDirs(dataDir: string): Promise<string[]> {
   const paths = (await readdir(dirname(prefix)))
     .filter((name) => name.startsWith(basename(prefix)))
     .map((name) => join(dirname(prefix), name));
-  // The remains of an interrupted deletion go first, because they would block the rename.
+  // The remains of an interrupted deletion have the longer names. They are deleted first, because they would block the rename.
   for (const path of paths.toSorted((a, b) => b.length - a.length)) {
-    // A Job that is still running must not find a part of the data.
+    // The directory is renamed first, so that a restore Job that is still running cannot find half-deleted data.
     const deleted = path.replace(/(\.deleted)?$/, ".deleted");
     await rename(path, deleted);
     await rm(deleted, { recursive: true, force: true, maxRetries: 3 });

@@ -16,7 +16,7 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** Blocks the thread. For use during the start, when there are no clients yet. */
+/** Like `syncDirectory`, but blocks the thread. For use during the start, when there are no clients yet. */
 export function syncDirectoryNow(path: string): void {
   const directory = openSync(path, "r");
   try {
@@ -47,7 +47,7 @@ export function makeDirectoryNow(path: string): void {
 /** Makes the whole path of a directory durable, which an interrupted `makeDirectoryNow` may have left undone. */
 export function syncPathNow(path: string): void {
   const { dev } = statSync(path);
-  // Beyond its own file system, the path existed before that was mounted.
+  // Syncs each parent up to the mount point. The path above that existed before the file system was mounted.
   for (
     let at = realpathSync(path);
     at !== dirname(at) && statSync(dirname(at)).dev === dev;

@@ -1,6 +1,6 @@
 /**
- * Finds messages that no member of this member's history can have sent. They come from a peer that runs on another disk, or reach
- * a member that does. Such a message is reported and has no effect, so a peer's input never breaks an invariant.
+ * Finds messages that no member with the same history as this one can have sent. They occur if the sender or this member runs on
+ * another disk than before. Such a message is reported and has no effect, so a peer's input never breaks an invariant.
  */
 import type { Core } from "./core.ts";
 import { isWellFormed } from "./membership.ts";
@@ -16,7 +16,7 @@ export type Contradiction =
   /** The message is malformed, answers what was never sent, or comes from a second leader of the term. */
   | "impossible";
 
-/** Null if Raft can process the message. */
+/** Returns how the message contradicts this member's state, or null if Raft can process the message. */
 export function findContradiction(core: Core, message: Message): Contradiction | null {
   if (message.from === core.id) return "impossible";
   if (message.term < core.term) return null;
@@ -54,7 +54,7 @@ function isContiguous({ entries, previousIndex, previousTerm, term }: AppendMess
   return termBefore <= term;
 }
 
-/** Compares the last entry that the message names and that is committed here. */
+/** Whether the message disagrees with the log about the last of its entries that is committed here. */
 function contradictsCommitted(core: Core, message: AppendMessage): boolean {
   const { entries, previousIndex, previousTerm } = message;
   const count = Math.min(entries.length, core.log.committed - previousIndex);
@@ -65,6 +65,6 @@ function contradictsCommitted(core: Core, message: AppendMessage): boolean {
 
 function differs({ log }: Core, index: Index, term: Term): boolean {
   const own = log.term(index);
-  // Of a compacted entry it is only known that terms never fall along a log.
+  // The term of a compacted entry is unknown. But terms never fall along a log, so it cannot be above the last term.
   return own === null ? term > log.lastTerm : term !== own;
 }

@@ -1,4 +1,7 @@
-/** The state that a Raft member holds in memory. The files of the roles and protocols work on it. */
+/**
+ * The state that a Raft member holds in memory, on which the other files of this folder work. A turn consists of the inputs
+ * between two calls of `Raft.ready()`, and a Ready is the work that such a call hands out.
+ */
 import { assert } from "../base/assert.ts";
 import type { Logger, Random } from "../base/ports.ts";
 import { Log } from "./log.ts";
@@ -19,7 +22,7 @@ export interface RaftConfig {
   readonly electionTicks: number;
   /** Invariant: heartbeatTicks < electionTicks. */
   readonly heartbeatTicks: number;
-  /** Whether a follower that is in touch may have to wait twice as long for a heartbeat. Default false. */
+  /** Whether the leader may skip every other heartbeat to a follower that is up to date and has just replied. Default false. */
   readonly skipsHeartbeats?: boolean;
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
@@ -56,7 +59,7 @@ export type Proposal = Pick<Entry, "kind" | "data">;
 export interface FollowerRole {
   readonly kind: "follower";
   readonly leader: MemberId;
-  /** What the connections say about the leader since its last message: see `failover.ts`. */
+  /** The state of the connections to the leader, since the leader's last message: see `failover.ts`. */
   contact: "connected" | "disconnected" | "dead";
   /** Reads of this turn, not yet sent to the leader. */
   newReads: number[];
@@ -88,8 +91,9 @@ export interface PendingRead {
 }
 
 export interface ReadBatch {
+  /** The number of the batch, which heartbeats carry and followers echo. */
   readonly context: number;
-  /** The commit index when the batch was formed, so at least that of the moment when each of its reads arrived. */
+  /** The commit index when the batch was formed. That is at least the commit index at the arrival of each of its reads. */
   readonly index: Index;
   readonly reads: readonly PendingRead[];
 }
@@ -108,18 +112,18 @@ export interface LeaderRole {
    * it.
    */
   voteDurable: boolean;
-  /** All members but this one. `others` holds the same, in order of membership. */
+  /** The progress of all members but this one. `others` holds the same objects, in the order of the membership. */
   readonly progress: Map<MemberId, Progress>;
   others: Progress[];
   /** NO_MEMBER unless leadership is being transferred. */
   transferTarget: MemberId;
   /** The target has the whole log, and must now be asked to campaign. */
   transferDue: boolean;
-  /** The ticks of the transfer at which the whole log was committed. */
+  /** Ticks since the transfer began. Only ticks at which the whole log was committed count. */
   transferElapsed: number;
   /** Index of the last entry that may change the membership. At most one such entry is not applied. */
   pendingMembershipIndex: Index;
-  /** An entry of this term that was appended after every suspension that this member knows of. */
+  /** Index of an entry of this term that was appended after every suspension that this member knows of (`suspension.ts`). */
   suspensionIndex: Index;
   /** Data bytes of this term's entries that are not yet handed out as committed. */
   uncommittedBytes: number;
@@ -236,7 +240,7 @@ export class Core {
   }
 }
 
-/** Whether a message can be sent to a leader. Requests that are not sent can wait for the next one. */
+/** Whether a follower can send a message to its leader. Requests that it cannot send may wait for the next leader. */
 export function reachesLeader({ leader, contact }: FollowerRole): boolean {
   return leader !== NO_MEMBER && contact === "connected";
 }

@@ -44,7 +44,10 @@ export function campaign(core: Core, transfer: boolean): StepOutcome {
   return "done";
 }
 
-/** Called when the leader seems dead. It may only seem so to this member, so there is a pre-vote even if that is turned off. */
+/**
+ * Campaigns before the election timeout, because the leader seems dead. The leader may seem dead only to this member, so the
+ * campaign begins with a pre-vote even if pre-votes are turned off.
+ */
 export function campaignEarly(core: Core): void {
   if (obstacleToCampaign(core) === null) startPreVote(core, true);
 }
@@ -56,7 +59,7 @@ function obstacleToCampaign(core: Core): StepOutcome | null {
   return core.log.hasUnappliedChange() ? "membershipPending" : null;
 }
 
-/** The caller has already compared the message's term with ours. */
+/** Answers a request for a vote or a pre-vote. The caller has already compared the message's term with ours. */
 export function onVote(core: Core, message: VoteMessage): void {
   const { log } = core;
   const pre = message.kind === "preVote";
@@ -86,8 +89,9 @@ export function onVote(core: Core, message: VoteMessage): void {
 }
 
 /**
- * Whether this member gives up its early campaign for a candidate that has its pre-vote, since two winners of the pre-vote would
- * split the vote. Of two whose requests cross, the one with the newer log goes on, or else the one with the lower id.
+ * Whether this member gives up its early campaign (see `campaignEarly`) for a candidate to which it has granted a pre-vote. Two
+ * winners of the pre-vote would split the vote. If the requests of two members cross, the member with the newer log goes on, or
+ * with equal logs the one with the lower id.
  */
 function givesWay({ id, log, role }: Core, { from, lastIndex, lastTerm }: VoteMessage): boolean {
   if (role.kind === "follower") return role.contact === "dead";
@@ -215,7 +219,7 @@ function becomeLeader(core: Core): void {
   if (core.removed) transferToBest(core, leader);
 }
 
-/** Called for each new suspension of `id`, whose disk may lack whatever it has acknowledged. */
+/** Marks `id` as suspended: its disk may lack whatever it has acknowledged. Called for each new suspension. */
 export function suspend(core: Core, id: MemberId): void {
   core.suspended.add(id);
   const { role, log } = core;

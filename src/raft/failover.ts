@@ -1,14 +1,17 @@
 /**
  * Replaces a leader whose process has died, without waiting for the election timeout. A closed connection proves nothing, since
- * proxies and firewalls close those of a healthy leader too. So the caller keeps connecting, at short intervals, and reports how
- * many attempts in a row were refused. That count is the clock of this file.
+ * proxies and firewalls close the connections of a healthy leader too. So the caller keeps connecting, at short intervals, and
+ * reports how many attempts in a row were refused. This file measures time by that count instead of by ticks.
  */
 import type { Core } from "./core.ts";
 import { campaignEarly, resendPreVotes } from "./election.ts";
 import { loseReads } from "./read-index.ts";
 import type { MemberId } from "./types.ts";
 
-/** After this many refusals, a follower answers candidates. The first one campaigns after one more, so that it is answered. */
+/**
+ * After this many refused connections, a follower considers the leader dead and answers candidates. The first follower campaigns
+ * one attempt later, so that the others already answer it.
+ */
 const REFUSALS_LEAST = 4;
 
 /** Called when no connection to or from `peer` is left, and again after each attempt to connect. */
@@ -21,7 +24,10 @@ export function onDisconnected(core: Core, peer: MemberId, refusals: number): vo
   if (refusals > REFUSALS_LEAST + rank(core, peer)) campaignEarly(core);
 }
 
-/** All followers notice the death at once. They campaign in the order of their ids, so that they do not split the vote. */
+/**
+ * This member's place in the order of campaigns. All followers notice the leader's death at once. They campaign in the order of
+ * their ids, so that they do not split the vote.
+ */
 function rank({ id, membership }: Core, leader: MemberId): number {
   return membership.voters.filter((voter) => voter < id && voter !== leader).length;
 }

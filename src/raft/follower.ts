@@ -48,7 +48,8 @@ export function onAppend(core: Core, message: AppendMessage): void {
 }
 
 export function onHeartbeat(core: Core, message: HeartbeatMessage): void {
-  // The leader may not know of a suspension yet, and then relies on what this member has acknowledged from another disk.
+  // A leader that does not know of this member's suspension yet relies on what the member acknowledged from an earlier disk. So a
+  // suspended member accepts the commit index only if its own entry there is from the leader's term.
   if (!isSuspended(core, core.id) || core.log.matches(message.commit, core.term))
     core.log.commitTo(message.commit);
   // All heartbeats of a turn get one reply, with the highest context, since the network may reorder them.
@@ -60,7 +61,10 @@ export function onHeartbeat(core: Core, message: HeartbeatMessage): void {
   core.dirty = true;
 }
 
-/** The snapshot itself is already durable here, beside the store. It is installed with the next Ready, or not at all. */
+/**
+ * Handles the offer of a snapshot, whose data is already durable beside the store. The snapshot is installed with the next Ready,
+ * or not at all.
+ */
 export function onSnapshot(core: Core, message: SnapshotMessage): void {
   const { log } = core;
   const { mark, from } = message;
@@ -87,7 +91,7 @@ export function forward(core: Core, role: FollowerRole, entries: readonly Propos
   return "done";
 }
 
-/** Sends what has gathered in this turn. */
+/** Sends the leader the reads and proposals that have gathered since the last Ready. */
 export function flushFollower(core: Core, role: FollowerRole): void {
   requestReadIndex(core, role);
   if (role.forward.length === 0) return;

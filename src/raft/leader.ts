@@ -1,4 +1,4 @@
-/** How a leader reacts to inputs. It only records what is due: messages are built once a turn, with the Ready. */
+/** How a leader reacts to inputs. The handlers only record what is due. The messages are built together, for the next Ready. */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Core, LeaderRole, Proposal, StepOutcome } from "./core.ts";
 import { becomeFollower, trackMembers } from "./election.ts";
@@ -43,8 +43,8 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
 }
 
 /**
- * A follower that is up to date, and has exchanged messages in the last interval, can do without this heartbeat. So a busy leader
- * sends few of them, and an idle one sends every other.
+ * Whether the leader may skip this heartbeat, because the follower is up to date and has exchanged messages with it in the last
+ * interval. So a busy leader sends few heartbeats, and an idle leader sends every other one.
  */
 function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
   const { heartbeatTicks, skipsHeartbeats = false } = core.config;
@@ -52,7 +52,7 @@ function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
     skipsHeartbeats &&
     core.ticks - progress.sentTick <= heartbeatTicks &&
     progress.hasReplied &&
-    // A check of the quorum clears this, and only a reply makes the follower a candidate for a leadership transfer again.
+    // Each quorum check clears this flag. Only a reply sets it again, and the choice of a transfer's target depends on it.
     progress.recentlyActive &&
     progress.state === "replicate" &&
     progress.match === core.log.last &&
@@ -110,7 +110,7 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
   core.dirty = true;
   if (message.rejected) {
     // The hint is the greatest index at which the follower's term is not above that of our probe. If our term there is higher,
-    // the logs can agree only in an earlier term of ours. So each side skips whole terms, with at most one probe a term.
+    // the logs can agree only in an earlier term of ours. So each side skips whole terms, with at most one probe for each term.
     const { hintIndex, hintTerm } = message;
     const guess = hintTerm === NO_TERM ? hintIndex : log.findConflict(hintIndex, hintTerm).index;
     if (!progress.maybeBackOff(message.index, guess)) return;
@@ -141,7 +141,7 @@ export function onHeartbeatReply(core: Core, leader: LeaderRole, message: Heartb
   if (message.context > 0) onReadAck(core, leader, message);
 }
 
-/** Called when entries became durable here: only then this member counts itself for them. */
+/** Called when entries became durable here. Only from then on does this member count toward their quorum. */
 export function onPersisted(core: Core, leader: LeaderRole): void {
   if (!leader.voteDurable && core.log.persisted >= leader.termStart) {
     leader.voteDurable = true;
@@ -180,7 +180,7 @@ export function onMembership(core: Core, leader: LeaderRole): void {
   core.dirty = true;
 }
 
-/** Called when committed entries were handed out: those of this term no longer count for the budget. */
+/** Called when committed entries were handed out. Those of this term no longer count toward `uncommittedBytesMax`. */
 export function onHandedOut(leader: LeaderRole, entries: readonly Entry[]): void {
   for (let at = entries.length - 1; at >= 0; at--) {
     const entry = assertDefined(entries[at], "within the batch");

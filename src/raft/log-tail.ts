@@ -1,6 +1,6 @@
 /**
- * The newest entries of the log, in memory: all that are not durable yet, and before them as many durable ones as the budget
- * allows, so that followers are served without reading files.
+ * The tail of the log: its newest entries, in memory. The tail has all entries that are not durable yet. Before them, it has as
+ * many durable entries as the budget allows, so that followers are served without reading files.
  */
 import { assert, assertDefined } from "../base/assert.ts";
 import { EntryKind, makeEntry, NO_INDEX, NO_TERM, plus } from "./types.ts";

@@ -35,8 +35,9 @@ export class Log {
   #written: Index;
   #writtenTerm: Term;
   /**
-   * Not null while a batch is being written that ends here and contains entries replaced since. Until that batch is reported,
-   * nothing else is handed out to be written, so that (index, term) identifies one write. Without the barrier this could happen:
+   * The last entry of a batch that is still being written, but contains entries that were replaced since; otherwise null. Until
+   * that batch is reported as durable, nothing else is handed out to be written, so that (index, term) identifies one write.
+   * Without the barrier this could happen:
    *
    * 1. Entry 4 of term 1 is handed out: write A.
    * 2. A leader of term 2 replaces it; entry 4 of term 2 would be write B.
@@ -55,7 +56,7 @@ export class Log {
   #snapshotIndex: Index = NO_INDEX;
   /** Ascending indexes of unapplied entries that change the membership. Seldom more than one. */
   readonly #changes: Index[] = [];
-  /** Last index at start. The entries up to here were not searched for membership changes, so any unapplied one may be one. */
+  /** Last index at start. The entries up to here were not searched, so any unapplied one of them may be a membership change. */
   readonly #unsearchedLast: Index;
   /** The committed entry that the storage is loading, if any. */
   #awaited: Index = NO_INDEX;
@@ -183,8 +184,9 @@ export class Log {
   }
 
   /**
-   * The greatest index <= `index` with a term <= `term`. Above it the two logs cannot agree, because terms never decrease along a
-   * log. So whole terms are skipped in one round trip (Raft paper, section 5.3). `term` is NO_TERM if the search left the log.
+   * Returns the greatest index <= `index` with a term <= `term`. Above it the two logs cannot agree, because terms never decrease
+   * along a log. So whole terms are skipped in one round trip (Raft paper, section 5.3). The returned term is NO_TERM if the
+   * search left the log.
    */
   findConflict(index: Index, term: Term): EntryId {
     for (let at = index; at > 0; at = plus(at, -1)) {
@@ -195,7 +197,10 @@ export class Log {
     return { index: NO_INDEX, term: NO_TERM };
   }
 
-  /** Entries in [from, end): at least one, then as many as fit; none while they are loaded; null if `from` is compacted. */
+  /**
+   * Returns entries in [from, end): at least one, then as many as fit in `bytesMax`. Returns an empty array while the storage
+   * loads them, and null if `from` is compacted.
+   */
   entries(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
     assert(from < end, "an interval of entries is not empty");
     assert(end <= this.#tail.end, "entries end with the log");
@@ -249,7 +254,7 @@ export class Log {
     this.#tail.evict(this.#persisted, this.#cachedBytesMax);
   }
 
-  /** Drops durable and applied entries up to `through` until `bytesMax` are in memory. The storage still has them. */
+  /** Drops durable and applied entries up to `through` from memory, until at most `bytesMax` are left. The storage keeps them. */
   trim(bytesMax: number, through: number = Infinity): void {
     this.#tail.evict(Math.min(this.#persisted, this.#applied, through) as Index, bytesMax);
   }
@@ -339,8 +344,8 @@ export class Log {
   }
 
   /**
-   * Called before entries that are being written are replaced. An existing barrier covers them already: nothing was written
-   * since.
+   * Sets `#barrier` before entries that are being written are replaced. An existing barrier already covers them, because nothing
+   * was handed out for writing since it was set.
    */
   #raiseBarrier(): void {
     if (this.#barrier !== null || this.#written === this.#persisted) return;

@@ -10,7 +10,7 @@ export function isMember(membership: Membership, id: MemberId): boolean {
   return membership.voters.includes(id) || membership.learners.includes(id);
 }
 
-/** False if a member appears twice, or has the id 0. */
+/** Whether each member appears only once, and none has the id 0. */
 export function isWellFormed({ voters, learners }: Membership): boolean {
   const all = new Set([...voters, ...learners]);
   return all.size === voters.length + learners.length && !all.has(0n as MemberId);

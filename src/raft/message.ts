@@ -31,7 +31,7 @@ export interface AppendReply extends Envelope {
 /** Keeps followers from campaigning, and confirms reads. */
 export interface HeartbeatMessage extends Envelope {
   readonly kind: "heartbeat";
-  /** The lower of the commit index and the receiver's match. */
+  /** The leader's commit index, or the last index at which the receiver's log is known to match if that is lower. */
   readonly commit: Index;
   /** The newest read batch that waits for a quorum; the follower echoes it. Increases within a term; 0 for none. */
   readonly context: number;

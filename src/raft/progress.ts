@@ -47,7 +47,7 @@ export class Progress {
   appendDue = false;
   /** Heard from since the last quorum check. */
   recentlyActive: boolean;
-  /** Highest read context echoed in this term. */
+  /** The highest number of a batch of reads (`context`) that the follower has echoed in this term. */
   readAck = 0;
   /** A heartbeat must be sent with the next Ready. */
   heartbeatDue = false;
@@ -114,9 +114,9 @@ export class Progress {
   }
 
   /**
-   * Called when the follower rejected an append after `rejected` and suggested that the logs may agree at `hint`. Returns false
-   * for an outdated rejection: while replicating, one at or below `match`; while probing, one for another index than the one
-   * being tested.
+   * Moves `next` back, because the follower rejected the append that follows the index `rejected`, and suggested that the logs
+   * may agree at `hint`. Returns false if the rejection is outdated. While replicating, that is one at or below `match`. While
+   * probing, it is one for another index than the one being tested.
    */
   maybeBackOff(rejected: Index, hint: Index): boolean {
     if (this.state === "replicate") {

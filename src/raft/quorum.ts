@@ -1,6 +1,6 @@
 /** The arithmetic of majorities. */
 
-/** 1 for no voters, so that nothing is decided before there are any. */
+/** The size of a majority of `count` voters. It is 1 for no voters, so that nothing is decided before there are any. */
 export function majority(count: number): number {
   return Math.floor(count / 2) + 1;
 }
@@ -22,7 +22,7 @@ export function majorityReached(values: number[]): number {
 
 export type VoteResult = "won" | "lost" | "pending";
 
-/** Of all `voters`, those that neither granted nor rejected have not replied yet. */
+/** Decides an election among `voters` voters. Those that have neither granted nor rejected have not replied yet. */
 export function voteResult(voters: number, granted: number, rejected: number): VoteResult {
   const needed = majority(voters);
   if (granted >= needed) return "won";

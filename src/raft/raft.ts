@@ -54,7 +54,7 @@ export type { PeerStatus, RaftStatus } from "./status.ts";
 
 export type Input =
   | { readonly kind: "tick" }
-  /** A message that is known to contradict nothing. `receive` takes any. */
+  /** A message that is known not to contradict this member's history. Pass any other message to `receive`. */
   | { readonly kind: "message"; readonly message: Message }
   | { readonly kind: "propose"; readonly entries: readonly Proposal[] }
   /** A linearizable read; its number comes back once, in `reads` or `readsLost`, unless the outcome is "noLeader". */
@@ -66,14 +66,15 @@ export type Input =
   /** All entries up to `index` are applied. A snapshot counts as applied once it is installed. */
   | { readonly kind: "applied"; readonly index: Index }
   /**
-   * A membership entry was applied. `membership` is the old one if the change was rejected. Precedes the "applied" of its index.
+   * A membership entry was applied. `membership` is the old one if the change was rejected. This input must precede the input
+   * "applied" for the same index.
    */
   | {
       readonly kind: "membershipApplied";
       readonly index: Index;
       readonly membership: Membership;
     }
-  /** See `suspension.ts`. Precedes the member's messages to which it applies. */
+  /** A member was suspended or reinstated: see `suspension.ts`. Must precede the member's messages to which it applies. */
   | { readonly kind: "suspension"; readonly member: MemberId; readonly isSuspended: boolean }
   | { readonly kind: "unreachable"; readonly peer: MemberId }
   /** No connection to or from `peer` is left, and the last `refusals` attempts found that nothing listens at its address. */
@@ -129,7 +130,8 @@ export class Raft {
         return "done";
       case "applied":
         core.log.appliedTo(input.index);
-        // Only a leader needs entries again, for its followers. Those that are dropped early cost the garbage collector least.
+        // Only a leader needs applied entries again, for its followers. Dropping entries early is cheapest for the garbage
+        // collector.
         core.log.trim(0, role.kind === "leader" ? leastMatch(role) : Infinity);
         return "done";
       case "membershipApplied":
@@ -154,7 +156,9 @@ export class Raft {
     }
   }
 
-  /** Processes a peer's message, unless it contradicts this member's state. */
+  /**
+   * Processes a peer's message and returns null. If the message contradicts this member's state, only returns the contradiction.
+   */
   receive(message: Message): Contradiction | null {
     // Addressed to a member that this one replaced: ids are never reused.
     if (message.to !== this.#core.id) return null;
@@ -221,8 +225,9 @@ export class Raft {
   }
 
   /**
-   * Whether this member leads and has applied every entry that any member may have served reads from. Once a leader has committed
-   * an entry of its own term, it is the first to learn of a commit. Another member may lead by now without this one knowing.
+   * Whether this member leads and has applied every entry from which any member may have served reads. That follows from its own
+   * commit index: a leader that has committed an entry of its own term is the first to learn of each commit. However, another
+   * member may lead by now without this one knowing.
    */
   isLeaderUpToDate(): boolean {
     const { role, log } = this.#core;
@@ -231,7 +236,7 @@ export class Raft {
     );
   }
 
-  /** Null if the log does not have the entry, or no longer has it. */
+  /** The term of the entry at `index`; null if the log does not have the entry, or no longer has it. */
   termAt(index: Index): Term | null {
     return this.#core.log.term(index);
   }
@@ -240,12 +245,12 @@ export class Raft {
     return reinstatementOf(this.#core, member);
   }
 
-  /** Like `leadsIn`, this may be ahead of the last Ready. */
+  /** The current term. Like `leadsIn`, it may be ahead of the last Ready. */
   get term(): Term {
     return this.#core.term;
   }
 
-  /** Unlike the last Ready, this knows of all inputs so far. */
+  /** Whether this member leads in `term`. Unlike the last Ready, the answer reflects all inputs so far. */
   leadsIn(term: Term): boolean {
     return this.#core.role.kind === "leader" && this.#core.term === term;
   }
@@ -288,8 +293,8 @@ export class Raft {
         // A member that hears a live leader ignores other candidates (thesis, section 4.2.3), unless the leader requested the
         // election.
         if (!message.transfer && this.#hearsLeader()) {
-          // A pre-vote names the term after its sender's. If the sender's term is newer than ours, the leader is being
-          // replaced, and what we hear may be only its backlog on a thin link.
+          // A pre-vote names the term after its sender's. If the sender's term is newer than ours, the leader is being replaced.
+          // What we still hear from the leader may be only old messages that were queued on a slow link.
           const begun = (message.term - 1) as Term;
           if (message.kind === "vote" || begun === core.term) return false;
           becomeFollower(core, begun, NO_MEMBER);
@@ -327,8 +332,8 @@ export class Raft {
       case "append":
       case "heartbeat":
         // A member that was cut off may have a higher term than the leader. Its vote requests are ignored, and it cannot accept
-        // entries. The reply tells the leader its term: the leader steps down, and the next election uses a higher term than
-        // both.
+        // entries. So it replies, to tell the leader the higher term. The leader steps down, and the next election uses a higher
+        // term than both.
         if (preVote || checkQuorum) acknowledge(core, message.from, NO_INDEX);
         return;
       case "preVote":
@@ -443,7 +448,7 @@ export class Raft {
 
   #currentHardState(): HardState {
     const { term, vote, log } = this.#core;
-    // Entries behind the barrier are not being written yet, and the commit index must not be on disk before them.
+    // While the log is blocked, new entries are not being written yet. The commit index must not reach the disk before them.
     return { term, vote, commit: log.isBlocked ? this.#hardState.commit : log.committed };
   }
 

@@ -1,10 +1,11 @@
 /**
  * Linearizable reads (Ongaro's thesis, section 6.4). A read is confirmed at a commit index once a quorum has shown, after the
- * read arrived, that it knows no newer leader. All reads of a turn form one batch with a context that is never reused. Once a
- * quorum has echoed this context or a newer one, the batch and all older ones are confirmed.
+ * read arrived, that it knows no newer leader. All reads between two Readys form one batch. Each batch gets a new number, its
+ * context, which heartbeats carry. Once a quorum has echoed this context or a newer one, the batch and all older ones are
+ * confirmed.
  *
- * A follower's request shows the same as its echo would: it was sent after the read arrived, and in the leader's term. So with
- * three voters, the leader answers it without asking another member.
+ * A follower's request for a read index proves as much as its echo would: it was sent after the read arrived, and in the leader's
+ * term. So with three voters, the leader answers that request without asking another member.
  */
 import type {
   RequestedReads,
@@ -44,7 +45,7 @@ export function onReadIndex(core: Core, leader: LeaderRole, message: ReadIndexMe
   core.dirty = true;
 }
 
-/** An unknown request number is ignored: it was answered or given up before. */
+/** Confirms the reads that the leader has answered. An unknown request number is ignored: it was answered or given up before. */
 export function onReadIndexReply(core: Core, role: FollowerRole, message: ReadIndexReply): void {
   if (message.from !== role.leader) return;
   const requested = role.requestedReads.get(message.request);
@@ -66,7 +67,10 @@ function askLeader(core: Core, { leader: to }: FollowerRole, request: number): v
   core.send.push({ kind: "readIndex", from: core.id, to, term: core.term, request });
 }
 
-/** A connection that was reset may have lost a request or its reply. Either reply is valid, since the read is older than both. */
+/**
+ * Repeats unanswered requests every half election timeout, because a reset connection may have lost a request or its reply. The
+ * reply to either request is valid, since the read is older than both.
+ */
 export function repeatReadRequests(core: Core): void {
   const { role } = core;
   if (role.kind !== "follower") return;
@@ -95,7 +99,7 @@ export function batchReads(core: Core, leader: LeaderRole): void {
   for (const progress of leader.others) progress.heartbeatDue = true;
 }
 
-/** The reply belongs to this term: `Raft` drops replies of earlier terms. */
+/** Notes the context that a follower has echoed. The reply belongs to this term, since `Raft` drops those of earlier terms. */
 export function onReadAck(core: Core, leader: LeaderRole, message: HeartbeatReply): void {
   const progress = leader.progress.get(message.from);
   if (progress === undefined || message.context <= progress.readAck) return;
@@ -192,7 +196,7 @@ function loseRequested(core: Core, requested: RequestedReads): void {
   for (const request of requested.requests) core.readsLost.push(request);
 }
 
-/** A follower gets no reply: it notices the change of leader, or its own timeout, by itself. */
+/** Reports one of this member's own reads as lost. A follower gets no reply: it notices a new leader or a timeout by itself. */
 function lose(core: Core, one: PendingRead): void {
   if (one.from === core.id) core.readsLost.push(one.request);
 }

@@ -43,9 +43,9 @@ export interface Ready {
 }
 
 /**
- * Reports that a batch is durable: by its last entry, or by the position of the snapshot if the log was reset to one. The term
- * makes an outdated report harmless. Each batch with `append` or `snapshot` is reported once, in order. Several Readys written as
- * one batch are reported once, by the last entry.
+ * Reports that a batch is durable. It names the batch's last entry, or the position of the snapshot if the log was reset to one.
+ * The term makes an outdated report harmless. Each batch with `append` or `snapshot` is reported once, in order. Several Readys
+ * that are written as one batch get one report, with the last entry.
  */
 export interface Persisted {
   readonly index: Index;

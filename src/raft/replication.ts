@@ -48,7 +48,8 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
     flushWhenLoaded(core);
     return false;
   }
-  // Entries in flight are acknowledged anyway. If that reply is lost, the next heartbeat reply makes an append due.
+  // An empty append usually needs no reply, since entries in flight are acknowledged anyway. If that acknowledgement is lost, the
+  // next heartbeat reply makes an append due.
   const needsReply =
     progress.match < previousIndex && (progress.appendDue || progress.inflights.full);
   core.send.push({
@@ -73,7 +74,9 @@ function flushWhenLoaded(core: Core): void {
   core.log.onLoaded ??= () => (core.dirty = true);
 }
 
-/** Fills `slice` with the entries from `from` on, or with none while they are loaded; false if they are compacted. */
+/**
+ * Fills `slice` with the entries from `from` on, or with none while they are being loaded. Returns false if they are compacted.
+ */
 function fill(core: Core, slice: Slice, from: Index): boolean {
   if (slice.from === from) return true;
   const { log, config } = core;
@@ -110,7 +113,7 @@ export function sendHeartbeats(core: Core, leader: LeaderRole): void {
     if (!progress.heartbeatDue) continue;
     progress.heartbeatDue = false;
     progress.sentTick = core.ticks;
-    // Not beyond the known match: the rest of the follower's log may differ from ours.
+    // The commit index is capped at the known match, because the rest of the follower's log may differ from ours.
     const commit = Math.min(progress.match, log.committed) as Index;
     core.send.push({ kind: "heartbeat", from, to: progress.id, term, commit, context });
     if (commit > progress.sentCommit) progress.sentCommit = commit;

@@ -11,8 +11,9 @@ export interface RaftStorage {
   /** Term of the entry, for firstIndex() - 1 <= index <= lastIndex(); null if it is compacted. */
   term(index: Index): Term | null;
   /**
-   * Entries in [from, end): at least one, then as many as fit in `bytesMax` of data; null if `from` is compacted. Returns none
-   * if they must be read from the disk first, and calls `onLoaded` between two steps when it is time to ask again.
+   * Returns entries in [from, end): at least one, then as many as fit in `bytesMax` of data. Returns null if `from` is compacted.
+   * Returns an empty array if the entries must be read from the disk first. `onLoaded` is then called, between two calls of
+   * `Raft.step`, when it is time to ask again.
    */
   entries(from: Index, end: Index, bytesMax: number, onLoaded: () => void): readonly Entry[] | null;
   /** The newest snapshot for a follower that needs entries below firstIndex(); null if none is available now. */

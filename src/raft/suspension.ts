@@ -13,7 +13,7 @@ export function isSuspended({ suspended }: Core, id: MemberId): boolean {
   return suspended.size > 0 && suspended.has(id);
 }
 
-/** Whether the votes of these voters elect a leader. A suspended member cannot vouch for itself alone. */
+/** Whether the votes of these voters elect a leader. A suspended member that is the only voter cannot elect itself. */
 export function elects(core: Core, supporters: readonly MemberId[]): boolean {
   const { length } = core.membership.voters;
   if (supporters.length === length && supporters.some((id) => id !== core.id)) return true;
@@ -43,8 +43,8 @@ export function quorumReached(
 }
 
 /**
- * The entry that a suspended member must apply before it votes again. Null unless this member leads, has appended that entry
- * after the suspension, and knows that every voter has it.
+ * Returns the index of the entry that a suspended member must apply before it votes again. Returns null unless this member leads,
+ * has appended that entry after the suspension, and knows that every voter has it.
  */
 export function reinstatementOf(core: Core, id: MemberId): Index | null {
   const { role, log } = core;

@@ -44,8 +44,8 @@ export function tickTransfer(core: Core, leader: LeaderRole): void {
 }
 
 /**
- * Transfers leadership away from a removed leader: to an active voter if there is one, and to the one with the longest matching
- * log.
+ * Transfers leadership away from a removed leader. It prefers recently active voters, and among those the one with the longest
+ * matching log.
  */
 export function transferToBest(core: Core, leader: LeaderRole): void {
   if (leader.transferTarget !== NO_MEMBER) return;

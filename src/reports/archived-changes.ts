@@ -1,5 +1,6 @@
 /**
- * Adds data from an archive to the changes that the store has: older changes, and times and users that the member has forgotten.
+ * Completes the store's history of a key from an archive. The archive adds older changes, and the times and users that the member
+ * has forgotten.
  */
 import type { RestoreTarget } from "../archive/restore-point.ts";
 import { equalBytes } from "../base/bytes.ts";
@@ -17,26 +18,32 @@ import type { Report } from "./report.ts";
 
 export type HistoryPoint = Exclude<RestoreTarget, { kind: "end" }>;
 
-/** Reading an archive takes a member's state machine, so the caller provides this. Cluster IDs are hexadecimal. */
+/**
+ * Reads a key's history from an archive. The caller provides this, because it needs a member's state machine. Cluster IDs are
+ * hexadecimal.
+ */
 export interface KeyArchive {
   /** The cluster whose history is wanted; null for the one that the client talks to. */
   readonly clusterId: string | null;
-  /** Stretches that have ended before this time are not read. */
+  /** Stretches (see `Stretch`) that have ended before this time are not read. */
   readonly sinceUnixMs: number;
-  /** The newest first. */
+  /** The stretches of the cluster's archive, the newest first. */
   stretches(clusterId: string): AsyncIterable<Stretch>;
-  /** The last change up to that point; null if the key did not exist, and its deletion is not known. */
+  /** The key's last change up to `point`; null if the key did not exist then and no deletion of it is known. */
   changeAt(clusterId: string, key: Uint8Array, point: HistoryPoint): Promise<Change | null>;
 }
 
-/** A snapshot, and the log from there to the next one. Reading it takes as long as a restore. */
+/** A part of an archive: a snapshot, and the log from there to the next snapshot. Reading it takes as long as a restore. */
 export interface Stretch {
   readonly snapshotRevision: number;
   readonly lastRevision: number;
   readonly endUnixMs: number;
-  /** No log leads to its snapshot. */
+  /** Whether no archived log leads up to the stretch's snapshot. */
   readonly isFirst: boolean;
-  /** Changes that only the snapshot has lack their times and authors. Resolves with a sentence if the stretch is damaged. */
+  /**
+   * Reads the key's changes, or resolves with an explanation if the stretch is damaged. Changes that only the snapshot has lack
+   * their times and authors.
+   */
   read(query: ChangeQuery): Promise<Changes | string>;
 }
 
@@ -45,7 +52,10 @@ export function isForeign(archive: KeyArchive | undefined, { clusterId }: Stored
   return (archive?.clusterId ?? clusterId) !== clusterId;
 }
 
-/** The last of the `count` changes is only there to be compared with, so no stretch is read for its time and author. */
+/**
+ * Merges the archive's changes into the stored ones, and reads only the stretches that may add something. The last of the `count`
+ * changes serves only for a comparison, so no stretch is read just for its time and author.
+ */
 export async function withArchived(
   stored: StoredChanges,
   archive: KeyArchive,
@@ -94,7 +104,10 @@ function newestWanted({ changes, completeFrom }: Changes, last: number): number 
   return Math.max(lacking?.kv.modRevision ?? 0, Math.min(last, completeFrom - 1));
 }
 
-/** A cluster that is set up again with the same flags gets the same ID. */
+/**
+ * Whether the archive has a change that the store lacks, or has with other data, at a revision that the store covers. Equal
+ * cluster IDs do not rule that out: a cluster that is set up again with the same flags gets the same ID.
+ */
 function contradicts(archived: Changes, { changes, completeFrom }: Changes): boolean {
   return archived.changes.some(({ kv }) => {
     const same = changes.find((change) => change.kv.modRevision === kv.modRevision)?.kv;

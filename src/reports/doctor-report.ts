@@ -1,10 +1,12 @@
 /** What `diagnose` reports. */
 import type { Report } from "./report.ts";
 
-/** A problem has failed calls or lost redundancy, or soon will. A warning deserves a look. */
+/** A "problem" has caused failed calls or a loss of redundancy, or soon will. A "warning" deserves a look. */
 export type FindingSeverity = "problem" | "warning" | "ok";
 
-/** The cause, for programs. An election has the kind of what explains it, and `election` only if nothing does. */
+/**
+ * The cause of a finding, for programs. An election is reported under the kind of its cause, or as `election` if none is known.
+ */
 export type FindingKind =
   | "down"
   | "unreachable"
@@ -55,7 +57,7 @@ export interface Finding {
   readonly unixMs: number | null;
   /** False if it is over. */
   readonly isOngoing: boolean;
-  /** Sentences. `effect` and `remedy` are empty with the severity `ok`. */
+  /** `cause`, `effect`, and `remedy` are sentences. The last two are empty if the severity is `ok`. */
   readonly cause: string;
   readonly effect: string;
   readonly remedy: string;
@@ -73,8 +75,8 @@ export interface Diagnosis extends Report {
   /** Events before this time were left out. */
   readonly sinceUnixMs: number;
   /**
-   * What lasts, then what is over, then what is in order. Within each, problems come before warnings. What lasts has causes
-   * before their symptoms, and the rest is by time.
+   * Ongoing findings come first, then those that are over, then those with the severity `ok`. In each group, problems come before
+   * warnings. Ongoing findings list causes before their symptoms, and the others are sorted by time.
    */
   readonly findings: readonly Finding[];
   readonly notChecked: readonly Unchecked[];

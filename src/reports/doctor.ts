@@ -8,11 +8,11 @@ import { withParticulars } from "./doctor/particulars.ts";
 
 export interface Examination {
   readonly diagnosis: Diagnosis;
-  /** For other people: the findings and their evidence, without any part of a key or a value. */
+  /** A version to pass on to other people: the findings and their evidence, without any part of a key or a value. */
   readonly shareable: Diagnosis & { readonly evidence: Evidence };
 }
 
-/** Members that are down are findings. Rejects only if the members reject the user, or the signal is aborted. */
+/** Diagnoses the cluster. A member that is down is a finding. Rejects only if the members reject the user, or on an abort. */
 export async function diagnose(client: Client, options: GatherOptions): Promise<Diagnosis> {
   return (await examine(client, options)).diagnosis;
 }

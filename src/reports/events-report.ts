@@ -2,7 +2,7 @@
 import type { MemberEvent, MemberVitals, PeerVitals } from "../api/gen/events.ts";
 import type { Report } from "./report.ts";
 
-/** How an event reads by itself. A healthy cluster under load has only "info" and, on a busy machine, "warning". */
+/** The severity of an event taken by itself. A healthy cluster under load has only "info" and, on a busy machine, "warning". */
 export type EventSeverity = "info" | "warning" | "problem";
 
 /** Fields that an event does not use are 0, false, or empty. */
@@ -16,7 +16,7 @@ export interface ShownEvent extends Omit<
   readonly severity: EventSeverity;
   /** One sentence, without the member and the time. */
   readonly text: string;
-  /** Names, or the IDs of members that were removed. */
+  /** `peer` and `formerLeader` are names, or IDs if the members were removed. */
   readonly peer: string;
   readonly formerLeader: string;
   readonly peerId: string;
@@ -32,6 +32,7 @@ export interface ShownPeer extends Omit<PeerVitals, "id"> {
 
 type Parts = "disk" | "process" | "traffic";
 
+/** A member's vitals: the figures that it reports about its present state. */
 export type ShownVitals = Omit<MemberVitals, Parts | "peers"> & {
   readonly [Part in Parts]: NonNullable<MemberVitals[Part]>;
 } & {
@@ -41,23 +42,23 @@ export type ShownVitals = Omit<MemberVitals, Parts | "peers"> & {
   /** The caller's clock before and after the call. If the clocks agree, `unixMs` lies between them. */
   readonly askedUnixMs: number;
   readonly answeredUnixMs: number;
-  /** The member's record begins here. */
+  /** The time at which the member's record of events begins. */
   readonly oldestUnixMs: number;
 };
 
 export interface EventsReport extends Report {
-  /** Of all members, oldest first. */
+  /** The events of all members, oldest first. */
   readonly events: readonly ShownEvent[];
-  /** The limit has left out older ones. */
+  /** Whether the limit has left out older events. */
   readonly more: boolean;
   /** One for each member that has answered. */
   readonly vitals: readonly ShownVitals[];
 }
 
 export interface EventsOptions {
-  /** Leaves out the events that ended before. */
+  /** Leaves out the events that ended before this time. */
   readonly sinceUnixMs?: number;
-  /** Only so many of the newest. */
+  /** Returns only this many of the newest events; 0 means all. */
   readonly limit?: number;
   readonly kinds?: readonly string[];
   readonly vitalsOnly?: boolean;

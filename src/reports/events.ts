@@ -1,4 +1,4 @@
-/** Reads the record of events and the vitals of every member that can be reached. */
+/** Reads the recorded events and the vitals (figures about the present state) of every member that can be reached. */
 import {
   type ClientShare,
   diskVitals,
@@ -28,7 +28,7 @@ export async function readEvents(
   const { reached, unreached } = survey ?? (await surveyMembers(client));
   const names = new Map([...reached, ...unreached].map(({ id, label }) => [id, label]));
   const nameOf: NameOf = (id) => names.get(id) ?? shownId(id);
-  // Each member by itself, so that a slow one does not blur the clocks of the others.
+  // Each member is asked and timed separately, so that a slow member does not blur the clock readings of the others.
   const ask = async (some: Survey, fromUnixMs: number) => {
     const request = { sinceUnixMs: Math.max(0, Math.floor(fromUnixMs)), limit, kinds, vitalsOnly };
     const askedUnixMs = Date.now();
@@ -40,7 +40,7 @@ export async function readEvents(
     const one = { reached: [member], unreached: [] };
     const result = await ask(one, sinceUnixMs);
     const [{ clock, response } = {}] = result.answers;
-    // A member filters by its own clock. One that is behind has left out events.
+    // A member filters by its own clock. If that clock is behind, the member has left out events, so it is asked again.
     const behindMs = clock && response?.vitals ? clock.askedUnixMs - response.vitals.unixMs : 0;
     const isCut = sinceUnixMs > 0 && behindMs > BEHIND_MS_MAX;
     return isCut ? await ask(one, sinceUnixMs - behindMs) : result;

@@ -15,7 +15,10 @@ import { idText } from "./report.ts";
 /** A member that takes longer is left out, since the answer is only less complete without it. */
 const ANSWER_TIMEOUT_MS = 5_000;
 
-/** Asks one member after the other, until nothing is missing. The last of the `count` changes is only needed for a diff. */
+/**
+ * Fills in missing users and times by asking one member after the other, until nothing is missing. The last of the `count`
+ * changes may stay incomplete, since it is only needed for a diff.
+ */
 export async function withPeers(
   client: Client,
   stored: StoredChanges,

@@ -17,9 +17,9 @@ export interface KeyVersion {
   readonly version: number;
   /** Hexadecimal; null without a lease. */
   readonly lease: string | null;
-  /** The change was made by this time, usually less than a second before it; null if unknown. */
+  /** The latest time at which the change can have been made; usually less than a second late. Null if unknown. */
   readonly unixMs: number | null;
-  /** It was not made before this time; null if unknown. */
+  /** The earliest time at which the change can have been made; null if unknown. */
   readonly earliestUnixMs: number | null;
   /** The change may be much older than `unixMs`: show it as "before …". */
   readonly isTimeVague: boolean;
@@ -39,6 +39,6 @@ export interface KeyVersion {
 export interface ValueDiff {
   /** A unified diff without file names: each line begins with "@@", "+", "-" or a space. Empty if the texts are equal. */
   readonly lines: readonly string[];
-  /** There may be more differences than these lines show. Without any lines, only the beginnings were compared. */
+  /** Whether there may be more differences than `lines` shows. If `lines` is empty, only the values' beginnings were compared. */
   readonly isCut: boolean;
 }

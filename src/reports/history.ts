@@ -25,7 +25,7 @@ export interface HistoryOptions extends ValueOptions {
   readonly limit?: number | undefined;
   /** Only versions below this revision. Absent, null or 0: from the newest on. */
   readonly beforeRevision?: number | null | undefined;
-  /** Lists fewer versions than `limit` once their values exceed this. Not with an archive. */
+  /** Lists fewer versions than `limit` once their values exceed this size. Not for use with an archive. */
   readonly bytesMax?: number | undefined;
   /** Leaves `value` and `diff` null, which saves decoding them. */
   readonly omitsValues?: boolean | undefined;
@@ -42,11 +42,11 @@ const CAUSES: Readonly<Record<number, NonNullable<KeyVersion["cause"]>>> = {
   [ChangeCause.leaseExpired]: "leaseExpired",
 };
 
-/** Rejects if the user may not read the key, even with an archive. */
+/** Reads one page of the key's versions. Rejects if the user may not read the key, even with an archive. */
 export async function readHistory(client: Client, options: HistoryOptions): Promise<HistoryReport> {
   const { key, limit: wanted = LIMIT, beforeRevision, bytesMax, archive, signal } = options;
   const before = beforeRevision || Number.POSITIVE_INFINITY;
-  // One more, with which the last one is compared.
+  // One more change is read, so that the last listed one can be compared with it.
   const query = { key, before, count: wanted + 1, bytesMax, signal };
   const stored = await withPeers(client, await readStored(client, query), query);
   const limit = isFull(
@@ -79,7 +79,7 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
   };
 }
 
-/** An archive that is out of reach, or has no snapshot yet, must not hide what the store has. */
+/** Like `withArchived`, but an archive that is out of reach or has no snapshot yet must not hide the store's changes. */
 async function withArchivedIfReadable(
   stored: StoredChanges,
   archive: KeyArchive,
@@ -95,7 +95,7 @@ async function withArchivedIfReadable(
   }
 }
 
-/** `changes`: of one key, the newest first. */
+/** Describes changes for people. `changes` belong to one key, and the newest comes first. */
 export async function describeChanges(
   changes: readonly Change[],
   options: Pick<HistoryOptions, "showsSecrets" | "omitsValues">,

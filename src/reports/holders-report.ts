@@ -1,11 +1,11 @@
-/** The reports on leases, locks and watchers. Null stands for what is not known, or not the user's business. */
+/** The reports on leases, locks and watchers. Null stands for what is not known, or what the user may not see. */
 import type { EndReason } from "../api/lease-ends.ts";
 import type { Report, ShownKey } from "./report.ts";
 
 export interface ShownClient {
   /** `host:port`. */
   readonly address: string | null;
-  /** While authentication is off, the common name of its certificate. */
+  /** The client's user or, while authentication is off, the common name of its certificate. */
   readonly user: string | null;
   /** The member that it is connected to. */
   readonly member: string | null;
@@ -22,39 +22,39 @@ export interface ShownLease {
   /** At most 16 of the keys. */
   readonly keys: readonly ShownKey[];
   readonly keyCount: number;
-  /** The client that has renewed it last, or else the one that it was granted to. */
+  /** The client that has renewed the lease last, or else the client that it was granted to. */
   readonly holder: ShownClient | null;
   readonly grantedUnixMs: number | null;
   readonly renewedUnixMs: number | null;
 }
 
 export interface Leases extends Report {
-  /** Those that a client renews come first. */
+  /** Leases that a client renews come first. */
   readonly leases: readonly ShownLease[];
-  /** More than are listed if the list is cut. */
+  /** The number of all leases, including those that the limit has left out. */
   readonly total: number;
 }
 
 export interface EndedLease extends ShownLease {
   readonly endedUnixMs: number;
   readonly reason: EndReason;
-  /** The cluster did not let the client renew the lease. */
+  /** Whether the lease ended because the cluster did not let the client renew it. */
   readonly isClusterFault: boolean;
-  /** With such a fault: the member that could not serve the client, and for how much of the lease's time. */
+  /** If `isClusterFault`: the member that could not serve the client, and for how much of the lease's time it could not. */
   readonly faultyMember: string | null;
   readonly outageMs: number | null;
   /** Null if the lease has expired. */
   readonly revoker: ShownClient | null;
-  /** The revision of the store afterwards. If the lease had keys, it is the one that deleted them. */
+  /** The revision of the store after the lease ended. If the lease had keys, this revision deleted them. */
   readonly revision: number;
-  /** Why it ended, in sentences. Its times count back from the end. */
+  /** Why the lease ended, in sentences. The times in the text count back from the lease's end. */
   readonly text: string;
 }
 
 export interface EndedLeases extends Report {
   /** The newest first. */
   readonly ended: readonly EndedLease[];
-  /** The limit has left out older ones. */
+  /** Whether the limit has left out older leases. */
   readonly more: boolean;
 }
 
@@ -79,34 +79,33 @@ export interface ShownLock {
 }
 
 export interface Locks extends Report {
-  /** By name. */
+  /** Sorted by name. */
   readonly locks: readonly ShownLock[];
-  /** The limit has left out further ones. */
+  /** Whether the limit has left out further locks. */
   readonly more: boolean;
 }
 
 export interface ShownWatcher {
   readonly member: string;
-  /** Unique within its stream. */
-  /** In decimal digits if a number cannot hold it. */
+  /** Unique within its stream. A string of decimal digits if a number cannot hold it. */
   readonly watchId: number | string;
   readonly key: ShownKey;
-  /** One key, the keys that begin with it, those up to `end`, or all from it on. */
+  /** What is watched: `key` alone, the keys that begin with `key`, those from `key` up to `end`, or all from `key` on. */
   readonly kind: "key" | "prefix" | "range" | "fromKey";
   /** Exclusive; only for the kind "range". */
   readonly end: ShownKey | null;
-  /** All three as one text: `/a`, `/a/*`, `[/a, /b)`, `[/a, ...)`, or `*` for all keys. */
+  /** `key`, `kind`, and `end` as one text: `/a`, `/a/*`, `[/a, /b)`, `[/a, ...)`, or `*` for all keys. */
   readonly rangeText: string;
   readonly client: ShownClient;
-  /** Revisions that it has yet to read from the history. */
+  /** The number of revisions that the watcher has yet to read from the history. */
   readonly lagRevisions: number;
   /** What its stream has queued and the client has not taken yet. */
   readonly queuedBytes: number;
 }
 
 export interface Watchers extends Report {
-  /** Of all members. Those that lag most come first. */
+  /** The watchers of all members. Those that lag most come first. */
   readonly watchers: readonly ShownWatcher[];
-  /** More than are listed if the list is cut. */
+  /** The number of all watchers, including those that the limit has left out. */
   readonly total: number;
 }

@@ -30,7 +30,7 @@ export interface ChangeQuery {
   /** Only changes below this revision; may be infinite. */
   readonly before: number;
   readonly count: number;
-  /** See `isFull`. */
+  /** Reading stops once the values exceed this size. See `isFull`. */
   readonly bytesMax?: number | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -45,9 +45,9 @@ export interface Changes {
 export interface StoredChanges extends Changes, Report {
   /** Hexadecimal. */
   readonly clusterId: string;
-  /** Of the member that has answered; hexadecimal. */
+  /** The ID of the member that has answered, in hexadecimal. */
   readonly memberId: string;
-  /** Of the store. */
+  /** The store's current revision. */
   readonly revision: number;
   /** False for a server without the service History. */
   readonly knowsAuthors: boolean;
@@ -63,7 +63,10 @@ export async function readStored(client: Client, query: ChangeQuery): Promise<St
   }
 }
 
-/** Whether reading stops because of the size of these values. It takes two rows, so that each page gets further. */
+/**
+ * Whether reading stops because the values of these versions exceed `bytesMax`. It never stops before two versions: the last one
+ * serves only for a comparison, and each page must list at least one.
+ */
 export function isFull(rows: readonly KeyValue[], { bytesMax = Infinity }: ChangeQuery): boolean {
   return rows.length > 1 && rows.reduce((sum, { value }) => sum + value.length, 0) > bytesMax;
 }
@@ -90,7 +93,10 @@ export function bareChange(kv: KeyValue, source: Change["source"]): Change {
   return { kv, unixMs: 0, earliestUnixMs: 0, author: null, source };
 }
 
-/** `changes` are the newest `count` of a store that was compacted at `compactRevision`. */
+/**
+ * Adds the revision from which no change is missing. `changes` are the newest `count` changes in a store that was compacted at
+ * `compactRevision`.
+ */
 export function withExtent(
   changes: readonly Change[],
   count: number,
@@ -101,7 +107,7 @@ export function withExtent(
   return { changes, completeFrom };
 }
 
-/** Without `endpoint`, any member may answer. */
+/** Reads the changes with the History service. Without `endpoint`, any member may answer. */
 export async function readByHistory(
   client: Client,
   query: ChangeQuery,
@@ -141,7 +147,10 @@ function originOf(header: ResponseHeader | null): Origin {
   return { clusterId: idText(clusterId), memberId: idText(memberId), revision };
 }
 
-/** Steps back from version to version as far as that goes, since a watch makes etcd read the history of all keys. */
+/**
+ * Reads the changes from a server without the History service. It steps back from version to version with Range as far as
+ * possible, and uses a watch only for the rest, since a watch makes etcd read the history of all keys.
+ */
 async function readByRange(client: Client, query: ChangeQuery): Promise<Changes & Origin> {
   const { key, before, count, signal } = query;
   const request = rangeRequest({ key, countOnly: true });
@@ -161,7 +170,7 @@ async function readByRange(client: Client, query: ChangeQuery): Promise<Changes 
   return { ...withExtent(changes, count, older.compactRevision), ...origin };
 }
 
-/** Null if the key did not exist, or if the revision was compacted. */
+/** Returns the key's version at `revision`; null if the key did not exist, or if the revision was compacted. */
 async function rowAt(
   client: Client,
   { key, signal }: ChangeQuery,
@@ -175,7 +184,10 @@ async function rowAt(
   }
 }
 
-/** Only a watch shows deletions. It is also the only call that tells the compact revision: in its error. */
+/**
+ * Reads the changes with a watch, which is the only call that shows deletions. Its error is also the only way to learn the
+ * compact revision, so the first attempt may fail and is then repeated from there.
+ */
 async function readByWatch(
   client: Client,
   query: ChangeQuery,
@@ -194,7 +206,7 @@ async function readByWatch(
   }
 }
 
-/** The newest rows from `fromRevision` on, the newest first. */
+/** Returns the key's newest `count` changes in [fromRevision, before), the newest first. */
 async function watchRows(
   client: Client,
   { key, before, count, signal }: ChangeQuery,

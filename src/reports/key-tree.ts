@@ -10,9 +10,9 @@ import { type Report, type ShownKey, shownKey } from "./report.ts";
 
 const ENTRIES_MAX = 500;
 const BATCH_KEYS = 100;
-/** etcd counts the whole range for each read, so a page of a large store ends early. */
+/** A page ends after about this time. etcd counts the whole range for each read, which is slow in a large store. */
 const PAGE_MS = 1_500;
-/** A page ends with the name that exceeds this. */
+/** A page ends once its names together reach this size. */
 const NAME_BYTES_MAX = 256 * 1024;
 const LEASES_MS = 1_000;
 const LEASES_AT_ONCE = 8;
@@ -25,7 +25,7 @@ export type TreeEntry = ShownKey &
         readonly kind: "key";
         readonly modRevision: number;
         readonly version: number;
-        /** Null if there was no time to find out. Reading the level again gets further. */
+        /** Null if there was no time to find out. Each further read of the level fills in more of these. */
         readonly hasLease: boolean | null;
       }
   );
@@ -33,9 +33,9 @@ export type TreeEntry = ShownKey &
 type KeyEntry = Extract<TreeEntry, { kind: "key" }>;
 
 export interface TreeLevel extends Report {
-  /** In the order of their bytes. Each has its full name. */
+  /** Sorted by their bytes. Each entry has its full name. */
   readonly entries: readonly TreeEntry[];
-  /** All keys with the prefix. */
+  /** The number of all keys with the prefix. */
   readonly keys: number;
   /** The `from` of the next page; null after the last. */
   readonly next: ShownKey | null;
@@ -47,7 +47,7 @@ export interface TreeOptions {
   readonly from?: Uint8Array | undefined;
   /** The client's user. If it may not read all keys with the prefix, its roles tell which ones it may. */
   readonly user: string | null;
-  /** Lasts from one read to the next. */
+  /** A cache that the caller keeps from one read to the next. */
   readonly leases: KnownLeases;
   readonly signal: AbortSignal;
 }
@@ -58,7 +58,7 @@ interface Span {
   readonly end: Key | null;
 }
 
-/** The reads are serializable, so that they work without a quorum. */
+/** Lists one page of the keys and folders directly under a prefix. The reads are serializable, so they work without a quorum. */
 export async function readLevel(client: Client, options: TreeOptions): Promise<TreeLevel> {
   const { user, signal } = options;
   const all = [spanOf(toKey(options.prefix))];
@@ -75,8 +75,8 @@ export async function readLevel(client: Client, options: TreeOptions): Promise<T
 }
 
 /**
- * Which versions have a lease. The index from which keys are listed does not have that, so a member must load each value. That is
- * done once for each version, and for a limited time in each read of a level.
+ * Caches which versions of keys have a lease. Keys are listed from the member's index, which has no leases, so the member must
+ * load each value to tell. That is done once for each version, and for a limited time in each read of a level.
  */
 export class KnownLeases {
   readonly #known = new Map<string, boolean>();
@@ -170,7 +170,7 @@ class Level {
     return slash < 0 ? key : (key.slice(0, slash + 1) as Key);
   }
 
-  /** `isWhole`: the batch has all keys of this entry. */
+  /** Adds a key or a folder. `isWhole` says that `rows` has all keys of this entry. */
   async #add(name: Key, rows: readonly KeyValue[], isWhole: boolean): Promise<void> {
     const shown = shownKey(fromKey(name));
     this.#nameBytes += name.length;
@@ -194,7 +194,7 @@ class Level {
   }
 }
 
-/** Ascending, and without overlaps. */
+/** Returns the key ranges that the user's roles may read, ascending and without overlaps. */
 async function readableSpans(client: Client, user: string, signal: AbortSignal): Promise<Span[]> {
   const roles = await client.auth.rolesOf(user, { signal });
   const granted = await Promise.all(

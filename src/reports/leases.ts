@@ -1,4 +1,4 @@
-/** Who holds which lease, and why leases have ended. */
+/** Reports which client holds which lease, and why leases have ended. */
 import type {
   ClientInfo,
   EndedLeasesRequest,
@@ -36,7 +36,7 @@ export interface EndedLeasesOptions {
 }
 
 export interface FoundLeases extends Leases {
-  /** In the order of the request's revisions; 0 or absent if unknown. */
+  /** The time of each revision in the request, in the same order; 0 or absent if unknown. */
   readonly revisionUnixMs: readonly number[];
 }
 
@@ -52,7 +52,10 @@ export async function readLeases(
   return { leases, total, gaps };
 }
 
-/** The leader knows the remaining times. Another member may know of a newer renewal, or of a grant before the leader's start. */
+/**
+ * Asks all members about leases, and merges the answers. The leader knows the remaining times. Another member may know of a newer
+ * renewal, or of a grant before the leader's start.
+ */
 export async function findLeases(
   client: Client,
   survey: Survey,
@@ -96,7 +99,7 @@ function activeUnixMs({ grantedUnixMs, renewedUnixMs, holder }: LeaseInfo): numb
   return Math.max(grantedUnixMs, renewedUnixMs, holder?.closedUnixMs ?? 0);
 }
 
-/** What etcd reports: times and keys. */
+/** Reads leases with etcd's own calls, which report only times and keys. */
 async function findPlainLeases(
   client: Client,
   survey: Survey,
@@ -149,7 +152,8 @@ export async function readEndedLeases(
   const request = { sinceUnixMs, key, id, reasons, limit };
   const ask = (asked: EndedLeasesRequest): Promise<Answers<EndedLeasesResponse>> =>
     askEach(client, survey, Holders.listEndedLeases, asked, "ended leases");
-  // Members search only for whole names, also among the ends whose keys they have forgotten. A prefix is compared here.
+  // Members search only for whole names, but also find leases whose keys they have forgotten. For a prefix, a second request
+  // fetches all ended leases, and their keys are compared here.
   const [named, all] = await Promise.all([
     ask(request),
     isPrefix ? ask({ ...request, key: EMPTY, limit: 0 }) : null,
@@ -180,12 +184,12 @@ export async function readEndedLeases(
   return { ended: ended.slice(0, limit).map((end) => showEnd(end, survey)), more, gaps: [...gaps] };
 }
 
-/** Each end once, by a name that all members agree on. */
+/** Merges the members' answers, so that each ended lease appears once. The map's keys are the same on all members. */
 function mergeEnds({ answers }: Answers<EndedLeasesResponse>): Map<string, LeaseEnd> {
   const merged = new Map<string, LeaseEnd>();
   for (const end of answers.flatMap(({ response }) => response.ends)) {
     const name = `${end.lease?.id} ${end.unixMs} ${end.revision}`;
-    // A member that has restarted no longer knows the keys.
+    // The answer with the most keys wins, since a member that has restarted no longer knows the keys.
     if ((end.lease?.keys.length ?? 0) >= (merged.get(name)?.lease?.keys.length ?? 0))
       merged.set(name, end);
   }

@@ -1,4 +1,4 @@
-/** Reads the times with which people look back, such as `--since=90m` or `--at=10:14:58`. */
+/** Parses flags that name a time in the past, such as `--since=90m` or `--at=10:14:58`. */
 import { QuorateError } from "../base/errors.ts";
 import { parseTime } from "../base/time-text.ts";
 import { parseDuration } from "../process/duration.ts";
@@ -8,8 +8,8 @@ const DAYS = /^(\d+)d$/;
 const TIME_OF_DAY = /^([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?$/;
 
 /**
- * Reads a duration before `nowMs` (`90m`, `7d`), the last time that the local clock showed (`03:12`), or a time of RFC 3339, as
- * milliseconds since 1970. `name` is the flag, for the "configuration" error.
+ * Returns the time that `text` names, in milliseconds since 1970. `text` is a duration before `nowMs` (`90m`, `7d`), a local time
+ * of day (`03:12`, its most recent occurrence), or a time of RFC 3339. `name` is the flag, for the "configuration" error.
  */
 export function parseMoment(name: string, text: string, nowMs: number): number {
   const days = DAYS.exec(text)?.[1];

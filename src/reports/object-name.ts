@@ -16,7 +16,10 @@ const GROUPS: ReadonlyMap<string, string> = new Map([
 ]);
 const DEFINITIONS = resourcePrefix("customresourcedefinitions.apiextensions.k8s.io");
 
-/** Any other text, and a key of which the store has a version, stands for itself. Rejects if several resources have that name. */
+/**
+ * Returns the key of the object that `text` names. Returns `text` itself if it names no object, or if the store has a version of
+ * a key with exactly that text. Rejects if several resources have that name.
+ */
 export async function resolveKey(client: Client, text: string): Promise<string> {
   const [, plural, group, path] = OBJECT_NAME.exec(text) ?? [];
   if (plural === undefined || path === undefined) return text;
@@ -55,14 +58,14 @@ async function keysOf(
   const isResource =
     (await exists(prefix + path)) ||
     (await exists({ prefix })) ||
-    // Its last object may have been deleted, and its definition too.
+    // A resource without keys still counts in a Kubernetes store: its last object may have been deleted, and its definition too.
     (custom.length === 0 &&
       (isBuiltIn || group !== undefined) &&
       (await exists({ prefix: resourcePrefix("namespaces") })));
   return isResource ? [prefix + path, ...custom] : custom;
 }
 
-/** Such a resource is named after its kind, a message that begins with an object's metadata. */
+/** Whether `plural` names a built-in resource. Each is named after its kind: a message that begins with an object's metadata. */
 function isBuiltInResource(plural: string, group: string | undefined): boolean {
   return Object.entries(MESSAGES).some(([type, fields]) => {
     const kind = type.slice(type.lastIndexOf(".") + 1).toLowerCase();

@@ -11,7 +11,10 @@ export interface MemberStatus {
   readonly revision: number;
   readonly term: number;
   readonly appliedIndex: number;
-  /** Entries that the most advanced member has applied and this one has not. Includes those of the time between their answers. */
+  /**
+   * The number of entries that the most advanced member has applied and this one has not. It includes entries that were applied
+   * between the two members' answers.
+   */
   readonly lag: number;
   readonly storeBytes: number;
   readonly usedBytes: number;
@@ -19,7 +22,7 @@ export interface MemberStatus {
   readonly quotaBytes: number;
   /** How long it took to answer. */
   readonly answerMs: number;
-  /** Alarms, and that it has no leader. */
+  /** The member's alarms, and an error if it has no leader. */
   readonly errors: readonly string[];
 }
 
@@ -28,9 +31,9 @@ export interface MemberOverview {
   readonly name: string;
   readonly clientUrls: readonly string[];
   readonly role: "leader" | "follower" | "learner" | "unreachable";
-  /** Null if it cannot be reached. */
+  /** Null if the member cannot be reached. */
   readonly status: MemberStatus | null;
-  /** Why it cannot be reached. */
+  /** Why the member cannot be reached; null if it can. */
   readonly reason: string | null;
 }
 
@@ -38,7 +41,7 @@ export interface Overview extends Report {
   readonly unixMs: number;
   /** Null if no member has answered. */
   readonly clusterId: string | null;
-  /** By name. */
+  /** Sorted by name. */
   readonly members: readonly MemberOverview[];
 }
 

@@ -24,7 +24,7 @@ export interface Deletion {
   readonly firstKey: Uint8Array;
 }
 
-/** Those among the revisions that were searched. The three may be the same. */
+/** The deletions among the revisions that were searched. `first`, `largest`, and `latest` may be the same one. */
 export interface Deletions {
   readonly first: Deletion;
   readonly largest: Deletion;
@@ -33,11 +33,14 @@ export interface Deletions {
   readonly recent: readonly Deletion[];
   readonly count: number;
   readonly keys: number;
-  /** The first revision that was searched; null if the store has none before it. */
+  /** The first revision that was searched; null if the search covered all revisions that the store has. */
   readonly searchedFrom: number | null;
 }
 
-/** A watch makes etcd read the changes of all keys, so the search goes further back only if it has found nothing. */
+/**
+ * The first search covers this many revisions. It goes further back only if it has found nothing, because a watch makes etcd read
+ * the changes of all keys.
+ */
 const SEARCH_REVISIONS = 10_000;
 const RECENT_MAX = 10;
 const SEARCH_GROWTH = 10;
@@ -56,7 +59,7 @@ export async function readRevision(
   return (await client.kv.range(range, { countOnly: true, signal })).revision;
 }
 
-/** Null if the store has no deletion in the range that can be undone. */
+/** Finds the recent deletions in the range. Returns null if the store has none that can be undone. */
 export async function findDeletions(scope: Scope): Promise<Deletions | null> {
   for (let [span, oldest] = [SEARCH_REVISIONS, 1]; ;) {
     const from = Math.max(oldest, scope.revision - span);
@@ -67,7 +70,7 @@ export async function findDeletions(scope: Scope): Promise<Deletions | null> {
       span *= SEARCH_GROWTH;
     } catch (thrown) {
       if (!(thrown instanceof CompactedError) || thrown.compactRevision <= from) throw thrown;
-      // The keys of a deletion at the compaction's own revision are gone.
+      // A deletion at the compaction's own revision cannot be undone, because its keys are gone.
       oldest = thrown.compactRevision + 1;
     }
   }
@@ -95,7 +98,7 @@ async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | nu
   return found;
 }
 
-/** A revision at which the range reads as it did at `revision`. Rejects if there is none. */
+/** Returns a readable revision at which the range is as it was at `revision`. Rejects if there is none. */
 export async function readableRevision(scope: Scope, revision: number): Promise<number> {
   if (revision > scope.revision)
     throw notFound(`revision ${revision} is in the future: the store is at ${scope.revision}`);
@@ -108,7 +111,10 @@ export async function readableRevision(scope: Scope, revision: number): Promise<
   );
 }
 
-/** Like `readVersion`, this never includes a later write, and may miss a write of the last seconds before that time. */
+/**
+ * Returns the revision at which the range is as it was at `unixMs`. As with `readVersion`, that revision never includes a later
+ * write, and may miss a write of the last seconds before that time.
+ */
 export async function revisionAt(scope: Scope, unixMs: number): Promise<number> {
   const probe = { key: toWireRange(scope.range).key, modRevision: 1 };
   if ((await dated(scope, probe)) === "unsupported")
@@ -129,7 +135,7 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
       `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
     );
   if (after !== null) return revision;
-  // Going back to the present would succeed, and bring back nothing.
+  // Nothing has changed since that time. Returning the current revision would succeed and bring back nothing, so this fails.
   const latest =
     before === null
       ? "Check the key, and whether it needs --prefix"
@@ -137,7 +143,7 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
   throw notFound(`found no change after ${timeText(unixMs)}. ${latest}`);
 }
 
-/** The last change of the range that is known to be made by that time, and the next one. */
+/** Finds the range's last change that is known to have been made by `unixMs`, and the change after it. */
 async function bisect(
   scope: Scope,
   oldest: number,
@@ -167,7 +173,7 @@ async function reachesBack(scope: Scope, oldest: number, unixMs: number): Promis
   const kept = await keptRow(scope, oldest);
   if (kept !== null) return isBy(await changeOf(scope, kept), unixMs);
   try {
-    // Only a change has a time, and any key will do.
+    // Only changes have times, so the first change of any key since the compaction dates the compaction.
     const row = await firstRow({ ...scope, range: { prefix: new Uint8Array() } }, oldest);
     return row !== null && isBy(await changeOf(scope, row), unixMs);
   } catch (thrown) {
@@ -178,7 +184,7 @@ async function reachesBack(scope: Scope, oldest: number, unixMs: number): Promis
 
 type Place = Pick<KeyValue, "key" | "modRevision">;
 
-/** The change at this place, with its time and user if the member knows them. */
+/** The change of this key at this revision, with its time and user if the member knows them. */
 export async function changeOf(scope: Scope, place: Place): Promise<Change> {
   const found = await dated(scope, place);
   const isIt = typeof found === "object" && found.kv.modRevision === place.modRevision;

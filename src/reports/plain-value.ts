@@ -7,8 +7,8 @@ import { printable } from "./report.ts";
 const DUMP_BYTES = 16;
 const DUMP_COLUMNS = 76;
 /**
- * In valid JSON: a string, an empty object or array, a bracket or separator, or a literal. A string ends at a quote after an even
- * number of backslashes: a repeated group for its escapes would overflow the stack.
+ * Matches a token of valid JSON: a string, an empty object or array, a bracket or separator, or a literal. A string ends at a
+ * quote after an even number of backslashes. Matching its escapes with a repeated group instead would overflow the stack.
  */
 const JSON_TOKEN = /"[^]*?(?<!\\)(?:\\\\)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g;
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;

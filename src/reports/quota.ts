@@ -1,4 +1,6 @@
-/** A member that does not report what counts toward its quota, such as etcd, counts the size of its files. */
+/**
+ * Returns the bytes that count toward a member's quota. If the member reports none, as etcd does, the size of its files counts.
+ */
 export function countedTowardQuota(reportedBytes: number | undefined, fileBytes: number): number {
   return reportedBytes || fileBytes;
 }

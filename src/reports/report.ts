@@ -1,7 +1,7 @@
 /** What all reports have in common. A report is plain JSON: `-w json` prints it, and the console's pages receive it. */
 
 export interface Report {
-  /** What could not be seen, and why, as sentences. A member that is down, an older release, or etcd causes these. */
+  /** What could not be seen, and why, as sentences. Typical causes are a member that is down, an older release, or etcd. */
   readonly gaps: readonly string[];
 }
 
@@ -15,7 +15,7 @@ export interface ShownKey {
 
 /** Controls, invisible formatting such as a change of the writing direction, and line breaks. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\\]/gu;
-/** In bytes as Latin-1: a run of well-formed UTF-8 (table 3-7 of the Unicode Standard), or else one byte. */
+/** For bytes read as Latin-1: matches a run of well-formed UTF-8 (table 3-7 of the Unicode Standard), or else one byte. */
 const UTF8_OR_BYTE =
   /((?:[^\x80-\xff]|[\xc2-\xdf][\x80-\xbf]|(?:\xe0[\xa0-\xbf]|[\xe1-\xec\xee\xef][\x80-\xbf]|\xed[\x80-\x9f]|(?:\xf0[\x90-\xbf]|[\xf1-\xf3][\x80-\xbf]|\xf4[\x80-\x8f])[\x80-\xbf])[\x80-\xbf]){1,4096})|[^]/g;
 

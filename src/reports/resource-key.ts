@@ -30,7 +30,7 @@ export interface ResourceKey {
   readonly name: string;
 }
 
-/** Null if the key is not below a resource. `root` ends with a slash. */
+/** Splits a key into resource, namespace, and name. Returns null if it is not below a resource. `root` ends with a slash. */
 export function parseResourceKey(key: string, root: string = REGISTRY): ResourceKey | null {
   if (!key.startsWith(root)) return null;
   let end = key.indexOf("/", root.length);

@@ -1,6 +1,6 @@
 /** A stored value as people see it. */
 
-/** How the value is stored. Those of Kubernetes are shown as YAML. */
+/** How the value is stored. The Kubernetes formats are shown as YAML. */
 export type ValueFormat =
   | "text"
   | "json"
@@ -18,7 +18,7 @@ export interface ShownValue {
   readonly bytes: number;
   /** Whether `text` is only the beginning. */
   readonly isCut: boolean;
-  /** Whether the content of a Secret is left out. A change of it does not show in `text`. */
+  /** Whether the content of a Secret is left out. A change of that content then does not show in `text`. */
   readonly isHidden: boolean;
   /** The Kubernetes field manager with the latest change of the object, such as "kubectl-edit". */
   readonly manager: string | null;
@@ -30,7 +30,7 @@ export interface ValueOptions {
   readonly showsSecrets?: boolean;
 }
 
-/** What brings a value back. */
+/** The form in which a user can write an old value back. */
 export type Applicable =
   /** A whole Kubernetes object as YAML for `kubectl apply`, with a final line break. `notes` are sentences for standard error. */
   | { readonly kind: "manifest"; readonly text: string; readonly notes: readonly string[] }

@@ -1,10 +1,16 @@
-/** What fills the store. The size of a version is that of its key and value, and about 15 bytes of revisions. */
+/**
+ * Declares the report on what fills the store. The size of a version is that of its key and value, plus about 15 bytes for its
+ * revisions.
+ */
 import type { Report, ShownKey } from "./report.ts";
 import type { ShownLimit } from "./writers-report.ts";
 
-/** A forecast below this is a warning, if it is that of the latest growth. That growth covers only minutes. */
+/**
+ * A warning is due if the latest growth would fill the quota within this time. The time is short because that growth is measured
+ * over only minutes.
+ */
 export const NEAR_FULL_MS = 3_600_000;
-/** Growth in less time is no trend: it may be a burst, or the history between two compactions. */
+/** Growth that was measured over less than this time is no trend. It may be a burst, or the history between two compactions. */
 export const TREND_MS_MIN = 3_600_000;
 
 export type UsageBy = "prefix" | "resource" | "namespace";
@@ -50,7 +56,7 @@ export interface UsageReport extends Report {
   readonly other: UsageFigures | null;
   /** The keys with the largest current versions. */
   readonly largest: readonly { readonly key: ShownKey; readonly bytes: number }[];
-  /** The size limits that apply to keys under the prefix, also those of no row. */
+  /** The size limits that apply to keys under the prefix, including limits whose prefix has no row. */
   readonly limits: readonly ShownLimit[];
   /** The whole store of the member that has answered; null for a snapshot file. */
   readonly space: UsageSpace | null;
@@ -58,11 +64,11 @@ export interface UsageReport extends Report {
 
 export interface UsageSpace {
   readonly dbBytes: number;
-  /** The part of it that counts toward the quota. */
+  /** The part of `dbBytes` that counts toward the quota. */
   readonly quotaUsedBytes: number;
   /** Null if there is no quota, or the member does not tell it. */
   readonly quotaBytes: number | null;
-  /** The time until the quota is reached, at the latest growth or that since `sinceUnixMs`; null if never, or if unknown. */
+  /** The time until the quota is reached, at the latest growth or the growth since `sinceUnixMs`; null if never or unknown. */
   readonly fullInMs: number | null;
   /** The time in which that growth was measured; null if it is not known. */
   readonly growthMs: number | null;

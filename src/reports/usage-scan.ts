@@ -6,13 +6,13 @@ import { toClientError } from "../client/error.ts";
 const PAGE_BYTES = 4 * 1024 * 1024;
 const FIRST_PAGE_ROWS = 4;
 /**
- * etcd limits a page only by rows, and has no way to tell the size of a value without loading it. So this is the only bound on
- * the page in which large values follow small ones.
+ * etcd limits a page only by its number of keys, and cannot tell the size of a value without loading it. So if large values
+ * follow small ones, only this limit bounds the size of their first page.
  */
 const PAGE_ROWS_MAX = 64;
-/** For each page, etcd counts all keys up to the end of the range. With more than these left, the range is narrowed. */
+/** For each page, etcd counts all keys up to the end of the range. If more than this many are left, the range is narrowed. */
 const COUNTED_KEYS_MAX = 2_048;
-/** As the first key it is the lowest, and as an end it is none. */
+/** As the start of a range, this is the lowest key. As the end, it means no upper bound. */
 const ZERO = "\0" as Key;
 
 /** Visits the keys in order, and returns the revision of the last page. */
@@ -22,7 +22,7 @@ export async function scanKeys(
   visit: (row: KeyValue) => void,
   signal: AbortSignal | undefined,
 ): Promise<number> {
-  /** Ever longer prefixes of the last key. A request ends where the last of them does. */
+  /** A stack of ever longer prefixes of the last key. Each request reads only to the end of the longest prefix. */
   const scopes = [prefix];
   let from = prefix || ZERO;
   let limit = FIRST_PAGE_ROWS;
@@ -32,7 +32,7 @@ export async function scanKeys(
     const range = { from: fromKey(from), end: fromKey(end ?? ZERO) };
     const options = { limit, serializable: true, signal };
     const page = await client.kv.range(range, { ...options, revision }).catch((thrown: unknown) => {
-      // kube-apiserver compacts every five minutes, and a large scan takes longer. It goes on at the newest revision.
+      // kube-apiserver compacts every five minutes, and a large scan takes longer. The scan goes on at the newest revision.
       if (!toClientError(thrown).is("compacted")) throw thrown;
       revision = 0;
       return client.kv.range(range, options);
@@ -50,7 +50,7 @@ export async function scanKeys(
       if (page.count > COUNTED_KEYS_MAX && key.length > scope.length)
         scopes.push(key.slice(0, scope.length + 1) as Key);
     } else {
-      // Scopes that end with 0xFF share their end with the one around them.
+      // A prefix that ends with 0xFF has the same end as the next shorter one, so both are done.
       while (scopes.length > 0 && prefixEnd(scopes.at(-1) as Key) === end) scopes.pop();
       from = end ?? from;
     }

@@ -1,6 +1,7 @@
 /**
- * Adds up the sizes of keys by prefix, resource, or namespace, for a member, a snapshot file, or a scan of etcd. Keys arrive in
- * order, so a group is complete when the next group begins. So the largest groups are exact, and the other groups need no memory.
+ * Adds up the sizes of keys by prefix, resource, or namespace, for a member, a snapshot file, or a scan of etcd. Each group of
+ * keys is a row of the report. Keys arrive in order, so a group is complete when the next group begins. The largest groups are
+ * therefore exact, and the other groups need no memory.
  */
 import {
   type UsageCount,
@@ -16,13 +17,13 @@ import { parseResourceKey, REGISTRY } from "./resource-key.ts";
 export const PREFIX_BYTES_MAX = 4_096;
 export const ROWS_MAX = 500;
 export const ROWS_DEFAULT = 20;
-/** Keys that are alike in so many bytes after the prefix are in one group, which bounds the size of names. */
+/** Keys that agree in this many bytes after the prefix form one group. That bounds the size of the names of groups. */
 const NAME_BYTES_MAX = 256;
 /** More than Kubernetes supports. Further namespaces get no row. */
 const NAMESPACES_MAX = 16_384;
 const LARGEST_KEYS = 10;
 
-/** How keys make rows. `by` is a UsageGrouping. */
+/** How keys are grouped into rows. `by` is a UsageGrouping. */
 export interface Grouping {
   readonly prefix: Key;
   readonly by: number;
@@ -33,7 +34,7 @@ export function bytesOf({ liveBytes, historyBytes }: UsageGroup): number {
   return liveBytes + historyBytes;
 }
 
-/** Where kube-apiserver keeps its objects. A prefix outside the usual place is taken for its `--etcd-prefix`. */
+/** Returns the root under which kube-apiserver keeps its objects. A prefix outside /registry/ is taken as its `--etcd-prefix`. */
 export function rootOf(prefix: Key): string {
   if (REGISTRY.startsWith(prefix) || prefix.startsWith(REGISTRY)) return REGISTRY;
   return prefix.endsWith("/") ? prefix : `${prefix}/`;
@@ -47,7 +48,7 @@ export function rowPrefix({ prefix, by, depth }: Grouping, key: string): string 
     const resource = parseResourceKey(key, rootOf(prefix));
     end = resource === null ? 0 : Math.max(end, resource.prefix.length);
   } else {
-    // A segment has at least one byte, so the slash in front of `/app/` makes none.
+    // A segment has at least one byte, so the leading slash of `/app/` does not end a segment.
     for (let left = by === UsageGrouping.prefix ? depth : 1; left > 0; left--) {
       end = key.indexOf("/", end + 1) + 1;
       if (end === 0) break;
@@ -57,7 +58,7 @@ export function rowPrefix({ prefix, by, depth }: Grouping, key: string): string 
   return key.length < limit ? null : key.slice(0, limit);
 }
 
-/** Whether the grouping can have such a row. Namespaces count only in the usual place, and all together. */
+/** Whether the grouping can produce this row. A namespace's row fits only a grouping that covers all of /registry/. */
 export function isRowOf(grouping: Grouping, { kind, name }: UsageGroup): boolean {
   const isNamespace = kind === UsageKind.keysOfNamespace;
   if (isNamespace || grouping.by === UsageGrouping.namespace)
@@ -84,7 +85,7 @@ export class Tally {
     });
   }
 
-  /** Keys must ascend. `liveBytes` is 0 for a deleted key. */
+  /** Counts a key. Keys must ascend. `liveBytes` is 0 for a deleted key. */
   readonly add = (key: Key, liveBytes: number, historyBytes: number, writes: number): void => {
     addKey(this.#total, liveBytes, historyBytes, writes);
     for (const rows of this.#rows) {
@@ -96,7 +97,7 @@ export class Tally {
     this.#largest.add(usageGroup({ kind: UsageKind.singleKey, name, keys: 1, liveBytes }));
   };
 
-  /** Call this once. */
+  /** Returns the result. Call this only once. */
   finish(): UsageCount {
     const all = this.#rows.flatMap((rows) => rows.finish().take());
     const rows = [...new Map(all.map((row) => [idOf(row), row])).values()].toSorted(bySize);
@@ -154,7 +155,7 @@ class PrefixRows {
   }
 }
 
-/** The keys of a namespace are spread over all resources, so its group stays open. */
+/** Groups keys by namespace. A namespace's keys are spread over all resources, so all groups stay in memory until the end. */
 class NamespaceRows {
   readonly #root: string;
   readonly #largest: Largest;
@@ -172,7 +173,7 @@ class NamespaceRows {
     const known = this.#groups.get(namespace);
     if (known !== undefined || this.#groups.size === NAMESPACES_MAX) return known ?? null;
     const group = usageGroup({ kind: UsageKind.keysOfNamespace, name: fromKey(namespace) });
-    // A slice of a string would keep the whole key in memory.
+    // The map's key is a copy, because a slice of a string would keep the whole key in memory.
     this.#groups.set(toKey(group.name), group);
     return group;
   }
@@ -187,7 +188,7 @@ class NamespaceRows {
 class Largest {
   readonly #limit: number;
   readonly #groups: UsageGroup[] = [];
-  /** The size of the largest group that was dropped. One that is not above this need not be added. */
+  /** The size of the largest group that was dropped. A group of at most this size need not be added. */
   floorBytes = 0;
 
   constructor(limit: number) {

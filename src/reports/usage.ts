@@ -1,4 +1,4 @@
-/** What fills the store: asks a member for its count, or reads all keys if it cannot count. */
+/** Reports what fills the store. Asks a member for its count, or reads all keys if the member cannot count. */
 import type { StatusResponse } from "../api/gen/maintenance.ts";
 import { Usage } from "../api/gen/methods.ts";
 import { encodeKeyValue } from "../api/gen/mvcc.ts";
@@ -22,7 +22,7 @@ import { scanKeys } from "./usage-scan.ts";
 import { bytesOf, restOf, rootOf, ROWS_DEFAULT, Tally } from "./usage-tally.ts";
 import { showLimits } from "./writers.ts";
 
-/** For a count that the member must finish, because it has no earlier one. */
+/** The timeout is long, because a member without an earlier count must finish a new one before it answers. */
 const COUNT_TIMEOUT_MS = 600_000;
 
 export interface UsageOptions {
@@ -34,9 +34,9 @@ export interface UsageOptions {
   readonly limit?: number | undefined;
   /** The time from which growth is measured; by default a day ago. */
   readonly sinceUnixMs?: number | undefined;
-  /** Accepts figures of this age, which cost the member nothing. */
+  /** Accepts figures up to this age, which cost the member nothing. */
   readonly maxAgeMs?: number | undefined;
-  /** Never accepts earlier figures in place of a count that takes long. */
+  /** Waits for a new count even if it takes long, instead of accepting earlier figures. */
   readonly wait?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -55,7 +55,7 @@ export async function readUsage(client: Client, options: UsageOptions = {}): Pro
   return counted ?? (await scan(client, query, status, options.signal));
 }
 
-/** Like `readUsage`, but null instead of reading all keys. */
+/** Like `readUsage`, but returns null instead of reading all keys if the member cannot count. */
 export async function readCountedUsage(
   client: Client,
   options: UsageOptions,
@@ -71,13 +71,13 @@ async function prepare(
   // This fails within the client's usual timeout if no member answers.
   const status = await client.maintenance.status({ signal });
   const query = await usageQuery(options, async (prefix) =>
-    // A user who may not count them gets rows by prefix.
+    // A user who may not count the keys gets rows by prefix, since any comparison with NaN is false.
     client.kv.count({ prefix: fromKey(prefix) }, { serializable: true, signal }).catch(() => NaN),
   );
   return { status, query };
 }
 
-/** Null if the member cannot count. */
+/** Asks a member for its count. Returns null if the member cannot count. */
 async function askMember(
   client: Client,
   query: UsageQuery,
@@ -98,7 +98,7 @@ async function askMember(
   }
 }
 
-/** `countKeys` tells the number of keys with a prefix. */
+/** Fills in the defaults of the options. `countKeys` returns the number of keys with a prefix. */
 export async function usageQuery(
   { prefix: bytes = EMPTY, by, depth, limit = ROWS_DEFAULT }: UsageOptions,
   countKeys: (prefix: Key) => Promise<number> | number,
@@ -115,7 +115,7 @@ export function tallyFor(query: UsageQuery): Tally {
   return new Tally([{ ...query, by: UsageGrouping[query.by] }]);
 }
 
-/** The report of a count by itself: without its age, and without the member's space and limits. */
+/** Builds a report from a count alone, without the count's age, and without the member's space and limits. */
 export function reportOf(
   query: UsageQuery,
   count: UsageCount,

@@ -11,13 +11,13 @@ const CONTEXT_LINES = 2;
 const EDITS_MAX = 1_000;
 const TIMEOUT_MS = 200;
 const LINES_MAX = 200;
-/** In a diff that is too long, so that what was removed leaves room for what was added. */
+/** In a diff that is too long, a run of removed or added lines is cut to this length. Removals then leave room for additions. */
 const RUN_LINES_MAX = 80;
 const LINE_CHARACTERS_MAX = 2_000;
 /** How much of a long line is shown before its first change. */
 const LEAD_CHARACTERS = 40;
 
-/** Null if either value is missing or cannot be shown. */
+/** Returns the diff of two values; null if either is missing, hidden, or encrypted. */
 export function diffValues(before: ShownValue | null, after: ShownValue | null): ValueDiff | null {
   if (before === null || after === null) return null;
   if ([before, after].some(({ isHidden, format }) => isHidden || format === "encrypted"))
@@ -26,7 +26,10 @@ export function diffValues(before: ShownValue | null, after: ShownValue | null):
   return { lines, isCut: isCut || before.isCut || after.isCut };
 }
 
-/** `areCut`: both texts end at a limit of size, so an earlier change makes their ends differ too. */
+/**
+ * Returns the diff of two texts. `areCut` says that both were cut at a limit of size. An earlier change then makes their ends
+ * differ too, so a last hunk at the very end is dropped.
+ */
 export function diffTexts(before: string, after: string, areCut = false): ValueDiff {
   const edits = editsOf(before.split("\n"), after.split("\n"));
   const hunks = hunksOf(edits);
@@ -47,7 +50,7 @@ function editsOf(before: string[], after: string[]): string[] {
   );
 }
 
-/** In linear time. The edits are correct, but not always the fewest. */
+/** Like `editsOf`, in linear time. The edits are correct, but not always the fewest. */
 function quickEditsOf(before: readonly string[], after: readonly string[]): string[] {
   // How much more often a line occurs in the rest of `before` than in the rest of `after`.
   const surpluses = new Map<string, number>();
@@ -78,7 +81,7 @@ function quickEditsOf(before: readonly string[], after: readonly string[]): stri
   return edits;
 }
 
-/** Each begins with its position. */
+/** Groups the edits into hunks with their context. Each hunk begins with an "@@" line that gives its position. */
 function hunksOf(edits: readonly string[]): string[][] {
   const isShown = new Uint8Array(edits.length);
   for (const [at, edit] of edits.entries())
@@ -104,7 +107,10 @@ function hunksOf(edits: readonly string[]): string[][] {
   return hunks;
 }
 
-/** At most `LINES_MAX`. A line that begins with "@@" counts the rest of each long run of removed or added lines. */
+/**
+ * Cuts a diff to about `LINES_MAX` lines. The rest of each long run of removed or added lines becomes an "@@" line with their
+ * count.
+ */
 function withShortRuns(all: readonly string[]): string[] {
   const kept: string[] = [];
   let run = 0;
@@ -121,7 +127,7 @@ function withShortRuns(all: readonly string[]): string[] {
   return kept;
 }
 
-/** A long line begins shortly before it departs from the most similar line of the other text. */
+/** Cuts a long line to the part that begins shortly before it first differs from the most similar line of the other text. */
 function narrowed(line: string, all: readonly string[]): string {
   if (line.length <= LINE_CHARACTERS_MAX) return line;
   const sign = line.charAt(0);

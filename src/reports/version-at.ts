@@ -1,4 +1,4 @@
-/** The version that a key had at a time or a revision. */
+/** Finds the version that a key had at a time or a revision. */
 import { QuorateError } from "../base/errors.ts";
 import { timeText } from "../base/time-text.ts";
 import type { Client } from "../client/client.ts";
@@ -20,15 +20,18 @@ export interface VersionOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The last change up to the point; null if the key did not exist; or why the store does not tell. */
+/** The key's last change up to the wanted point; null if the key did not exist; or a text that says why the store cannot tell. */
 type Answer = Change | null | string;
 
 const PAGE_CHANGES = 50;
 const ARCHIVE_HINT = "An archive may have it: name one with --cluster and the flags of its store";
-/** Smaller differences are no sign of a wrong clock: members note times a moment late, and not all at the same moment. */
+/** Only times that disagree by more than this show a wrong clock. Members note times a little late, and not all at once. */
 export const SKEW_MS_MAX = 5_000;
 
-/** Resolves with a put. Rejects with "notFound", and says why, if there was none or it is not certain which one it was. */
+/**
+ * Resolves with the put that was current at the wanted point. Rejects with "notFound", and says why, if the key did not exist
+ * then or its version is uncertain.
+ */
 export async function readVersion(
   client: Client,
   options: VersionOptions,
@@ -67,7 +70,10 @@ function findByRevision(stored: StoredChanges, revision: number): Answer {
   return stored.changes[0] ?? (isCompacted ? `it was compacted. ${ARCHIVE_HINT}` : null);
 }
 
-/** As in a restore, the result is never a later write, and may lack a write of the last second or two. */
+/**
+ * Finds the key's last change up to `unixMs`. As in a restore, the result is never a later write, and may miss a write of the
+ * last second or two.
+ */
 async function findByTime(
   client: Client,
   query: ChangeQuery,
@@ -97,7 +103,7 @@ async function findByTime(
   }
 }
 
-/** A change that is dated in the future may have been made at any time. */
+/** Returns an explanation if the change is dated in the future, since it may then have been made at any time; otherwise null. */
 function doubtAbout(change: Change | undefined): string | null {
   const isAhead = change !== undefined && change.unixMs > Date.now() + SKEW_MS_MAX;
   return isAhead ? wrongClock(change) : null;

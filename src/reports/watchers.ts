@@ -8,7 +8,7 @@ import { LISTED_DEFAULT, showClient } from "./leases.ts";
 import { askEach, surveyMembers } from "./members.ts";
 import { shownKey } from "./report.ts";
 
-/** As a key it is the lowest, and as an end it is none. */
+/** As the start of a range, this is the lowest key. As the end, it means no upper bound. */
 const ZERO = "\0";
 
 export async function readWatchers(

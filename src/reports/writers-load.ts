@@ -9,15 +9,18 @@ export function weightOf(writes: number, bytes: number): number {
 
 type Figures = Pick<WriteLoad, "writes" | "bytes" | "rejected" | "inner" | "lead">;
 
-/** The writes of a client under a prefix. A majority vote finds the next segment that has most of them, in constant memory. */
+/**
+ * Adds up the writes of a client under a prefix. It also finds the longer prefix, with one more segment, that has most of those
+ * writes. A running majority vote (Boyer-Moore) does that in constant memory.
+ */
 export class WriteLoad {
   writes = 0;
   bytes = 0;
   /** Those of the writes that were rejected for lack of space. */
   rejected = 0;
-  /** The prefix with its next segment; empty for keys that have none. */
+  /** The vote's current winner: the prefix with one more segment. Empty for keys that have no further segment. */
   inner = "";
-  /** At least this much weight is under `inner`. */
+  /** The winner's lead in the vote. At least this much weight (see `weightOf`) is under `inner`. */
   lead = 0;
 
   add({ writes, bytes, rejected, inner, lead }: Figures): void {
@@ -35,7 +38,10 @@ export class WriteLoad {
     return weightOf(this.writes, this.bytes);
   }
 
-  /** `inner` if it is sure to have more than half of the weight, which always holds above three quarters; otherwise empty. */
+  /**
+   * Returns `inner` if it is sure to have more than half of the weight, and otherwise an empty text. A prefix with more than
+   * three quarters of the weight is always found.
+   */
   get dominant(): string {
     return this.lead > this.weight / 2 ? this.inner : "";
   }

@@ -20,7 +20,7 @@ export interface Writer {
   readonly bytesPerSecond: number;
   /** The puts that were rejected for lack of space. They are part of the two rates above. */
   readonly rejectedPerSecond: number;
-  /** The names of the members to which it has sent them. */
+  /** The names of the members to which the client has sent these writes. */
   readonly members: readonly string[];
 }
 
@@ -32,9 +32,9 @@ export interface ShownLimit {
 }
 
 export interface WritersReport extends Report {
-  /** Those with the most bytes first. */
+  /** The writers with the most bytes come first. */
   readonly writers: readonly Writer[];
-  /** The rates are the means of this time, which is at most a minute. */
+  /** The rates are averages over this time, which is at most a minute. */
   readonly windowMs: number;
   /** The time until a member reaches its quota at the recent growth; null if none does, or if that is not known. */
   readonly fullInMs: number | null;
@@ -42,7 +42,7 @@ export interface WritersReport extends Report {
   readonly limits: readonly ShownLimit[];
 }
 
-/** The rows that people are shown, the busiest first. Many deletes count although they have no bytes. */
+/** Returns the busiest writers for display, the busiest first. Deletes count too, although they have no bytes. */
 export function busiestWriters(writers: readonly Writer[]): Writer[] {
   const weigh = (one: Writer): number => weightOf(one.writesPerSecond, one.bytesPerSecond);
   return writers.toSorted((a, b) => weigh(b) - weigh(a)).slice(0, SHOWN_MAX);

@@ -13,12 +13,14 @@ import {
   type WritersReport,
 } from "./writers-report.ts";
 
-/** Further clients share the rows of `OTHER_CLIENTS`. */
+/** The number of clients that are listed by name. Further clients share the rows of `OTHER_CLIENTS`. */
 const CLIENTS_MAX = 10;
-/** The further prefixes of a client share one row, and so do those with less than this share of its writes. */
+/** A client has rows for at most this many prefixes. Further prefixes share one row, as do those below `PREFIX_SHARE_MIN`. */
 const PREFIXES_MAX = 5;
 const PREFIX_SHARE_MIN = 0.01;
-/** A member that has just started would show single writes as high rates. */
+/**
+ * Rates are computed over at least this time. Otherwise a member that has just started would show single writes as high rates.
+ */
 const WINDOW_MS_MIN = 1_000;
 
 export interface WritersOptions {
@@ -69,7 +71,7 @@ export async function readWriters(
   };
 }
 
-/** Those with the most bytes first. Each count is in exactly one row. */
+/** Merges the members' counts into rows, those with the most bytes first. Each count is in exactly one row. */
 export function mergeWriters(counts: readonly MemberCount[]): Writer[] {
   const named = counts.filter(({ isOthers }) => !isOthers);
   const clients = heaviestFirst(named, ({ host, program, user }) => `${host} ${program} ${user}`);
@@ -82,7 +84,10 @@ export function mergeWriters(counts: readonly MemberCount[]): Writer[] {
   );
 }
 
-/** Those that may concern keys under `prefix`. If members differ in a limit, the one that is nearest to it counts. */
+/**
+ * Returns the size limits that may concern keys under `prefix`. If members differ about a limit, the report of the member that is
+ * nearest to its limit is used.
+ */
 export function showLimits(states: readonly PrefixLimitState[], prefix: string): ShownLimit[] {
   const fullestFirst = states
     .filter((state) => overlaps(state, prefix))
@@ -133,7 +138,7 @@ function heaviestFirst(
     .map(({ group }) => group);
 }
 
-/** Per second. */
+/** Adds up the counts as rates per second. */
 function loadOf(counts: readonly MemberCount[]): WriteLoad {
   const load = new WriteLoad();
   for (const { writes, bytes, rejected, inner, lead, windowMs } of counts) {

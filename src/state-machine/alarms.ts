@@ -43,7 +43,7 @@ export class Alarms {
     return this.#raised.size > 0 && this.#raised.has(`${AlarmType.corrupt}/${member}`);
   }
 
-  /** Whether another cluster has taken over from this one, or is about to. */
+  /** Whether this cluster is frozen: another cluster has taken over from it, or is about to. See `isFreeze`. */
   get isFrozen(): boolean {
     return this.#raised.size > 0 && this.list().some(isFreeze);
   }
@@ -54,8 +54,8 @@ export class Alarms {
   }
 
   /**
-   * Clears the alarms of all other members, which no longer exist. An administrator has to clear alarms without a member (0), and
-   * the one of a cluster from which another has taken over.
+   * Clears the alarms of members that are not in `members`, since those no longer exist. Alarms without a member (0) and freezes
+   * stay, because an administrator has to clear them.
    */
   keepOnly(members: ReadonlySet<bigint>): void {
     for (const { memberId, alarm } of this.list()) {
@@ -64,13 +64,13 @@ export class Alarms {
     }
   }
 
-  /** Clears all freezes, for a restore: it creates a new cluster, from which no other one has taken over. */
+  /** Clears all freezes. A restore calls this, because it creates a new cluster, from which no other one has taken over. */
   thaw(): void {
     for (const alarm of this.list().filter(isFreeze))
       this.apply({ ...alarm, action: AlarmAction.deactivate });
   }
 
-  /** Returns the alarms that the response lists, as etcd does. */
+  /** Applies an alarm request. Returns the alarms that the response lists, as etcd does. */
   apply(request: AlarmRequest): readonly AlarmMember[] {
     const alarm: AlarmMember = { memberId: request.memberId, alarm: request.alarm };
     const name = nameOf(alarm);
@@ -141,6 +141,7 @@ export function errorOfAlarms(kind: CommandKind, raised: readonly AlarmMember[])
   return isRaised(AlarmType.corrupt) ? API_ERRORS.corrupt : null;
 }
 
+/** Whether the alarm is a freeze: a CORRUPT alarm with a special ID, which stops writes while another cluster takes over. */
 export function isFreeze({ alarm, memberId }: AlarmMember): boolean {
   return alarm === AlarmType.corrupt && isFreezeId(memberId);
 }

@@ -26,7 +26,7 @@ export type AuthOutcome =
   | { readonly kind: "changed" }
   | { readonly kind: "granted" };
 
-/** Returns null for a command of another kind. `index` is that of the entry, `nowMs` the monotonic time. */
+/** Applies an auth command; returns null for any other kind. `index` is the entry's index, and `nowMs` the monotonic time. */
 export function applyAuth(
   auth: Auth,
   command: Command,
@@ -48,7 +48,10 @@ export function applyAuth(
   return error === null ? { kind: "changed" } : { kind: "error", error };
 }
 
-/** The password was checked at `revision`. If users have changed since, the check may no longer be valid. */
+/**
+ * Returns why no token may be granted, or null. The password was checked at the auth store's `revision`. If users have changed
+ * since, that check may no longer be valid.
+ */
 function tokenError(auth: Auth, name: string, revision: number): ApiError | null {
   if (!auth.enabled) return API_ERRORS.authNotEnabled;
   if (auth.revision !== revision) return API_ERRORS.authOldRevision;

@@ -59,7 +59,10 @@ export const ROOT_ONLY = { needs: "role `root`", check: "root" } as const;
 export type CommandName = CommandKind["kind"];
 export type CommandValue<Name extends CommandName> = Extract<CommandKind, { kind: Name }>["value"];
 
-/** All other commands need the role root. This decides what an entry does, so a released check must never change. */
+/**
+ * The permissions that commands need. Unlisted commands need the role root. These checks decide what an entry does, so a released
+ * check must never change.
+ */
 const ENTRY_PERMISSIONS: { readonly [Name in CommandName]?: Permission<CommandValue<Name>> } = {
   put: {
     needs:
@@ -87,7 +90,9 @@ const ENTRY_PERMISSIONS: { readonly [Name in CommandName]?: Permission<CommandVa
   },
 };
 
-/** What a client needs to propose the command, and again when its entry is applied. Check it with the command's value. */
+/**
+ * Returns what a client needs to propose the command, and again when its entry is applied. The check takes the command's value.
+ */
 export function entryPermission(name: CommandName): Permission<unknown> {
   return (ENTRY_PERMISSIONS[name] ?? ROOT_ONLY) as Permission<unknown>;
 }
@@ -114,7 +119,7 @@ export class Authorizer {
     return grants.root || this.#allows(grants, request) ? null : API_ERRORS.permissionDenied;
   }
 
-  /** For calls that propose nothing. A lease without keys needs no permission there, and so no user. */
+  /** Checks a lease call that proposes no entry. For such a call, a lease without keys needs no permission, and so no user. */
   checkLease(info: AuthInfo, kind: "leaseRead" | "leaseWrite", id: bigint): ApiError | null {
     return (this.#lessor.find(id)?.keyCount ?? 0) === 0 ? null : this.checkKeys(info, { kind, id });
   }
@@ -168,8 +173,8 @@ export class Authorizer {
 
   /**
    * Attaching a key to a lease needs write permission on all keys of the lease: without it, a user could prevent others from
-   * revoking the lease. Returning the previous value needs read permission. Older builds also require that for keeping the value
-   * or the lease.
+   * revoking the lease. Returning the previous value needs read permission.  The rules of etcd 3.6 also require that for keeping
+   * the value or the lease.
    */
   #allowsPut(grants: Grants, request: PutRequest): boolean {
     const { key, lease, prevKv, ignoreValue, ignoreLease } = request;
@@ -215,7 +220,10 @@ export class Authorizer {
     return this.#covers(grants.write, range);
   }
 
-  /** For an empty range, one that ends where it begins or before, etcd checks the first key. Older builds reject the request. */
+  /**
+   * Whether the permissions cover a range. For an empty range, one that ends where it begins or before, etcd 3.7 checks the first
+   * key. Older builds, and so the rules of 3.6, reject the request.
+   */
   #covers(coverage: Coverage, { key, rangeEnd }: KeyRange): boolean {
     const interval = toInterval(key, rangeEnd);
     if (interval.end === null || interval.from < interval.end) return coverage.covers(interval);

@@ -9,7 +9,7 @@ import type { WriteTxn } from "../mvcc/write-txn.ts";
 
 const EVENTS_PER_SLICE = 1_000;
 
-/** The lease of an event that does not exist here; null if all do. */
+/** Returns the first lease that an event names but that does not exist here; null if all exist. */
 export function missingLeaseOf({ events }: FollowedRevision, lessor: Lessor): bigint | null {
   for (const { kv } of events) {
     const lease = kv?.lease ?? NO_LEASE;
@@ -22,9 +22,10 @@ export function missingLeaseOf({ events }: FollowedRevision, lessor: Lessor): bi
 type Written = Pick<Version, "create" | "version">;
 
 /**
- * Returns why the events do not fit the data that are here; null if they do. Yields like `applyRevision`. A put names the
- * revision of the key's creation and the number of its writes since then, so one event that was lost before shows at the next one
- * of its key.
+ * Returns why the events do not fit the data that are here; null if they do. Yields like `applyRevision`.
+ *
+ * A put names the revision of the key's creation and the number of its writes since then. So a lost event is noticed at the next
+ * event of the same key.
  */
 export function* differenceOf(
   { revision, events }: FollowedRevision,
@@ -56,7 +57,7 @@ function differenceOfEvent(type: number, kv: KeyValue, before: Written | null): 
   return `a key would have version ${version} since revision ${create}, and has ${kv.version} since ${kv.createRevision}`;
 }
 
-/** Yields after each slice of events, so that the event loop gets a turn. */
+/** Writes the events to `txn`. Yields after each slice of events, so that the event loop gets a turn. */
 export function* applyRevision(
   { events }: FollowedRevision,
   txn: WriteTxn,

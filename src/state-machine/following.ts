@@ -1,6 +1,9 @@
 /**
  * Stores how far this cluster has followed its source cluster. The position is written together with the effects of each entry,
  * so that a restart neither repeats nor skips an entry of the source.
+ *
+ * In a switch, this cluster takes over without losing writes. It first freezes the source, which means that it raises an alarm
+ * there that stops all writes. A promotion ends the following without a switch.
  */
 import {
   decodeStoredFollow,
@@ -34,7 +37,9 @@ export interface ChangePoint {
 /** The key in the bucket `meta`. */
 export const FOLLOW_KEY: Uint8Array = Buffer.from("follow");
 
-/** Also in `meta`. Not a field of the record, which older releases would drop when they write it. */
+/**
+ * Another key in `meta`. The index is not a field of the record, because older releases would drop it when they write the record.
+ */
 const PROMOTION_KEY = Buffer.from("promotionIndex");
 
 export class Following {
@@ -50,7 +55,7 @@ export class Following {
     this.#promotionIndex = promotion === undefined ? 0 : Number(Buffer.from(promotion).toString());
   }
 
-  /** The last entry with the command `promotion`, even if it was rejected; 0 if there was none. */
+  /** The index of the last entry with the command `promotion`, even if it was rejected; 0 if there was none. */
   get promotionIndex(): number {
     return this.#promotionIndex;
   }
@@ -59,7 +64,10 @@ export class Following {
     return this.#record;
   }
 
-  /** Whether clients cannot write. Also true after the data have diverged, until the cluster is promoted. */
+  /**
+   * Whether this cluster follows another, so that clients cannot write. Stays true after the data have diverged, until a
+   * promotion.
+   */
   get isActive(): boolean {
     return this.#record.state !== FollowState.off;
   }
@@ -73,7 +81,7 @@ export class Following {
     return this.isActive && this.#record.source === FollowSource.etcd;
   }
 
-  /** The alarm by which another cluster has frozen the source, according to the source's log; null if there is none. */
+  /** The ID of the alarm by which a third cluster has frozen the source, according to the source's log; null if there is none. */
   get rivalFreeze(): bigint | null {
     const { alarms, freezeId } = this.#record;
     const rival = alarms.find((each) => isFreeze(each) && each.memberId !== freezeId);
@@ -91,12 +99,12 @@ export class Following {
    */
   errorFor(kind: CommandKind["kind"], own = false): ApiError | null {
     if (!this.isActive) return null;
-    // An etcd's events do not tell its compactions. The leader asks for them, and compacts at the same revisions.
+    // An etcd's events do not show its compactions. So the leader asks etcd for them, and compacts at the same revisions.
     if (kind === "compaction" && own && this.followsEtcd) return null;
     return DATA_COMMANDS.has(kind) ? FOLLOW_ERRORS.following : null;
   }
 
-  /** Why a command of the source is rejected by the alarms that were raised there. */
+  /** Returns the error with which the source's own alarms have rejected a command of its log; null if they have not. */
   errorOfSourceAlarms(kind: CommandKind): ApiError | null {
     const { alarms } = this.#record;
     return alarms.length === 0 ? null : errorOfAlarms(kind, alarms);
@@ -134,7 +142,7 @@ export class Following {
     return this.isActive ? this.#end(0n, at, own) : FOLLOW_ERRORS.notFollowing;
   }
 
-  /** Nothing of the source is applied any more. */
+  /** Marks the data as diverged, so that nothing of the source is applied any more. */
   diverge(reason: string): void {
     if (this.#record.state === FollowState.following)
       this.#store({ ...this.#record, state: FollowState.diverged, reason });
@@ -172,8 +180,8 @@ export class Following {
   }
 
   /**
-   * A switch that was given up must not end the following: the source takes writes again. Of its two entries, the first in the
-   * log decides.
+   * Ends the following. A switch that was given up must not end it, because the source takes writes again. If the log has both an
+   * entry that ends a switch and one that gives it up, the first one decides.
    */
   #end(freezeId: bigint, at: ChangePoint, own: Alarms): ApiError | null {
     if (freezeId !== 0n && (!this.isSwitching || this.#record.freezeId !== freezeId))

@@ -1,7 +1,8 @@
 /**
- * Gives a client's write a form that has the same effect by the rules of etcd 3.6 and 3.7. A member can go back to the first
- * release at any time, and then applies the rest of its own log, and all that it has missed, by the rules of 3.6, whatever the
- * cluster version was. So the member that proposes a write decides what depends on the version.
+ * Gives a client's write a portable form: one that has the same effect by the rules of etcd 3.6 and 3.7. A member can be rolled
+ * back to Quorate's first release at any time. It then applies the rest of its own log, and all entries that it has missed, by
+ * the rules of 3.6, whatever the cluster version was. So the member that proposes a write decides in advance whatever depends on
+ * the version.
  */
 import type { ApiError } from "../api/api-errors.ts";
 import type { CommandKind } from "../api/gen/command.ts";
@@ -30,7 +31,10 @@ export function isPortable(machine: Machine, write: Write, origin: Origin | null
   );
 }
 
-/** Returns the error if the user lacks a permission. `machine` must have all that was committed before the request came. */
+/**
+ * Returns the portable form of a write, or the error if the user lacks a permission. `machine` must have applied all entries that
+ * were committed before the request came.
+ */
 export function toPortable(
   machine: Machine,
   write: Write,
@@ -43,8 +47,9 @@ export function toPortable(
   if (origin === null || !machine.auth.enabled) return { write: portable, origin };
   const error = machine.authorizer.checkKeys(origin, write);
   if (error !== null) return { error };
-  // All rules permit the user root. The entry keeps its revision of users and roles, so it still fails if they change meanwhile.
-  // The keys of a put's lease are not checked again: one that is attached meanwhile counts as attached after this write.
+  // A write that only 3.7 permits is proposed as the user root, which all rules permit. The entry keeps its revision of users and
+  // roles, so it still fails if they change meanwhile. The keys of a put's lease are not checked again: a key that is attached
+  // meanwhile counts as attached after this write.
   const user = isPermittedBy36(machine, write, origin) ? origin.user : ROOT;
   return { write: portable, origin: { ...origin, user } };
 }
@@ -87,7 +92,9 @@ function readsAtNegativeRevision({ request }: RequestOp): boolean {
   return request?.kind === "requestRange" && request.value.revision < 0;
 }
 
-/** A negative revision means the latest one, or since 3.7 a compacted one. See Executor.checkRange. */
+/**
+ * Replaces each negative revision by its meaning: the latest revision or, since 3.7, a compacted one. See Executor.checkRange.
+ */
 function withoutNegativeRevisions(machine: Machine, txn: TxnRequest): TxnRequest {
   const convert = ({ request }: RequestOp): RequestOp => {
     if (request?.kind === "requestTxn")

@@ -48,7 +48,7 @@ export interface StateMachineEvents {
   onMembers(): void;
   /** Called when users, roles or permissions have changed. */
   onAuth(): void;
-  /** Called when this cluster begins or ends to follow another one, or their data diverge. The revision may be raised. */
+  /** Called when this cluster starts or stops following another, or their data diverge. The revision may have been raised. */
   onFollowState(): void;
   /** Called after each entry with a command. */
   onApplied(kind: CommandKind["kind"], succeeded: boolean): void;

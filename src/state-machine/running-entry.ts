@@ -11,7 +11,10 @@ export class RunningEntry {
   readonly entry: LogEntry;
   readonly #work: Work<Reply>;
   readonly #store: Store;
-  /** They need no pin: each is the newest version of its key until this entry goes on, so no compaction removes it. */
+  /**
+   * The versions whose records the next step needs. They need no pin: each stays the newest version of its key until this entry
+   * goes on, so no compaction removes it.
+   */
   #needed: readonly Version[] | undefined;
   #loaded: readonly Uint8Array[] | undefined;
 
@@ -21,7 +24,7 @@ export class RunningEntry {
     this.#store = store;
   }
 
-  /** If so, the entry has not changed anything yet. */
+  /** Whether the next step needs records from the disk. If so, the entry has not changed anything yet. */
   get needsRecords(): boolean {
     return this.#needed !== undefined;
   }
@@ -30,7 +33,7 @@ export class RunningEntry {
     this.#loaded = await this.#store.records(this.#needed ?? []);
   }
 
-  /** Returns null if work remains. Blocks to read the records that were not loaded. */
+  /** Runs the next step, and returns the reply, or null if work remains. Blocks to read records that `load` has not loaded. */
   step(): Reply | null {
     const records = this.#loaded ?? this.#needed?.map((version) => this.#store.recordSync(version));
     this.#loaded = undefined;

@@ -70,7 +70,7 @@ export class StateMachine {
   #term = 0;
   /** The kind of the current entry. */
   #kind: CommandKind["kind"] = "put";
-  /** The command that runs last. */
+  /** The command that was started last. For an entry of a followed cluster, it is the command from that cluster's log. */
   #command: Command | null = null;
 
   /** Opens the state in `backend`, and rebuilds the key index. */
@@ -196,14 +196,17 @@ export class StateMachine {
     return true;
   }
 
-  /** Reads what the next slice needs from the disk; null if it needs nothing. Without this, `resume` blocks to read it. */
+  /**
+   * Reads what the next slice needs from the disk; returns null if it needs nothing. Without this call, `resume` blocks to read
+   * it.
+   */
   load(): Promise<void> | null {
     return this.#running?.needsRecords === true ? this.#running.load() : null;
   }
 
   /** Applies the next slice of the entry. Returns false if more remain. */
   resume(): boolean {
-    // A call that has timed out meanwhile would never release the pin of its reply.
+    // The call may have timed out meanwhile. It must then get no reply, because it would never release the reply's pin.
     this.#isWaiting &&= this.#events?.isWaiting(this.#requestId.sequence) ?? false;
     this.#wantsRows &&= this.#isWaiting;
     return this.#step();
@@ -220,8 +223,8 @@ export class StateMachine {
   }
 
   /**
-   * Writes everything that was applied to the store, and closes it. Finishes an entry of which slices remain, because the store
-   * takes only whole entries, unless it has not changed anything yet. No more events are reported.
+   * Writes everything that was applied to the store, and closes it. No more events are reported. An entry that has made only some
+   * of its changes is finished first, because the store takes only whole entries. One that has made none is dropped.
    */
   async close(): Promise<void> {
     this.#events = null;
@@ -355,7 +358,7 @@ export class StateMachine {
     return this.#done();
   }
 
-  /** For the current entry, which adds `bump` to the revision. */
+  /** Returns the position of the current entry in this cluster's history. The entry adds `bump` to the revision. */
   #changePoint(bump: number): ChangePoint {
     return {
       index: this.appliedIndex + 1,
@@ -365,7 +368,7 @@ export class StateMachine {
     };
   }
 
-  /** Applies an entry of the followed cluster's log as that cluster has. The reply does not tell whether it failed there. */
+  /** Applies an entry of the followed cluster's log as that cluster did. The reply does not tell whether it failed there. */
   #followedEntry({ index, term, data }: FollowedEntry): Reply | Work<Reply> {
     const { record } = this.following;
     if (record.state !== FollowState.following || this.following.followsEtcd)
@@ -385,7 +388,10 @@ export class StateMachine {
     return this.#done();
   }
 
-  /** Returns null for entries that concern only the source: its members, tokens and alarms. */
+  /**
+   * Runs a command of the source, the followed cluster. Returns null if the source has rejected it, or if it concerns only the
+   * source: its members, tokens and alarms.
+   */
   #runOfSource(command: Command): Reply | Work<Reply> | null {
     const { kind } = command;
     if (kind === null) throw unknownCommand();
@@ -397,7 +403,8 @@ export class StateMachine {
       case "follow":
       case "promotion":
         return null;
-      // A cluster sends its log only while it follows no other one. So these came too late for a switch, and did nothing there.
+      // A cluster sends its log only while it follows no other one. So the source had stopped following, and these did nothing
+      // there.
       case "followedEntry":
       case "followedRevision":
       case "followedUsers":
@@ -508,7 +515,7 @@ export class StateMachine {
     return { kind: "op", op, revision, pin: this.store.pin({ main: oldest, sub: SUB_MAX }) };
   }
 
-  /** Returns whether the transaction has changed anything. */
+  /** Ends the transaction and reports its changes. Returns whether it has changed anything. */
   #end(txn: WriteTxn): boolean {
     const { changes } = txn;
     txn.end();
@@ -577,7 +584,7 @@ function unknownCommand(): QuorateError {
   );
 }
 
-/** Lets other work run in between: a member that opens a snapshot of the leader still serves reads and watches. */
+/** Visits the items in slices, because a member that opens a snapshot of the leader still serves reads and watches meanwhile. */
 async function visitInSlices<Item>(
   items: Iterable<Item>,
   scheduler: Scheduler,

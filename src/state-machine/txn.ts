@@ -30,7 +30,7 @@ import type { DeleteRangeReply, OpReply, PutReply, TxnReply } from "./reply.ts";
 /** Keys to delete before the event loop gets a turn. `WriteTxn.deleteRange` itself stops after fewer. */
 const DELETED_KEYS_PER_SLICE = 4_000;
 
-/** The records that a compare of a range has in memory at a time. */
+/** A compare of a range loads at most this many records into memory at a time. */
 const RECORDS_PER_LOAD = 32;
 
 /** Work that changes nothing. It yields the versions whose records must be read from the disk, and continues with them. */
@@ -41,7 +41,9 @@ export type Work<Result> = Generator<readonly Version[] | undefined, Result, rea
 
 type Content = Pick<PutRequest, "value" | "lease">;
 
-/** The revision of a range that must fail as compacted. Older releases reject it too, as a future one. See portable-write.ts. */
+/**
+ * A special revision for a range that must fail as compacted. Older releases reject it as a future one. See portable-write.ts.
+ */
 export const ALWAYS_COMPACTED: number = Number.MAX_SAFE_INTEGER - 1;
 
 /** The chosen branch of a transaction and of its nested ones. It is chosen before anything changes. */
@@ -56,7 +58,10 @@ export interface Branch {
 export class Executor {
   readonly #store: Store;
   readonly #lessor: Lessor;
-  /** What the puts with `ignoreValue` or `ignoreLease` write, from `loadKept` until they run. */
+  /**
+   * The value and lease that each put with `ignoreValue` or `ignoreLease` will write. `loadKept` adds them, and the put takes
+   * them.
+   */
   readonly #kept = new Map<PutRequest, Content>();
 
   constructor(store: Store, lessor: Lessor) {
@@ -64,7 +69,7 @@ export class Executor {
     this.#lessor = lessor;
   }
 
-  /** Evaluates all compares and chooses the branches, unless the request `needsRecords`. */
+  /** Evaluates all compares and chooses the branches. Only for requests for which `needsRecords` is false. */
   branch(request: TxnRequest): Branch {
     const succeeded = request.compare.every((compare) => this.#holds(compare, null));
     const ops = succeeded ? request.success : request.failure;
@@ -150,7 +155,7 @@ export class Executor {
     return now.main === txn.main ? contentOf(request, this.#store.recordSync(now)) : kept;
   }
 
-  /** Yields after each slice of keys, so that the event loop gets a turn. */
+  /** Deletes a range. Yields after each slice of keys, so that the event loop gets a turn. */
   *deleteRange(
     txn: WriteTxn,
     request: DeleteRangeRequest,
@@ -295,7 +300,10 @@ export class Executor {
     return this.#store.recordNow(version) ?? assertDefined((yield [version])[0], "it was loaded");
   }
 
-  /** Values and leases are taken from `record`, all else from `version`. A missing key has neither. */
+  /**
+   * Whether a compare holds for one key. Values and leases come from `record`, all else from `version`. For a missing key, both
+   * are null.
+   */
   #holdsFor(compare: Compare, version: Version | null, record: Uint8Array | null = null): boolean {
     const order = this.#order(compare, version, record);
     if (order === null) return false;
@@ -367,7 +375,9 @@ export function putsOf({ ops, nested }: Branch): PutRequest[] {
   return own.concat(nested.flatMap(putsOf));
 }
 
-/** The value is copied, since the record may be borrowed. */
+/**
+ * Returns the value and lease that a put writes over `record`. A kept value is copied, since the record's buffer may be reused.
+ */
 function contentOf(put: PutRequest, record: Uint8Array): Content {
   return {
     value: put.ignoreValue ? Buffer.from(valueOf(record)) : put.value,

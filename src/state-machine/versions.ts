@@ -10,7 +10,9 @@ const CLUSTER_KEY = Buffer.from("clusterVersion");
 const DOWNGRADE_KEY = Buffer.from("downgrade");
 const NO_DOWNGRADE: DowngradeInfo = { enabled: false, targetVersion: "" };
 
-/** The rules of the cluster whose log has an entry: this one, or the one that it follows. */
+/**
+ * The rules by which an entry is applied: those of this cluster, or those of the followed cluster if the entry is from its log.
+ */
 export type Rules = Pick<Versions, "uses37Rules">;
 
 export class Versions {

@@ -1,4 +1,4 @@
-/** Decodes batches without trusting their bytes. See format.ts for the layout. */
+/** Decodes batches, each of which is one write to the WAL, without trusting their bytes. See format.ts for the layout. */
 import { crc32 } from "../base/checksum.ts";
 import { QuorateError } from "../base/errors.ts";
 import type { Entry, EntryKind, Index, MemberId, Term } from "../raft/types.ts";
@@ -65,14 +65,14 @@ export function parseHeader(bytes: Uint8Array, place: BatchLocation): ParsedHead
   };
 }
 
-/** `bytes` starts with the header and has at least `head.size` bytes. */
+/** Whether the batch's checksum is correct. `bytes` must start with the header and have at least `head.size` bytes. */
 export function hasValidChecksum(bytes: Uint8Array, head: ParsedHeader): boolean {
   return crc32(bytes.subarray(4, head.size)) === head.crc;
 }
 
 /**
- * Estimates the size of an invalid batch, for the log line only; 0 if probably none was begun here. Most header fields must
- * agree, because others may be damaged.
+ * Estimates the size of an invalid batch, only for a log message. Returns 0 if probably no batch was begun here. A batch counts
+ * as begun if most of its header fields agree with the location, since one of them may be damaged.
  */
 export function tornSize(bytes: Uint8Array, place: BatchLocation, sequence: number): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -82,12 +82,13 @@ export function tornSize(bytes: Uint8Array, place: BatchLocation, sequence: numb
   if (view.getUint32(24, true) === place.generation) agree += 1;
   if (view.getUint32(28, true) * BLOCK === place.offset) agree += 1;
   if (getU64(view, 32) === sequence) agree += 1;
-  // A batch of an older generation agrees in three fields, one of this generation with a damaged field in four.
+  // A leftover batch of an older generation agrees in three fields. A batch of this generation with a damaged field agrees in
+  // four.
   if (agree < 4) return 0;
   return Math.min(toBlocks(HEADER_SIZE + view.getUint32(12, true)), place.room);
 }
 
-/** A batch with a valid checksum has an invalid layout: a bug, or a forged checksum. */
+/** The error for a batch with a valid checksum but an invalid layout, which means a bug or a forged checksum. */
 function malformed(): QuorateError {
   return new QuorateError("logCorruption", "a log batch with a good checksum is malformed");
 }

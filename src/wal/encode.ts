@@ -1,4 +1,7 @@
-/** Encodes batches, with one copy of the data and one checksum over all of it. See format.ts for the layout. */
+/**
+ * Encodes batches, each of which is one write to the WAL. Data is copied once, and has one checksum. See format.ts for the
+ * layout.
+ */
 import { assert } from "../base/assert.ts";
 import { crc32 } from "../base/checksum.ts";
 import type { Entry, Index, Term } from "../raft/types.ts";
@@ -15,7 +18,7 @@ import {
   VERSION,
 } from "./format.ts";
 
-/** From this size on `fill` copies faster than `set`, which writes to memory that threads share byte by byte. */
+/** From this size on, `fill` copies faster than `set`, because `set` copies byte by byte into memory that threads share. */
 const FILL_BYTES_MIN = 256;
 
 /**

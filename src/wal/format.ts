@@ -97,7 +97,7 @@ export function putU64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, Math.floor(value / 0x1_0000_0000), true);
 }
 
-/** Not exact above 2^53, which is never written. */
+/** Reads a 64-bit integer. The result is not exact above 2^53, but such values are never written. */
 export function getU64(view: DataView, at: number): number {
   return view.getUint32(at + 4, true) * 0x1_0000_0000 + view.getUint32(at, true);
 }
@@ -108,7 +108,7 @@ export function segmentName(generation: number): string {
   return `${generation.toString(16).padStart(16, "0")}.wal`;
 }
 
-/** Null if the name is not a segment's. */
+/** Returns the generation in a segment's file name; null for any other name. */
 export function generationOf(name: string): number | null {
   const digits = SEGMENT_NAME.exec(name)?.[1];
   return digits === undefined ? null : Number.parseInt(digits, 16);

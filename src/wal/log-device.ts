@@ -3,7 +3,7 @@
  * `test/model/simulation/log-device.ts` in memory with simulated crashes.
  */
 
-/** See `LogDevice.create`. */
+/** Tells how much of a new file is needed by now. See `LogDevice.create`. */
 export type Needed = () => number | Promise<number>;
 
 /** A directory of files of fixed size, each open for writing. The caller chooses the names. */
@@ -11,8 +11,8 @@ export interface LogDevice {
   /** Sorted names of all files, without those that a crash left half created. */
   list(): readonly string[];
   /**
-   * Returns a copy of these bytes, in `memory` if that is large enough. Blocks, so a running member uses the next two.
-   * Throws `QuorateError("storage")` if the file is too short.
+   * Returns a copy of these bytes, in `memory` if that is large enough. Blocks, so a running member uses `readNow` and `load`
+   * instead. Throws `QuorateError("storage")` if the file is too short.
    */
   read(name: string, offset: number, length: number, memory?: Uint8Array): Uint8Array;
   /** Like `read`, but returns null if it can tell that it would wait for the disk. */
@@ -23,9 +23,10 @@ export interface LogDevice {
   /**
    * Creates a durable file of `size` zero bytes, without blocking the event loop. If `recycled` is given, renames that file of
    * the same size instead, and keeps its bytes. After a crash, either all of it has happened or nothing. Rejects with
-   * "resourceExhausted" if there is no room, after which the log still works, or with "storage", which is final. `needed` returns
-   * how much of the file is needed by now, from 0 to 1. While the device is ahead of that, it works slowly, between the log's
-   * writes. If `needed` throws, the file is given up.
+   * "resourceExhausted" if there is no room, after which the log still works, or with "storage", which is final.
+   *
+   * `needed` returns how much of the file is needed by now, from 0 to 1. While the device is ahead of that, it works slowly,
+   * between the log's writes. If `needed` throws, the file is given up.
    */
   create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void>;
   /** Removes the file durably, without blocking the event loop. */

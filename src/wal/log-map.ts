@@ -1,6 +1,6 @@
 /**
- * Finds the batch and the term of each durable entry. Stores two numbers for each batch and two for each change of term. Recovery
- * builds it by the same calls as normal operation, so that both arrive at the same log.
+ * Finds the batch (one write to the WAL) and the term of each durable entry. Stores two numbers for each batch and two for each
+ * change of term. Recovery builds the map by the same calls as normal operation, so that both arrive at the same log.
  */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Index, Term } from "../raft/types.ts";
@@ -11,14 +11,17 @@ import { Segment } from "./segment.ts";
 export interface BatchSpan {
   readonly segment: Segment;
   readonly offset: number;
-  /** Index from which a later batch has the current entries. */
+  /** The batch's valid entries end before this index. Entries from here on are in later batches. */
   readonly end: Index;
 }
 
 export class LogMap {
   /** Oldest first. Invariant: generations are consecutive, base indexes never decrease. */
   readonly #segments: Segment[] = [];
-  /** Run i covers [runFirsts[i], runFirsts[i + 1]). Invariant: both strictly ascending. */
+  /**
+   * A run is a series of entries with one term. Run i covers [runFirsts[i], runFirsts[i + 1]). Invariant: both arrays strictly
+   * ascend.
+   */
   #runFirsts: number[] = [];
   #runTerms: number[] = [];
   #last = 0 as Index;
@@ -128,7 +131,10 @@ export class LogMap {
     return { segment, offset, end };
   }
 
-  /** Removes and returns the oldest segment if a later one exists and all its entries are below `index`; null otherwise. */
+  /**
+   * Removes and returns the oldest segment if all its entries are below `index` and a later segment exists; otherwise returns
+   * null.
+   */
   shift(index: Index): Segment | null {
     const next = this.#segments[1];
     if (next === undefined || next.base.index >= index) return null;

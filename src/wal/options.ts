@@ -1,4 +1,4 @@
-/** Options for opening a WAL, and what was found. */
+/** The options for opening a WAL, and the result of its recovery. */
 import type { QuorateError } from "../base/errors.ts";
 import type { Clock, Logger, Random } from "../base/ports.ts";
 import type { HardState, Index } from "../raft/types.ts";
@@ -12,7 +12,7 @@ export interface WalOptions {
   readonly random: Random;
   /** Identifies the member and its cluster. Stored at the start of each segment, and compared when the log is opened. */
   readonly metadata: Uint8Array;
-  /** Size of a segment, a multiple of 4096; those of a short log are smaller. Default 64 MiB. */
+  /** Size of a segment file, a multiple of 4096. A short log uses smaller segments. Default 64 MiB. */
   readonly segmentBytes?: number;
   /** The most disk space that a new segment may take now. Without it, the log takes what the disk gives. */
   readonly roomBytes?: () => number | Promise<number>;

@@ -15,7 +15,7 @@ export interface QueuedAppend {
   readonly onDurable: (() => void) | null;
 }
 
-/** Limit for the entries of a batch, unless there is only one. */
+/** Limit for the size of a batch's entries. A single entry may exceed it. */
 export const GROUP_BYTES_MAX: number = 4 * 1024 * 1024;
 
 export class AppendQueue {

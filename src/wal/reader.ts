@@ -20,7 +20,7 @@ export interface ParsedBatch {
   readonly bytes: Uint8Array;
 }
 
-/** A device, or the part of it that is in memory, whose `read` may return fewer bytes. */
+/** A device, or only the part of a device that is in memory. The latter's `read` may return fewer bytes than requested. */
 export type Source = Pick<LogDevice, "read" | "sizeOf">;
 
 interface EntryRange {
@@ -39,10 +39,10 @@ export class SegmentReader {
   readonly #memory: Uint8Array | undefined;
   #window: Uint8Array = new Uint8Array(0);
   #windowStart = 0;
-  /** The source did not have all of the bytes that were requested last. */
+  /** Whether the source lacked some of the bytes that were requested last. */
   hasMissed = false;
 
-  /** `memory` is used for the window where it is large enough. */
+  /** `memory` is used as the window whenever it is large enough. */
   constructor(
     device: Source,
     name: string,
@@ -96,15 +96,15 @@ const LOAD_WINDOW_BYTES = 1024 * 1024;
 const SPARE_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Memory for one who reads entries all the time. With new buffers each time, V8 would collect all garbage several times a
- * second.
+ * Reusable memory for a caller that reads entries all the time. With new buffers for each read, V8 would run a full garbage
+ * collection several times a second.
  */
 export class EntryMemory {
   readonly window: Uint8Array = new Uint8Array(READ_WINDOW_BYTES);
   #bytes: Uint8Array = new Uint8Array(0);
   #used = 0;
 
-  /** Everything that was copied before may be overwritten from now on. */
+  /** Frees the memory for reuse. Everything that was copied before may be overwritten from now on. */
   clear(): void {
     if (this.#bytes.length > SPARE_BYTES_MAX) this.#bytes = new Uint8Array(0);
     this.#used = 0;
@@ -114,7 +114,7 @@ export class EntryMemory {
     const at = this.#used;
     const end = at + bytes.length;
     if (end > this.#bytes.length) {
-      // What was copied before stays where it is.
+      // Earlier copies stay valid in the old buffer.
       this.#bytes = new Uint8Array(Math.max(2 * this.#bytes.length, bytes.length));
       this.#used = 0;
       return this.copy(bytes);
@@ -126,9 +126,9 @@ export class EntryMemory {
 }
 
 /**
- * Reads entries in [from, end): at least one, then as many as fit in `bytesMax` of data. Null if `from` was released. Verifies
- * each batch that it reads. With `memory`, the entries are valid until that is used again. Invariant: from < end <= last + 1.
- * Stops at the first batch that the source does not have, even without an entry.
+ * Reads entries in [from, end): at least one, then as many as fit in `bytesMax` of data. Verifies each batch that it reads. Stops
+ * at the first batch that the source does not have, even if the result is then empty. Returns null if `from` was released. With
+ * `memory`, the entries are valid until that is used again. Invariant: from < end <= last + 1.
  */
 export function readRange(
   device: Source,
@@ -186,7 +186,7 @@ export async function loadRange(
   if (first === null) return [];
   const lastIndex = (range.end - 1) as Index;
   const last = assertDefined(map.find(lastIndex), "only durable entries are read");
-  // Entries are replaced up to the end of the log, by a batch in a new place.
+  // A replacement rewrites all entries up to the end of the log in a new place. So it shows in the place of the last entry.
   const isIntact = (): boolean => {
     const now = map.find(lastIndex);
     return range.from >= map.first && now?.segment === last.segment && now.offset === last.offset;

@@ -31,13 +31,14 @@ export interface LastBatch {
 }
 
 /**
- * Batches are missing before a segment, so the log begins with that one. A copy in two passes that deletes nothing looks like
- * this. It is harmless if the store has all entries before the log, which the caller must check in any case.
+ * A gap in the log: batches are missing before a segment, so the log begins with that segment. Copying the directory twice
+ * without deleting old files causes this. A gap is harmless if the store has all entries before the log, which the caller must
+ * check in any case.
  */
 export interface Gap {
-  /** The segments before it, oldest first. */
+  /** The segments before the gap, oldest first. */
   readonly before: readonly string[];
-  /** The damage that it is otherwise. */
+  /** The error to report if the store lacks the entries before the log. */
   readonly error: QuorateError;
 }
 

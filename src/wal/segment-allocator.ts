@@ -1,4 +1,4 @@
-/** Creates segments before they are needed, and reuses released ones. */
+/** Creates segments, the files of the WAL, before they are needed. Reuses segments that the log has released. */
 import { QuorateError } from "../base/errors.ts";
 import type { LogDevice } from "./log-device.ts";
 import { segmentName } from "./format.ts";
@@ -11,7 +11,7 @@ export interface SegmentAllocatorOptions {
   readonly firstBytes: number;
   /** Size of the segments that are in use. */
   readonly usedBytes: () => number;
-  /** The most that a new segment may take. If it does not fit, the sizes begin again with `firstBytes`. */
+  /** The most disk space that a new segment may take. If the next size does not fit, sizes begin again with `firstBytes`. */
   readonly roomBytes: () => number | Promise<number>;
   readonly empty: readonly EmptySegment[];
   /** Generation of the next segment. */
@@ -27,7 +27,7 @@ export interface SegmentAllocatorOptions {
   readonly onFailure: (error: QuorateError) => void;
 }
 
-/** Released segments are removed while this many are ready, unless they are small and the disk has room. */
+/** A released segment is removed instead of reused if this many are ready, unless it is small and the disk has room. */
 const READY_MAX = 2;
 /**
  * Segments grow once the log is this many times as large as the newest one. Each new segment is filled with zeros, which delays
@@ -72,7 +72,10 @@ export class SegmentAllocator {
     this.#newestBytes = segmentBytes;
   }
 
-  /** Returns the next segment, or null if none is ready yet, and starts to create another. That one fits the batch if need be. */
+  /**
+   * Returns the next segment, or null if none is ready yet, and starts to create another. If the batch that waits does not fit
+   * into the returned segment, the new segment is made large enough for it.
+   */
   take(batchBytes: number): EmptySegment | null {
     const next = this.#ready.shift() ?? null;
     this.#waitingBytes = batchBytes > (next?.size ?? 0) ? batchBytes : 0;
@@ -88,7 +91,7 @@ export class SegmentAllocator {
       // A segment that was released meanwhile may have been reused. Then a full disk does not matter.
       const isCreated = this.#ready.length === 0 && (await this.#create(null));
       this.#creating = false;
-      // A log that was waiting has taken the segment already.
+      // A log that was waiting may have taken the new segment already, and then needs another.
       if (isCreated) this.ensure();
     });
   }
@@ -123,7 +126,7 @@ export class SegmentAllocator {
     const largest = this.#segmentBytes;
     if (size !== Math.min(this.#newestBytes, largest)) return false;
     if (this.#ready.length < READY_MAX) return true;
-    // A flush of the store releases several small segments at once, and the log needs as many until the next one.
+    // A flush of the store releases several small segments at once, and the log needs as many again before the next flush.
     return this.bytes + size <= largest && (await this.#options.roomBytes()) >= largest;
   }
 
@@ -139,7 +142,7 @@ export class SegmentAllocator {
     });
   }
 
-  /** Returns false if there is no disk space. */
+  /** Creates the next segment, or recycles a released one for it. Returns false if there is no disk space. */
   async #create(
     recycled: { readonly name: string; readonly size: number } | null,
   ): Promise<boolean> {
@@ -166,7 +169,10 @@ export class SegmentAllocator {
     return true;
   }
 
-  /** Filling a segment may take seconds, in which another program can take the room for it. */
+  /**
+   * Returns how much of the segment is needed by now. Throws if the room for it is gone: filling a segment may take seconds, in
+   * which another program can use up the disk.
+   */
   async #needed(): Promise<number> {
     const { needed, roomBytes } = this.#options;
     if ((await roomBytes()) < 0)
@@ -174,7 +180,7 @@ export class SegmentAllocator {
     return this.#closed ? 1 : needed();
   }
 
-  /** Null if there is no room for the smallest segment that is of use. */
+  /** Returns the size of the next segment; null if `room` is too small for the smallest useful one. */
   #nextBytes(room: number): number | null {
     const { firstBytes, usedBytes } = this.#options;
     const least = Math.max(firstBytes, this.#waitingBytes);

@@ -1,4 +1,4 @@
-/** One file of the log, with the positions of its batches. */
+/** A segment: one file of the WAL, with the positions of its batches. A batch is one write. */
 import type { EntryId, Index, Term } from "../raft/types.ts";
 import { segmentName } from "./format.ts";
 

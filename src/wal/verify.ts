@@ -26,9 +26,9 @@ export type ReadPart = (name: string, offset: number, length: number) => Promise
 const WINDOW_BYTES = 256 * 1024;
 
 /**
- * Yields the number of bytes after each verified part, so that the caller decides when the next one is read. Throws
- * "logCorruption" with file and offset. The segment may have been released meanwhile: the caller must check whether it is still
- * in use.
+ * Verifies the log in parts. Yields the number of bytes after each part, so that the caller decides when the next one is read.
+ * Throws "logCorruption" with file and offset. The caller must then check whether that segment is still in use, since it may have
+ * been released meanwhile.
  */
 export async function* verifyLog(extent: LogExtent, read: ReadPart): AsyncGenerator<number, void> {
   let expected: number | null = null;

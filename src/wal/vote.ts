@@ -1,4 +1,4 @@
-/** The second copy of term and vote, beside the log, in two slots that are written in turn. See format.ts for the layout. */
+/** Encodes the vote file, which keeps a second copy of term and vote in two slots that are written in turn. See format.ts. */
 import { crc32 } from "../base/checksum.ts";
 import type { MemberId, Term } from "../raft/types.ts";
 import { BLOCK, getU64, putU64, VERSION, VOTE_MAGIC, VOTE_SIZE } from "./format.ts";
@@ -58,7 +58,7 @@ export function areVotesValid(file: Uint8Array): boolean {
   });
 }
 
-/** The newer record; null if a slot is damaged, because that may have been the newer one. */
+/** Returns the newer of the two records. Returns null if a slot is damaged, because that slot may have had the newer one. */
 export function certainVote(file: Uint8Array): VoteRecord | null {
   if (!areVotesValid(file)) return null;
   const [even, odd] = [0, 1].map((slot) => decodeVote(slotOf(file, slot), slot));

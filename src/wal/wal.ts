@@ -1,4 +1,7 @@
-/** The write-ahead log. Appends are written in groups, with one write and one sync each. */
+/**
+ * The write-ahead log. Appends are grouped into batches, each of which takes one write and one sync. The batches go into files
+ * called segments.
+ */
 import { assert, assertDefined } from "../base/assert.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -25,10 +28,10 @@ import { encodeVote, voteOffset } from "./vote.ts";
 export type { WalOptions, WalRecovery } from "./options.ts";
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
-/** Small, because a new member waits until it is filled with zeros. */
+/** The first segment is small, because a new member waits until it is filled with zeros. */
 const FIRST_SEGMENT_BYTES = 4 * 1024 * 1024;
 const BUFFER_BYTES = 1024 * 1024;
-/** The next segment should be ready once this part of the current one is used. */
+/** The next segment should be ready once this fraction of the current one is used. */
 const READY_AT = 0.75;
 
 /** Where the next batch is written. */
@@ -40,7 +43,7 @@ interface Tail {
 }
 
 interface InFlight {
-  /** Called once it is durable, in order. */
+  /** Callbacks to call in order once the batch is durable. */
   readonly onDurable: (() => void)[];
   readonly batch: EncodedBatch;
   readonly startedAt: number;
@@ -76,7 +79,9 @@ export class Wal {
   #failed = false;
   #idle: Deferred<void> | null = null;
   #closing = false;
-  /** The disk is full, so what still waits is not written before the log closes, even if there is space again meanwhile. */
+  /**
+   * Set if the disk was full while the log was closing. Queued appends are then never written, even if space is freed meanwhile.
+   */
   #gaveUp = false;
 
   /** Counters since the log was opened. */
@@ -144,7 +149,7 @@ export class Wal {
       device: this.#device,
       segmentBytes: this.#segmentBytes,
       firstBytes: Math.min(FIRST_SEGMENT_BYTES, this.#segmentBytes),
-      // Without a first segment there is no member whose store could use the room.
+      // The first segment is not limited: until it exists, there is no member whose store could need the room.
       roomBytes: () => (this.#tail === null ? Infinity : (options.roomBytes?.() ?? Infinity)),
       usedBytes: () => this.#usedBytes(),
       empty: found.empty,
@@ -184,7 +189,10 @@ export class Wal {
     return this.#map.first;
   }
 
-  /** Why entries before the first are missing; null if they were released. It is damage only if the store lacks them. */
+  /**
+   * The error for a gap before the first entry; null if earlier entries were released normally. A gap is damage only if the store
+   * lacks the missing entries.
+   */
   get gapError(): QuorateError | null {
     return this.#gap?.error ?? null;
   }
@@ -212,7 +220,7 @@ export class Wal {
     return this.#read(this.#device, from, end, bytesMax, memory);
   }
 
-  /** Like `entries`, but only as far as that needs no waiting for the disk. If it returns none, `load` reads them. */
+  /** Like `entries`, but reads only what needs no waiting for the disk. If the result is empty, use `load`. */
   entriesNow(
     from: Index,
     end: Index,
@@ -222,7 +230,7 @@ export class Wal {
     return this.#read(cachedPartOf(this.#device), from, end, bytesMax, memory);
   }
 
-  /** Reads the first entries of the range without blocking. Returns none if some of it were released or replaced meanwhile. */
+  /** Reads the first entries of the range without blocking. Returns none if a part of it was released or replaced meanwhile. */
   load(from: Index, end: Index, bytesMax: number): Promise<readonly Entry[]> {
     return loadRange(this.#device, this.#map, this.#salt, { from, end, bytesMax });
   }
@@ -269,7 +277,7 @@ export class Wal {
     return this.#allocator.full;
   }
 
-  /** Appends wait for that space. */
+  /** Whether appends are waiting because there is no disk space for the next segment. */
   get isStalled(): boolean {
     return this.full && this.#inFlight === null && this.#queue.length > 0;
   }
@@ -312,7 +320,9 @@ export class Wal {
     return this.#inFlight?.startedAt ?? null;
   }
 
-  /** Whether the log still has what was before a `reset`. That may include entries that were never committed. */
+  /**
+   * Whether a `reset` is not durable yet. Until then the log has its old entries, some of which may never have been committed.
+   */
   get isResetting(): boolean {
     return this.#resets > 0;
   }
@@ -326,7 +336,7 @@ export class Wal {
     this.#writeNext();
   }
 
-  /** Releases the segments whose entries are all below `index`; only the oldest ones, until the files have `bytesMax` or less. */
+  /** Releases segments whose entries are all below `index`, the oldest first. Stops once the files take `bytesMax` or less. */
   release(index: Index, bytesMax = 0): void {
     if (this.#gap !== null && index >= this.#map.first) {
       for (const name of this.#gap.before) this.#allocator.remove(name);
@@ -378,7 +388,7 @@ export class Wal {
     }
     const tail = assertDefined(this.#tail, "a segment is open");
     const needed = toBlocks(HEADER_SIZE + size + (tail.offset === 0 ? opening : 0));
-    // A segment too small for the group, as the first ones may be, gets an empty batch, and the group goes to the next.
+    // The first segments may be too small for the group. Such a segment gets an empty batch, and the group goes to the next.
     const fits = needed <= tail.size - tail.offset;
     assert(fits || tail.size < this.#segmentBytes, "an entry fits a whole segment");
     const group = fits ? this.#queue.take(count) : [];
@@ -441,7 +451,9 @@ export class Wal {
     return this.#writeVote().then(() => this.#device.write(tail.name, tail.offset, batch.bytes));
   }
 
-  /** The second copy is written first. So it is never behind the log, and reveals a log that has lost its end. */
+  /**
+   * Writes the vote file. It is written before the batch, so it is never behind the log, and reveals a log that has lost its end.
+   */
   async #writeVote(): Promise<void> {
     this.#voteCounter += 1;
     const record = encodeVote({

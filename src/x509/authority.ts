@@ -33,7 +33,7 @@ export interface KeyPair {
   readonly serial: bigint;
 }
 
-/** Positive and unpredictable, as CAs number their certificates. */
+/** Returns a serial number that is positive and unpredictable, as is usual for CAs. */
 function randomSerial(): bigint {
   return BigInt(`0x01${randomBytes(15).toString("hex")}`);
 }

@@ -99,7 +99,7 @@ export function authorityKeyIdentifier(issuerKey: KeyObject): Uint8Array {
   return sequence(element(contextTag(0, false), keyIdentifier(publicKey)));
 }
 
-/** Any short digest of the key is allowed (RFC 5280 section 4.2.1.2); 20 bytes are usual. */
+/** Returns a digest that identifies the key. Any short digest is allowed (RFC 5280 section 4.2.1.2); 20 bytes are usual. */
 function keyIdentifier(publicKey: KeyObject): Uint8Array {
   const der = publicKey.export({ type: "spki", format: "der" });
   return createHash("sha256").update(der).digest().subarray(0, 20);

@@ -17,9 +17,9 @@ export type Role = "server" | "client";
 export interface Rejection {
   /** Which certificate is wrong, why, and what to do. */
   readonly reason: string;
-  /** No signatures lead to a trusted certificate. With other CAs, the chain may be valid. */
+  /** Whether no chain of signatures leads to a trusted certificate. With other CAs, the chain may be valid. */
   readonly isUnknownIssuer: boolean;
-  /** Set if the cause is the dates of a certificate that was shown, or of a trusted one. */
+  /** Set if a certificate has expired or is not valid yet. Says whether the other end showed it, or it is a trusted one. */
   readonly datesOf?: "shown" | "trusted";
 }
 
@@ -27,15 +27,21 @@ const EXTENDED_USAGE = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2
 const ANY_EXTENDED_USAGE = "2.5.29.37.0";
 const RSA_BITS_MIN = 2048;
 const CURVES: ReadonlySet<string> = new Set(["prime256v1", "secp384r1", "secp521r1"]);
-/** Both bound the work that the other end can cause before it has proved anything. */
+/** These two limits bound the work that the other end can cause before it has proved anything. */
 const CHAIN_MAX = 16;
 const SIGNATURES_MAX = 32;
-/** What rejected chains may leak in `takeShown`. A parsed certificate takes about three times its size and 4 KiB. */
+/**
+ * The most memory that `takeShown` may leak for rejected chains. A parsed certificate takes about three times its size plus 4
+ * KiB.
+ */
 const LEAK_BYTES_MAX = 32 * 2 ** 20;
 let leakedBytes = 0;
-/** The intermediate CAs of accepted chains, by fingerprint. Beyond that limit they stand in for those that are shown. */
+/**
+ * The intermediate CAs of accepted chains, by fingerprint. Once `LEAK_BYTES_MAX` is reached, these are used instead of the
+ * intermediate CAs that the other end shows.
+ */
 const intermediates = new Map<string, X509Certificate>();
-/** Of a name in a message. */
+/** A name in an error message is cut to this length. */
 const NAME_LENGTH_MAX = 200;
 
 /** The message of an error of OpenSSL without its codes, and what to do if a certificate is too weak. */
@@ -59,8 +65,8 @@ export function parseCertificates(pem: string): X509Certificate[] {
 }
 
 /**
- * Why the chain of the other end, which has the given role, is not accepted; null if it is. For a socket after its handshake.
- * Does not check host names.
+ * Returns why the chain of the other end, which has the given role, is not accepted; null if it is. Call this after the socket's
+ * handshake. Does not check host names.
  */
 export function findRejection(
   socket: TLSSocket,
@@ -79,7 +85,7 @@ export function findRejection(
   return { ...rejection, reason: `${rejection.reason} (${String(socket.authorizationError)})` };
 }
 
-/** Throws if a certificate is malformed. */
+/** Verifies the chain that the other end has shown, and returns null if it is valid. Throws if a certificate is malformed. */
 function verifyShown(
   socket: TLSSocket,
   trusted: readonly X509Certificate[],
@@ -104,7 +110,7 @@ function verifyShown(
     return null;
   }
   if (first !== null) return first;
-  // No other CA would help against a wrong usage.
+  // A wrong usage is reported first, because trusting another CA would not fix it.
   const usage = findUsageError(leaf, role);
   const named = `the certificate ${quoted(leaf.subject)}`;
   if (usage !== null) return { reason: `${named} ${usage}`, isUnknownIssuer: false };
@@ -118,8 +124,9 @@ function verifyShown(
 }
 
 /**
- * For a client whose chain OpenSSL has accepted: makes `getPeerCertificate` return all that it has sent and the CAs above,
- * since any of them may be revoked. Node.js forgets them when it accepts a client. Returns the reason against the client, if any.
+ * Keeps the chain of a client that OpenSSL has accepted, which Node.js would forget. `getPeerCertificate` then returns all
+ * certificates that the client has sent and the CAs above them, since any of them may be revoked. Returns a reason to reject the
+ * client, or null.
  */
 export function keepAccepted(
   socket: TLSSocket,
@@ -141,7 +148,10 @@ export function keepAccepted(
   return null;
 }
 
-/** Go cannot read such a certificate. It does read one with an unknown kind of key, for which `publicKey` throws. */
+/**
+ * Whether the key is on a curve that Go does not know, so that Go cannot read the certificate. Go does read a certificate with an
+ * unknown kind of key, for which `publicKey` throws here.
+ */
 function hasUnknownCurve(certificate: X509Certificate): boolean {
   try {
     const curve = certificate.publicKey.asymmetricKeyDetails?.namedCurve;
@@ -174,7 +184,7 @@ function pathsOf(
   return paths;
 }
 
-/** As in Go, a path has no two such certificates. */
+/** Whether two certificates have the same subject, alternative names, and key. As in Go, a path never contains both. */
 function isSameHolder(a: X509Certificate, b: X509Certificate): boolean {
   return (
     a.subject === b.subject &&
@@ -213,7 +223,7 @@ function findPathError(
   );
 }
 
-/** Each comparison is false for a date that cannot be read. */
+/** Returns why the certificate is not valid at `nowMs`, or null. A date that cannot be read fails, as its comparison is false. */
 function findTimeError({ validFrom, validTo }: X509Certificate, nowMs: number): string | null {
   if (!(Date.parse(validFrom) <= nowMs))
     return `is not valid before ${validFrom}: check the clocks`;
@@ -230,7 +240,9 @@ export function findKeyError({ publicKey }: X509Certificate): string | null {
   return `has ${kind}: reissue it with RSA of at least ${RSA_BITS_MIN} bits, or with P-256`;
 }
 
-/** A CA's extended key usage limits the certificates below it. */
+/**
+ * Returns why the extended key usage forbids the role, or null. A CA's extended key usage also limits the certificates below it.
+ */
 function findUsageError(certificate: X509Certificate, role: Role): string | null {
   // Despite its name, this is the extended key usage.
   const usages = certificate.keyUsage as readonly string[] | undefined;
@@ -267,7 +279,7 @@ function findPlaceError(
     : `allows only ${pathLengthMax} CAs below it: reissue it with a larger pathlen`;
 }
 
-/** Node.js has no text for an empty name. */
+/** Quotes a name for a message. Node.js gives undefined for an empty name. */
 function quoted(name: string | undefined): string {
   return `'${(name ?? "").replaceAll("\n", ", ").slice(0, NAME_LENGTH_MAX)}'`;
 }

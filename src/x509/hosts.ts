@@ -11,7 +11,7 @@ const HOST_RULES = {
   multiLabelWildcards: false,
 } as const;
 
-/** Of the names in a message. */
+/** The names in an error message are cut to this length. */
 const NAMES_LENGTH_MAX = 300;
 
 export function isFor(certificate: X509Certificate, host: string): boolean {

@@ -1,4 +1,4 @@
-/** Reads what a certificate is restricted to, as far as `X509Certificate` does not tell it (RFC 5280 section 4). */
+/** Reads the restrictions of a certificate that `X509Certificate` does not expose (RFC 5280 section 4). */
 import { contextTag, type DerElement, malformed, oid, readAll, readOne, Tag } from "./der.ts";
 
 export interface Restrictions {
@@ -14,7 +14,9 @@ export interface Restrictions {
   /** The encoded names, in hexadecimal. */
   readonly issuer: string;
   readonly subject: string;
-  /** Why Go would not read it; null if it would. `X509Certificate` treats a malformed extension like a missing one. */
+  /**
+   * Why Go would not read the certificate; null if it would. `X509Certificate` treats a malformed extension like a missing one.
+   */
   readonly defect: string | null;
 }
 
@@ -28,7 +30,7 @@ const STRONG_SIGNATURES = setOf(
   "1.3.101.112",
 );
 const BASIC_CONSTRAINTS = hex(oid("2.5.29.19"));
-/** Basic constraints, key usage, extended key usage, alternative names, and policies, of which none is required. */
+/** Basic constraints, key usage, extended key usage, alternative names, and policies. No particular policy is ever required. */
 const UNDERSTOOD = setOf("2.5.29.19", "2.5.29.15", "2.5.29.37", "2.5.29.17", "2.5.29.32");
 /** Name constraints, policy mappings and policy constraints, which bind even if they are not critical. */
 const CONSTRAINTS = setOf("2.5.29.30", "2.5.29.33", "2.5.29.36");

@@ -1,7 +1,8 @@
 /**
- * Reads the certificates that the other end of a TLS connection has shown, around two faults of Node.js 24. `getPeerCertificate`
- * and `toLegacyObject` crash the process for a curve without a NIST name, such as secp256k1, so they must never see what a
- * stranger has sent. `getPeerX509Certificate` works once, and leaks the memory of every certificate but the leaf.
+ * Reads the certificates that the other end of a TLS connection has shown, and works around two bugs of Node.js 24.
+ * `getPeerCertificate` and `toLegacyObject` crash the process for a curve without a NIST name, such as secp256k1, so they must
+ * never see what a stranger has sent. `getPeerX509Certificate` works once, and leaks the memory of every certificate but the
+ * leaf.
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
@@ -12,16 +13,19 @@ interface SocketHandle {
   readonly ssl?: { getSession?(): Buffer | undefined } | null;
 }
 
-/** Without a leak, from the field `peer` of OpenSSL's session. Null if none was shown. */
+/**
+ * Returns the other end's own certificate, or null if none was shown. Reads the field `peer` of OpenSSL's session, which leaks
+ * nothing.
+ */
 export function leafOf(socket: TLSSocket & SocketHandle): X509Certificate | null {
-  // The public method wraps a client's session in a format of its own.
+  // This uses the private method, because the public one wraps a client's session in a format of its own.
   const session = socket.ssl?.getSession?.();
   const fields = session === undefined ? [] : readAll(readOne(session).content);
   const peer = fields.find(({ tag }) => tag === contextTag(3, true));
   return peer === undefined ? null : new X509Certificate(peer.content);
 }
 
-/** All certificates in the order in which they were sent. Works once for each socket, and leaks. */
+/** Returns all shown certificates in the order in which they were sent. Works only once for each socket, and leaks memory. */
 export function takeShown(socket: TLSSocket): X509Certificate[] {
   const shown: X509Certificate[] = [];
   for (let at = socket.getPeerX509Certificate(); at !== undefined; at = at.issuerCertificate)

@@ -1,4 +1,7 @@
-/** Reads the history for unsynced watchers, and serves them in turn, in rounds of at most one response for each. */
+/**
+ * Serves unsynced watchers: those that are behind the newest revision, and need events from the history. They take turns in
+ * rounds. A round uses one slice (a run of revisions) of the history, and sends at most one response to each watcher.
+ */
 import type { History } from "../change.ts";
 import type { Scheduler } from "../scheduler.ts";
 import type { Revision } from "../revision.ts";
@@ -19,7 +22,7 @@ export interface CatchUpOptions {
   readonly revision: () => number;
   /** Whether the watcher's stream accepts more responses. */
   readonly isOpen: (watcher: Watcher) => boolean;
-  /** Size of events from which no further revision is added to a response for the watcher. */
+  /** Once the events of a response for the watcher reach this size, no further revision is added to the response. */
   readonly responseBytesMax: (watcher: Watcher) => number;
   readonly deliver: (watcher: Watcher, events: readonly Uint8Array[]) => void;
   readonly onCompacted: (watcher: Watcher) => void;
@@ -122,7 +125,7 @@ export class CatchUp {
     const epoch = this.#epoch;
     const history = this.#options.history();
     const { compactRevision } = history;
-    // A compaction that reaches `from` removes records that were found, even if the changes at `from` remain.
+    // A new compaction at or above `from` removes records that this round has looked up, even if the changes at `from` remain.
     const isOutdated = (): boolean =>
       epoch !== this.#epoch ||
       (history.compactRevision !== compactRevision && history.compactRevision >= from);
@@ -152,13 +155,13 @@ export class CatchUp {
     return new Slice(history, from, read, compactRevision);
   }
 
-  /** Returns the lowest revision that one of the watchers still needs. */
+  /** Delivers the responses of a round. Returns the lowest revision that one of the watchers still needs. */
   #deliver(chosen: readonly Watcher[], { byWatcher, next }: Responses): number {
     let needed = Infinity;
     for (const watcher of chosen) {
       if (watcher.closed) continue;
       const found = byWatcher.get(watcher);
-      // Otherwise `#choose` parks it next, and it reads the same revisions again later.
+      // A watcher with events whose stream is full is skipped. `#choose` parks it next, and it reads the same revisions later.
       if (found === undefined || this.#options.isOpen(watcher)) {
         if (found !== undefined) this.#options.deliver(watcher, found.events);
         watcher.minRevision = Math.max(watcher.minRevision, found?.next ?? next);

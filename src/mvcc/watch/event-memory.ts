@@ -5,7 +5,7 @@
 import type { ValueRead } from "../../backend/backend.ts";
 import type { EventRecord, History } from "../change.ts";
 
-/** Only the part that was ever used takes up memory. */
+/** Size of the reused block. Only the part of the block that was ever used takes up memory. */
 const BLOCK_BYTES = 2 * 1024 * 1024;
 
 export class EventMemory {
@@ -35,7 +35,7 @@ export class EventMemory {
     return new Uint8Array(this.#block.buffer, at, bytes);
   }
 
-  /** Copies a record into an event. An unread one arrives there with the next `read` or `readNow`. */
+  /** Copies a record into an event. If the record is still on disk, the next `read` or `readNow` fills it in. */
   place(record: EventRecord, into: Uint8Array, at: number): void {
     if (record instanceof Uint8Array) into.set(record, at);
     else this.#reads.push({ main: record.main, sub: record.sub, into, at });
@@ -43,12 +43,12 @@ export class EventMemory {
 
   /** Reads the unread records of the events, whose changes begin at the revision `from`. */
   async read(history: History, from: number): Promise<void> {
-    // In this order, neighbors in a file share a read.
+    // In the order of revisions, neighbors in a file share a read.
     const reads = this.#reads.splice(0).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
     if (reads.length > 0) await history.readRecords(reads, from);
   }
 
-  /** Like `read`, at once. False if that might wait for the disk. */
+  /** Like `read`, but synchronous. Returns false if a read might have to wait for the disk. */
   readNow(history: History): boolean {
     return this.#reads.splice(0).every((read) => history.readRecordNow(read));
   }

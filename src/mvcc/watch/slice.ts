@@ -1,14 +1,20 @@
-/** A part of the history that was read for unsynced watchers, and the responses that it has for them. */
+/**
+ * Holds a slice of the history, which is a run of revisions, and builds responses from it for watchers that are behind.
+ * `catch-up.ts` serves these watchers in rounds, with at most one response for each watcher in a round.
+ */
 import type { Change, ChangeSlice, EventRecord, History } from "../change.ts";
 import type { EventMemory } from "./event-memory.ts";
 import { WatchEvent } from "./watch-event.ts";
 import type { Watcher } from "./watcher.ts";
 import type { WatcherGroup, WatcherSet } from "./watcher-group.ts";
 
-/** The responses of a round end after the revision with which their different events exceed this size. */
+/** A round ends after the revision at which its events reach this size. An event that watchers share counts once. */
 const ROUND_BYTES = 1024 * 1024;
 
-/** A slice with more previous records in memory is not kept between rounds, because a client may stall for any time. */
+/**
+ * A slice is dropped between rounds if its previous records (prev_kv) take more memory than this, since a client may stall for
+ * any length of time.
+ */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The events of a round for one watcher. */
@@ -17,7 +23,7 @@ interface Gathered {
   bytes: number;
   /** Main revision of the last event. */
   main: number;
-  /** The first revision that did not fit and needs another response; null if all of the round did. */
+  /** The first revision that did not fit and needs another response; null if the whole round did fit. */
   next: number | null;
 }
 
@@ -37,7 +43,7 @@ export class Slice {
   readonly #compactRevision: number;
   readonly #sets: WatcherSet[] = [];
 
-  /** `compactRevision` is that of the history before `read` began. */
+  /** `compactRevision` is the history's compact revision from before `read` began. */
   constructor(history: History, from: number, read: ChangeSlice, compactRevision: number) {
     this.next = read.next;
     this.#history = history;
@@ -71,7 +77,10 @@ export class Slice {
     await Promise.all(loads);
   }
 
-  /** Encodes the events of one round in `memory`, which has to read their records then. Others are never read. */
+  /**
+   * Encodes the events of one round in `memory`. The caller must then call `memory.read`, which fills in the records that are
+   * still on disk. So only the records of these events are read.
+   */
   gather(
     group: WatcherGroup,
     from: number,
@@ -109,7 +118,7 @@ export class Slice {
     return { byWatcher, next: this.next };
   }
 
-  /** Valid until the next call. */
+  /** Returns the sets of watchers that watch the changed key. The array is valid until the next call. */
   #setsOf(group: WatcherGroup, { key }: Change<EventRecord>): readonly WatcherSet[] {
     this.#sets.length = 0;
     group.collect(key, this.#sets);

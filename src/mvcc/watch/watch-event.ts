@@ -20,7 +20,7 @@ export class WatchEvent {
   readonly change: Change<EventRecord>;
   #plain: Uint8Array | null = null;
   #withPrevious: Uint8Array | null = null;
-  /** Null until it was looked up. */
+  /** The key's previous record (prev_kv). Null until it was looked up; undefined if there is none. */
   #previous: EventRecord | undefined | null = null;
   /** Whether `withPreviousNow` has found that the previous record must be loaded. */
   #isOnDisk = false;
@@ -58,7 +58,10 @@ export class WatchEvent {
     return (this.#withPrevious ??= encodeEvent(this.change, previous, memory));
   }
 
-  /** For a change that was just written: the event with prev_kv, or null if `EventMemory.readNow` cannot get that. */
+  /**
+   * Returns the event with prev_kv for a change that was just written. Returns null if the previous record is neither in memory
+   * nor readable by `EventMemory.readNow`.
+   */
   withPreviousNow(history: History, memory: EventMemory): Uint8Array | null {
     if (this.#withPrevious !== null) return this.#withPrevious;
     const load = this.#isOnDisk ? null : this.findPrevious(history);

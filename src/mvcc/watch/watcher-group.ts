@@ -6,9 +6,12 @@ import type { Watcher } from "./watcher.ts";
 
 /** The watchers of the same key or range. A watcher is in one set at a time, and `Watcher.position` is its place there. */
 export class WatcherSet {
-  /** Begins with its first element, since an array that grows from none reserves space for 17. Most sets have one watcher. */
+  /** Created with its first element, since V8 reserves space for 17 when an empty array grows. Most sets have one watcher. */
   readonly watchers: Watcher[];
-  /** Only for a crowd (`WatchStore`): its watchers with pending events, and the monotonic time until which these wait. */
+  /**
+   * Only for a crowd: a set so large that it rests between two deliveries (`WatchStore`). `dirty` has the watchers with pending
+   * events, and `restsUntilMs` is the monotonic time until which those events wait.
+   */
   dirty: Watcher[] | null = null;
   restsUntilMs = 0;
 

@@ -5,10 +5,12 @@ import { hostAndPort, routeTo } from "../../client/route.ts";
 
 const WAIT_MS = 1_000;
 
-/** The `silence` of such a member. */
+/** The reason (`silence` in the evidence) that is given for a member for which `closesAtOnce` is true. */
 export const CLOSES_AT_ONCE = "it closes new connections at once";
 
-/** Whether the endpoint accepts a connection and closes it before anything was sent, as a member with too many does. */
+/**
+ * Whether the endpoint accepts a connection and closes it before anything was sent. A member with too many connections does so.
+ */
 export async function closesAtOnce(endpoint: string | undefined): Promise<boolean> {
   const found = endpoint === undefined ? null : hostAndPort(endpoint);
   if (endpoint === undefined || found === null || routeTo(endpoint, true).proxy !== null)

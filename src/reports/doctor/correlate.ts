@@ -19,7 +19,7 @@ import {
 import { indexByTime } from "./time-index.ts";
 import { counted, list } from "./words.ts";
 
-/** From when the former leader was last heard of, until the next one led. */
+/** An election. Its period lasts from when the former leader was last heard from until the next leader took over. */
 export interface Election extends Period {
   readonly former: string;
   readonly leader: string;
@@ -28,6 +28,7 @@ export interface Election extends Period {
   readonly timeoutMs: number;
 }
 
+/** A fault with the effects that it explains. */
 export interface Incident extends Fault {
   readonly elections: Election[];
   /** Calls that failed or took long, and leases that ended. */
@@ -58,7 +59,7 @@ const SLOW: readonly FaultKind[] = [
   "heavyCaller",
   "overloaded",
 ];
-/** What can cost a leader its office or make calls wait, the most likely first. */
+/** The faults that can cause an election or make calls wait, the most likely first. */
 const SUSPECTS: readonly FaultKind[] = [
   "noQuorum",
   ...ABSENT,
@@ -86,11 +87,11 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
   for (const election of electionsOf(evidence)) {
     const lost = lostQuorum(election, near(election), evidence);
     const causes = lost === null ? near(election).filter((one) => explains(one, election)) : [];
-    // One that had just ended counts only because clocks differ.
+    // A fault that had ended just before the election is the second choice. It counts at all only because clocks differ.
     const found = causes.find((one) => one.untilMs >= election.fromMs) ?? causes[0];
     (found ?? add(lost ?? unexplained(election))).elections.push(election);
   }
-  // What has caused an election comes first.
+  // Faults that have caused an election are the first suspects for other effects.
   const suspects = incidents
     .filter(mayHarm)
     .toSorted((a, b) => Math.sign(b.elections.length) - Math.sign(a.elections.length));
@@ -99,7 +100,7 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
   const leaderAt = leadersOf(evidence);
   for (const event of evidence.events.filter(isHarm)) {
     const period = periodOf(event, evidence);
-    // A lease has waited since its last renewal.
+    // For an ended lease, the period begins at its last renewal.
     const waited = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
     const leader = leaderAt(period.untilMs);
     const found = [...suspectsNear(waited), ...undated].find((one) =>
@@ -112,20 +113,23 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
   return incidents;
 }
 
-/** The most likely cause has the lowest. A member that was cut off comes before its links. */
+/** Ranks a fault; the most likely cause has the lowest rank. A member that was cut off ranks before its broken links. */
 function rankOf({ kind, severity, member }: Fault): number {
   const rank = SUSPECTS.indexOf(kind) + (kind === "partition" && member === null ? 0.5 : 0);
   return rank + (severity === null && kind !== "restarted" ? SUSPECTS.length : 0);
 }
 
-/** Returns who led last before a time, as far as the members have recorded it. */
+/** Returns a function that names the last leader before a given time, as far as the members have recorded it. */
 function leadersOf({ events, members }: Evidence): (unixMs: number) => string | undefined {
   const elections = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
   const first = elections[0]?.formerLeader ?? members.find(({ status }) => status?.isLeader)?.name;
   return (unixMs) => elections.findLast((one) => one.unixMs <= unixMs)?.peer ?? first;
 }
 
-/** On a busy machine, one stall makes all calls in progress slow. So they must be many, for a while, and a part of all calls. */
+/**
+ * Whether slow calls are many, last a while, and are a large share of all calls. Fewer prove nothing, because on a busy machine
+ * one stall makes all calls in progress slow.
+ */
 export function isWidespread({ count, allCalls, durationMs }: ShownEvent): boolean {
   const isLarge = count >= SLOW_CALLS.count && durationMs >= SLOW_CALLS.ms;
   return isLarge && allCalls > 0 && count >= allCalls * SLOW_CALLS.share;
@@ -147,7 +151,10 @@ function isHarm({ kind, cause }: ShownEvent): boolean {
   return kind === "slowCalls";
 }
 
-/** Those that nobody asked for. Each member records an election as it saw it, and the winner knows best. */
+/**
+ * Returns the elections that were not requested. Each member records an election as it saw it, and the winner's record is
+ * preferred.
+ */
 function electionsOf({ events, members }: Evidence): Election[] {
   const timeoutMs = Math.max(...members.map(({ vitals }) => vitals?.electionMs ?? 0));
   const records = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
@@ -159,7 +166,7 @@ function electionsOf({ events, members }: Evidence): Election[] {
       losses.find((one) => one === winner) ?? losses.toSorted((a, b) => a.totalMs - b.totalMs)[0];
     if (view === undefined) return [];
     const { formerLeader: former, peer: leader, cause, unixMs, totalMs: leaderlessMs } = view;
-    // The former leader counts only from when it has stepped down.
+    // The former leader measures the time without a leader only from when it stepped down, so its wait before that is added.
     const waitedMs = view.member === former ? 2 * timeoutMs : 0;
     const period = { fromMs: unixMs - leaderlessMs - waitedMs, untilMs: unixMs, isOngoing: false };
     return [{ ...period, former, leader, cause, leaderlessMs, timeoutMs }];
@@ -170,17 +177,17 @@ function explains(fault: Fault, election: Election): boolean {
   if (!SUSPECTS.includes(fault.kind) || fault.kind === "noQuorum") return false;
   const isWholeNetwork = fault.kind === "slowNetwork" && fault.member === null;
   if (!isWholeNetwork && !involves(fault, election.former)) return false;
-  // A member that had not started yet has not led.
+  // A `fromMs` of 0 marks a member that had not started yet, and so has not led.
   if (fault.fromMs === 0 || fault.kind === "election") return false;
   const isEnd = fault.kind === "down" || fault.kind === "crashed" || fault.kind === "restarted";
   if (election.cause === "leaderGone" && !isEnd) return false;
-  // On a busy machine, an episode of short waits is always open.
+  // A busy machine has short waits all the time. So a minor fault counts only if one wait took half an election timeout.
   if (fault.severity === null && (fault.worstMs ?? Infinity) < election.timeoutMs / 2) return false;
   const fromMs = fault.fromMs - (fault.isUndated === true ? NOTICE_MS : 0);
   return overlaps({ ...fault, fromMs }, election, SLACK_MS);
 }
 
-/** The election has ended a time in which too many voters were away. */
+/** Returns the fault "noQuorum" if the election has ended a time in which too many voters were away; otherwise null. */
 function lostQuorum(
   election: Election,
   faults: readonly Fault[],
@@ -207,7 +214,10 @@ function lostQuorum(
   return { ...period, kind: "noQuorum", member: null, severity: "problem", cause, remedy };
 }
 
-/** A member votes between its pauses. The shorter ones count only if they can have delayed the election by a timeout. */
+/**
+ * Returns the period in which a fault kept its member from voting. A paused member votes between its pauses, so only the longest
+ * pause counts. The whole period counts if the shorter pauses together can have delayed the election by a timeout.
+ */
 function absenceOf(fault: Fault, { leaderlessMs, timeoutMs }: Election): Period {
   // If the clock was set during the episode, the longest pause can appear outside of it.
   if (fault.pauses === undefined || !overlaps(fault.pauses.longest, fault, 0)) return fault;
@@ -225,6 +235,7 @@ function unexplained({ former, cause: loss, untilMs, leaderlessMs }: Election): 
   return { ...period, kind: "election", member: former, severity: "warning", cause };
 }
 
+/** Whether the incident explains an event of failed calls, slow calls, or an ended lease. */
 function harms(
   incident: Incident,
   event: ShownEvent,
@@ -253,7 +264,7 @@ function harms(
   const isOutlasted = !incident.isOngoing && period.untilMs > incident.untilMs + TIMEOUT_MS;
   if (severity === null && isOutlasted && isWidespread(event)) return false;
   if (kind === "heavyCaller" && event.kind === "slowCalls")
-    // The other phases wait for disks and peers.
+    // The phases "log" and "replicate" wait for disks and peers, so a heavy caller does not explain them.
     return member === event.member && event.cause !== "log" && event.cause !== "replicate";
   if (severity === null && kind !== "heavyCaller" && kind !== "restarted") return false;
   if (member === event.member) return true;

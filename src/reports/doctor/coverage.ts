@@ -23,9 +23,9 @@ type Reason = keyof typeof REASONS;
 
 interface Subject {
   readonly name: string;
-  /** A finding of such a kind says that it is not in order. */
+  /** A finding of one of these kinds means that the subject is not in order. */
   readonly kinds: readonly FaultKind[];
-  /** What keeps it from being checked on a member that has answered; null if nothing does. */
+  /** Why the subject cannot be checked on a member that has answered; null if it can. */
   readonly obstacle: (member: MemberEvidence, evidence: Evidence) => Reason | null;
   readonly applies?: (members: readonly MemberEvidence[]) => boolean;
 }
@@ -101,7 +101,7 @@ export interface Coverage {
   readonly notChecked: readonly Unchecked[];
 }
 
-/** `found` are the kinds of the faults that are reported. */
+/** Summarizes what was checked. `found` has the kinds of the faults that are reported. */
 export function coverageOf(evidence: Evidence, found: readonly FaultKind[]): Coverage {
   const { members, hashes, growth } = evidence;
   const isFound = (kinds: readonly string[]): boolean => found.some((kind) => kinds.includes(kind));

@@ -2,5 +2,5 @@
 
 /** etcd recommends a 99th percentile below this. */
 export const WRITE_WARNING_MS = 10;
-/** A write takes a whole heartbeat interval. */
+/** At this duration, a single write takes a whole heartbeat interval. */
 export const WRITE_PROBLEM_MS = 100;

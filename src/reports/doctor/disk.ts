@@ -15,13 +15,13 @@ import { counted } from "./words.ts";
 
 const MIB = 1024 * 1024;
 const BLOCK_BYTES = 4096;
-/** Each of the two measurements ends at its bound or after its time, whichever comes first. */
+/** Each of the two measurements ends after `writes` writes or `ms` milliseconds, whichever comes first. */
 const LARGE = { writes: 32, ms: 2_000 };
 const SMALL = { writes: 2_000, ms: 5_000 };
 const BYTES_PER_SECOND_MIN = 10 * MIB;
-/** For the default quota: see docs/disk-space.md. */
+/** The free space that the default quota needs: see docs/disk-space.md. */
 const FREE_BYTES_MIN = 5 * 1024 * MIB;
-/** Far more than the test writes, since a running member may use the same disk. */
+/** The free space without which the test does not run. Far more than it writes, since a running member may use the same disk. */
 const TEST_FREE_BYTES_MIN = 256 * MIB;
 /** The types of statfs(2) on Linux. */
 const FILE_SYSTEMS: ReadonlyMap<number, DiskFigures["storage"]> = new Map([
@@ -76,7 +76,7 @@ async function measure(directory: string, signal: AbortSignal): Promise<DiskFigu
   await unlink(path);
   // Random bytes, since a file system may compress or skip zeros.
   const large = await timeWrites(file, randomBytes(MIB), LARGE, Number.POSITIVE_INFINITY, signal);
-  // The WAL also overwrites blocks that exist, which needs no commit of the file system's journal.
+  // The small writes overwrite existing blocks, as the WAL does. That needs no commit of the file system's journal.
   const small = await timeWrites(file, randomBytes(BLOCK_BYTES), SMALL, large.length * MIB, signal);
   const sorted = small.toSorted((a, b) => a - b);
   const quantile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? 0;

@@ -1,4 +1,7 @@
-/** Finds faults in the events that a member has recorded about itself. */
+/**
+ * Finds faults in the events that a member has recorded about itself. One event may cover an episode: repeated waits of one kind,
+ * with their count, their total, and the longest.
+ */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
@@ -10,20 +13,23 @@ import { clientText, counted } from "./words.ts";
 
 /** One wait of this length is noticed by clients, and at the default timeout it causes an election. */
 const LONG_WAIT_MS = 1_000;
-/** Shorter waits count if they add up to so much, and take this share of their episode. */
+/** Shorter waits count if they add up to `WAITS_MS`, and take `WAITS_SHARE` of their episode. */
 const WAITS_MS = 3_000;
 const WAITS_SHARE = 0.4;
-/** Commits of the store run in the background. */
+/** Commits of the store run in the background, so only a much longer wait counts for them. */
 const LONG_COMMIT_MS = 10_000;
 const REPEATED_PAUSES = 3;
 const THROTTLED_PERCENT = 50;
 const HEAVY_PERCENT = 50;
 const CLOCK_JUMP_MS = 5_000;
 const REJECTED_CONNECTIONS = 100;
-/** A client that is locked out tries again, but gRPC waits up to two minutes between attempts. One typo is no incident. */
+/**
+ * A client counts as locked out after this many attempts within this time, so that one typo is no incident. The time is long
+ * because gRPC waits up to two minutes between attempts.
+ */
 const LOCKED_OUT = { attempts: 3, withinMs: 300_000 };
 
-/** The period and the member are those of the event, unless it says otherwise. */
+/** A fault as a rule returns it. Its period and member default to those of the event. */
 type Found = Omit<Fault, keyof Period | "member"> & Partial<Fault>;
 type Indexed = Evidence & { readonly near: Near<ShownEvent> };
 type Rule = (event: ShownEvent, evidence: Indexed) => Found | null;
@@ -50,13 +56,13 @@ export function eventFaults(evidence: Evidence): Fault[] {
     near: indexByTime(evidence.events, (event) => periodOf(event, evidence)),
   };
   return evidence.events.flatMap((event) => {
-    // A summary has only a count, and follows hundreds of complete events.
+    // A summary stands for events that came too fast to keep. It has only a count, and follows hundreds of complete events.
     const found = event.isSummary ? null : (RULES.get(event.kind)?.(event, indexed) ?? null);
     return found === null ? [] : [{ ...periodOf(event, evidence), member: event.member, ...found }];
   });
 }
 
-/** The member's other events of this kind at that time. */
+/** The member's events of this kind during the period. */
 function during(evidence: Indexed, member: string, kind: string, period: Period): ShownEvent[] {
   return evidence
     .near(period)
@@ -77,7 +83,8 @@ function start(event: ShownEvent, evidence: Indexed): Found {
       fromMs: 0,
       cause: `${member} had not started yet.`,
     };
-  // Its peers notice the end at once. The member itself only notes now and then that it is alive.
+  // The peers' events tell best when the member went down, since they notice it at once. The member itself only notes now and
+  // then that it is alive.
   const absences = evidence
     .near({ fromMs: lastSeenUnixMs, untilMs: unixMs, isOngoing: false })
     .filter((other) => other.kind === "peerUnreachable" && other.peer === member)
@@ -162,7 +169,7 @@ function stall(event: ShownEvent, evidence: Indexed): Found {
       };
     case "paused": {
       const cause = `${member} was paused or blocked ${howLong(event)}.`;
-      // It answers, so a single pause is over.
+      // The member has answered, so a single pause is over. Only repeated pauses can be ongoing.
       const isOngoing = event.count >= REPEATED_PAUSES && periodOf(event, evidence).isOngoing;
       const { totalMs, worstMs, worstUnixMs } = event;
       const longest = { fromMs: worstUnixMs - worstMs, untilMs: worstUnixMs, isOngoing: false };
@@ -204,7 +211,7 @@ function memoryPressure(event: ShownEvent): Found {
   return { kind: "memory", severity: severityOfWaits(event), cause };
 }
 
-/** A busy client is what the cluster is for. It is reported only if calls suffer. */
+/** A busy client is no fault by itself. So this one has no severity, and is reported only if calls suffer. */
 function heavyCaller(event: ShownEvent): Found | null {
   if (event.percent < HEAVY_PERCENT) return null;
   return {
@@ -246,7 +253,10 @@ function dataReplaced({ member, cause: why }: ShownEvent): Found | null {
   return { kind: "damaged", severity: "problem", cause };
 }
 
-/** Each member records it, and `judge` merges the repetitions. An alarm that is still raised is in the members' status. */
+/**
+ * Reports an alarm that was disarmed. Each member records that, and `judge` merges the repetitions. An alarm that is still raised
+ * is found in the members' status instead.
+ */
 function alarmCleared(event: ShownEvent, { events }: Evidence): Found | null {
   const { member, peer, cause: type, unixMs } = event;
   if (type !== "nospace" && type !== "corrupt") return null;
@@ -265,7 +275,10 @@ function alarmCleared(event: ShownEvent, { events }: Evidence): Found | null {
   return { ...fault, kind: type === "nospace" ? "quota" : "differs", cause };
 }
 
-/** The fault is the client's, so the attempts at all members count, and are one finding. */
+/**
+ * Reports a client whose certificate is rejected again and again. The fault is the client's, so its attempts at all members are
+ * added up, and make one finding.
+ */
 function lockedOut(event: ShownEvent, evidence: Indexed): Found | null {
   const { member, address, reason, count, unixMs } = event;
   const { attempts, withinMs } = LOCKED_OUT;

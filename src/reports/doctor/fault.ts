@@ -14,31 +14,33 @@ export interface Period {
 export interface Fault extends Period {
   readonly kind: FaultKind;
   readonly member: string | null;
-  /** The ends of the links that it affects, if it has no member. Faults of different links are separate findings. */
+  /**
+   * For a fault without a member: the members at the ends of the affected links. Faults of different links are separate findings.
+   */
   readonly ends?: readonly string[];
   /** Tells apart the faults of one kind if their member or links do not. */
   readonly subject?: string;
-  /** Null if it is too small to be reported, unless it explains something. */
+  /** Null if the fault is too small to be reported, unless it explains something. */
   readonly severity: "problem" | "warning" | null;
   readonly cause: string;
-  /** Instead of those of its kind. */
+  /** `effect` and `remedy` replace the default texts of the fault's kind. */
   readonly effect?: string;
   readonly remedy?: string;
-  /** Among repetitions, the heaviest is the one that is described. */
+  /** If a fault is repeated, the repetition with the highest weight is described. */
   readonly weight?: number;
-  /** Of an episode of waits: the longest one. */
+  /** For a series of waits: the duration of the longest one. */
   readonly worstMs?: number;
-  /** Of an episode of pauses: the longest one, and the total of the others, whose times are not recorded. */
+  /** For a series of pauses: the longest one, and the total duration of the others, whose times are not recorded. */
   readonly pauses?: { readonly longest: Period; readonly othersMs: number };
-  /** It was seen just now, and may have begun long before `fromMs`. */
+  /** The fault was seen just now, and may have begun long before `fromMs`. */
   readonly isUndated?: boolean;
-  /** Whether another fault probably causes it. Without this, its kind decides. */
+  /** Whether another fault probably causes this one. If absent, the kind decides. */
   readonly isSymptom?: boolean;
-  /** Another kind whose subject is not in order either, such as the certificates behind a cut. */
+  /** A second kind whose subject must not be reported as in order, such as "certificate" if certificates have cut a link. */
   readonly related?: FaultKind;
 }
 
-/** A member keeps an episode open for a while in case it goes on. */
+/** A member keeps an event open for a while in case it goes on. One that has not grown for this long counts as over. */
 const QUIET_MS = 5_000;
 
 /** The period of a fault that the members' present state shows. */
@@ -73,7 +75,7 @@ export function joined(periods: readonly Period[]): Period {
   }));
 }
 
-/** Groups, in the order of time, what follows each other with gaps of at most `gapMs`. */
+/** Sorts the items by time, and groups those that follow each other with gaps of at most `gapMs`. */
 export function runsOf<Item extends Period>(items: readonly Item[], gapMs: number): Item[][] {
   const runs: Item[][] = [];
   let untilMs = Number.NEGATIVE_INFINITY;

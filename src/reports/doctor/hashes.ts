@@ -14,13 +14,13 @@ const TIMEOUT_MS = { usual: 30_000, full: 600_000 };
 export interface DepthOptions {
   readonly signal?: AbortSignal | undefined;
   /**
-   * What may read a whole store. "quick", the default, is nothing. "usual" compares the hashes of stores that are not large.
-   * "full" compares any, and also counts the keys of an etcd that is nearly full.
+   * Which checks may read a whole store. "quick", the default, allows none. "usual" compares the hashes of stores that are not
+   * large. "full" compares the hashes of any stores, and also counts the keys of an etcd that is nearly full.
    */
   readonly depth?: "quick" | "usual" | "full" | undefined;
 }
 
-/** At the newest revision that all of them have. */
+/** Compares the voters' hashes at the newest revision that all of them have, and says why any voter was left out. */
 export async function compareHashes(
   client: Client,
   { reached }: Survey,
@@ -63,7 +63,7 @@ export async function compareHashes(
   };
 }
 
-/** Completes a sentence that begins with the member's name; null if it can be asked. */
+/** Returns why a member is not asked for its hash, as words that follow its name; null if it can be asked. */
 function obstacleOf({ status, vitals }: MemberEvidence): string | null {
   if (status === null) return "did not answer";
   if (status.sidelined !== undefined) return "served no data";

@@ -1,4 +1,7 @@
-/** Reads `/metrics` of a member that has no vitals: etcd, an older release, or one at which nobody can log in. */
+/**
+ * Reads `/metrics` of a member that reports no vitals (Quorate's figures about its present state): etcd, an older release, or a
+ * member at which no user can log in.
+ */
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure, type RequestOptions } from "node:https";
 import { TLSSocket } from "node:tls";
@@ -9,7 +12,7 @@ import { printable } from "../report.ts";
 import type { Link, Readings, Status } from "./evidence.ts";
 
 const TIMEOUT_MS = 3_000;
-/** With `--metrics=extensive`, etcd's are below 1 MiB. */
+/** etcd's metrics stay below 1 MiB even with `--metrics=extensive`. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
 /** Minimum sample sizes. Below them, the slow samples during startup dominate the quantile. */
 const TAIL_WRITES_MIN = 200;
@@ -18,7 +21,7 @@ const TRIPS_MIN = 30;
 export interface Scrape {
   readonly text: string;
   readonly clock: Readings["clock"];
-  /** Of the certificate that the member has shown; null without TLS. */
+  /** The expiry of the certificate that the member has shown; null without TLS. */
   readonly notAfterUnixMs: number | null;
 }
 
@@ -79,7 +82,7 @@ function secureOptions(tls: TlsOptions): RequestOptions {
   };
 }
 
-/** The header `Date` is rounded down to a second. */
+/** Estimates the member's clock from the header `Date`, which is rounded down to a second. */
 function clockOf(dateMs: number, askedMs: number, answeredMs: number): Readings["clock"] {
   if (Number.isNaN(dateMs)) return null;
   return {
@@ -100,7 +103,7 @@ async function textOf(response: IncomingMessage): Promise<string> {
   return text;
 }
 
-/** In hexadecimal. */
+/** The member's ID in hexadecimal. */
 export function memberIdOf({ text }: Scrape): string {
   return samplesOf(text, "etcd_server_id")[0]?.labels["server_id"] ?? "";
 }
@@ -117,7 +120,10 @@ export function statusOf({ text }: Scrape): Status {
   };
 }
 
-/** `names` has the members by their hexadecimal IDs. Metrics go on naming members that were removed. */
+/**
+ * Extracts the readings. `names` maps the current members' hexadecimal IDs to their names. It selects the peers, because metrics
+ * go on naming members that were removed.
+ */
 export function readingsOf(scraped: Scrape, names: ReadonlyMap<string, string>): Readings {
   const { text, clock, notAfterUnixMs } = scraped;
   const trips = samplesOf(text, "etcd_network_peer_round_trip_time_seconds_bucket");

@@ -17,7 +17,9 @@ import { isNearLimit, membersNearQuota } from "./space-rules.ts";
 import { counted } from "./words.ts";
 
 const TIMEOUT_MS = 20_000;
-/** Counting takes a member half a second for a million keys, and the console asks again and again. */
+/**
+ * A count up to this age is reused. Counting takes a member half a second for a million keys, and the console asks repeatedly.
+ */
 const USAGE_AGE_MS = 60_000;
 
 export interface Sources {
@@ -35,7 +37,7 @@ interface Reader {
   readonly read: (sources: Sources, signal: AbortSignal) => Promise<string[]> | string[];
 }
 
-/** Only bytes fill the store, whereas deletes and small writes also keep a member busy. */
+/** The largest writer is ranked by bytes, which fill the store. The busiest is also ranked by deletes and small writes. */
 const LARGEST_WRITER: Reader = {
   what: "which client writes most",
   read: ({ writers }) => writerText(writers?.writers[0]),

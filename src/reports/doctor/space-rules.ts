@@ -8,7 +8,7 @@ import { type Fault, now, sinceRaised } from "./fault.ts";
 
 const QUOTA_SHARE = 0.8;
 const FULL_PROBLEM_MS = 900_000;
-/** These two are the thresholds of the alerts. */
+/** `LIMIT_SHARE` and `FRAGMENTED_BYTES_MIN` equal the thresholds of the alerts. */
 const LIMIT_SHARE = 0.9;
 const FRAGMENTED_BYTES_MIN = 100 * 1024 * 1024;
 
@@ -33,7 +33,7 @@ export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[
     .toSorted((a, b) => Number(hasAlarm(b)) - Number(hasAlarm(a)) || shareOf(b) - shareOf(a));
 }
 
-/** All members have the same data, so this is one finding. */
+/** Reports a quota that is reached or near. All members have the same data, so this is at most one finding. */
 function quota(evidence: Evidence): Fault[] {
   const alarm = evidence.alarms.find(({ type }) => type === "nospace");
   const fullInMs = (alarm === undefined ? evidence.growth?.fullInMs : null) ?? Infinity;
@@ -79,7 +79,10 @@ function prefixLimits(evidence: Evidence): Fault[] {
   return [{ ...now(evidence), kind: "prefixLimit", member: null, severity, cause }];
 }
 
-/** Only where unused space counts toward the quota. The other members also release it by themselves. */
+/**
+ * Reports files that are mostly unused, but only on etcd and earlier releases, where unused space counts toward the quota.
+ * Members that report `quotaUsedBytes` do not count that space, and also release it by themselves.
+ */
 function fragmented(evidence: Evidence): Fault[] {
   return evidence.members.flatMap(({ name, status, vitals }): Fault[] => {
     if (status === null || vitals?.disk.quotaUsedBytes) return [];

@@ -1,13 +1,19 @@
-/** Faults for the states that a member records while they last: following, backlogs, stuck clients, TLS files, and damage. */
+/**
+ * Finds faults in the lasting states that a member records: trouble with following another cluster, backlogs (work that piles
+ * up), stuck clients, invalid TLS files, and damage.
+ */
 import type { EventCauses, EventKind } from "../../api/event-kinds.ts";
 import { isOfCluster, standingText } from "../event-text.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
 import { type Fault, periodOf } from "./fault.ts";
 
-/** A busy cluster has shorter backlogs, and a standby reconnects within this time. */
+/**
+ * An ongoing state is reported once it has lasted this long. Shorter backlogs are normal in a busy cluster, and a standby
+ * reconnects within this time.
+ */
 const LASTING_MS = 8_000;
-/** One that has ended by itself or was repaired is worth a mention only if it was long. */
+/** A state that has ended by itself or was repaired is reported only if it lasted this long. */
 const MEMORABLE_MS = 60_000;
 
 type Verdict = Pick<Fault, "kind" | "severity" | "effect" | "remedy">;

@@ -1,7 +1,7 @@
 /** Indexes items by time, to find those that happened at about the same time. */
 import type { Period } from "./fault.ts";
 
-/** Returns the items whose periods may come within `NEAR_MS` of a period, in their order, and perhaps some more. */
+/** Returns the items whose periods come within `NEAR_MS` of a period, in their original order. May return further items. */
 export type Near<Item> = (period: Period) => readonly Item[];
 
 /** More than any rule allows between a cause and its effect. */
@@ -9,7 +9,7 @@ const NEAR_MS = 30_000;
 const SLOT_MS = 60_000;
 const SLOTS_MAX = 30;
 
-/** Three full records have 30,000 events, which are too many to compare each with each. */
+/** Builds the index. Three members can have recorded 30,000 events, which are too many to compare in pairs. */
 export function indexByTime<Item>(
   items: readonly Item[],
   periodOfItem: (item: Item) => Period,
@@ -33,7 +33,7 @@ export function indexByTime<Item>(
   };
 }
 
-/** Null if they are too many. */
+/** Returns the numbers of the time slots that the period and its margin touch; null if there are more than `SLOTS_MAX`. */
 function slotsOf({ fromMs, untilMs }: Period, marginMs: number): number[] | null {
   const first = Math.floor((fromMs - marginMs) / SLOT_MS);
   const length = Math.floor((untilMs + marginMs) / SLOT_MS) - first + 1;

@@ -7,12 +7,12 @@ import { uncompressed } from "./compression.ts";
 import { fieldsAt } from "./tree.ts";
 
 const NAME = "deletionTimestamp";
-/** The numbers of the envelope's object, of its metadata, and of that field. */
+/** The protobuf field numbers that lead to it: the envelope's object, the object's metadata, and `deletionTimestamp`. */
 const PATH = [2, 1, 9];
 const SIZED = 2;
 const NO_NUMBERS: ReadonlySet<number> = new Set();
 
-/** False for any other value, including an encrypted or damaged object. */
+/** Whether the value is an object with a `deletionTimestamp`. False for an encrypted or damaged object. */
 export async function isMarkedForDeletion(value: Uint8Array): Promise<boolean> {
   const bytes = uncompressed(value);
   if (bytes === null) return false;

@@ -11,7 +11,10 @@ const SERVER_METADATA = [
   "deletionGracePeriodSeconds",
   "managedFields",
 ];
-/** Each describes the object's earlier life. With the last three, a claim becomes Lost and a token is deleted. */
+/**
+ * Annotations that describe the object's earlier life. If the last three were kept, a PersistentVolumeClaim would become Lost,
+ * and a token would be deleted.
+ */
 const SERVER_ANNOTATIONS = [
   "kubectl.kubernetes.io/last-applied-configuration",
   "deployment.kubernetes.io/revision",
@@ -19,11 +22,11 @@ const SERVER_ANNOTATIONS = [
   "pv.kubernetes.io/bound-by-controller",
   "kubernetes.io/service-account.uid",
 ];
-/** A request to delete adds these. */
+/** Finalizers that a request to delete the object adds. */
 const DELETION_FINALIZERS: readonly unknown[] = ["foregroundDeletion", "orphan"];
 const JOB_LABELS = ["controller-uid", "batch.kubernetes.io/controller-uid"];
 
-/** Changes the object. Returns a sentence for each change that its owner would not expect. */
+/** Changes the object in place so that it can be applied. Returns a sentence for each change that its owner would not expect. */
 export function makeApplicable(object: Fields): string[] {
   const notes: string[] = [];
   const leaveOut = (path: string, names: readonly string[], why: string): void => {
@@ -59,7 +62,10 @@ export function makeApplicable(object: Fields): string[] {
   return notes;
 }
 
-/** kube-apiserver stores definitions as v1beta1, which it no longer serves. That has what all versions share only once. */
+/**
+ * Converts a CustomResourceDefinition to v1. kube-apiserver stores definitions as v1beta1, which it no longer serves. v1beta1
+ * states the fields that all versions share only once, so they are copied into each version.
+ */
 function upgradeDefinition(object: Fields): void {
   const spec = fieldsAt(object, "spec");
   object["apiVersion"] = "apiextensions.k8s.io/v1";
@@ -89,7 +95,7 @@ function copy(from: Fields, name: string, to: Fields, newName: string): void {
   if (value !== undefined) to[newName] = value;
 }
 
-/** Returns the names that were there. */
+/** Deletes the named fields, and returns the names of those that existed. */
 function remove(fields: Fields, names: readonly string[]): string[] {
   return names.filter((name) => Object.hasOwn(fields, name) && delete fields[name]);
 }

@@ -14,13 +14,13 @@ export type Encoding = Extract<ValueFormat, `kubernetes-${string}`>;
 
 export interface StoredObject {
   readonly object: Fields;
-  /** If not, `object` has only its type and metadata. */
+  /** If false, `object` has only its type and metadata. */
   readonly isKnownKind: boolean;
-  /** What `object` lacks, as sentences that are not printable yet. */
+  /** What `object` lacks, as sentences that have not been escaped by `printable` yet. */
   readonly gaps: readonly string[];
 }
 
-/** Null if the value is well-formed, but no object of Kubernetes. Throws if it is damaged. */
+/** Decodes a stored object. Returns null if the value is well-formed but not a Kubernetes object. Throws if it is damaged. */
 export async function decodeObject(
   encoding: Encoding,
   value: Uint8Array,
@@ -38,7 +38,10 @@ export async function decodeObject(
   return { object: { apiVersion, kind, metadata, ...rest }, isKnownKind: true, gaps: [] };
 }
 
-/** Kubernetes writes strings and field names as byte strings. It sorts names by length, which is no order to read them in. */
+/**
+ * Converts decoded CBOR to a tree. Kubernetes writes strings and field names as byte strings, which become text. It also sorts
+ * field names by length, which is hard to read, so they are sorted alphabetically.
+ */
 function fromCbor(item: unknown): Tree {
   if (item instanceof Uint8Array) return textOf(item);
   if (Array.isArray(item)) return item.map(fromCbor);
@@ -52,8 +55,8 @@ function fromCbor(item: unknown): Tree {
 }
 
 /**
- * Replaces the content of each Secret in a tree, and returns whether there was any. That includes all annotations, also of an
- * object that contains a Secret, since kubectl and other tools keep a copy of the whole object there.
+ * Hides the content of each Secret in a tree, and returns whether anything was hidden. It also hides all annotations of a Secret
+ * and of any object that contains one, since kubectl and other tools keep a copy of the whole object there.
  */
 export function hideSecrets(tree: Tree, isInSecretList = false): boolean {
   if (typeof tree !== "object" || tree === null) return false;
@@ -67,7 +70,7 @@ export function hideSecrets(tree: Tree, isInSecretList = false): boolean {
   return found.includes(true);
 }
 
-/** Keeps the keys of a map. Returns whether there was such a field. */
+/** Hides a field's content, but keeps the keys if it is a map. Returns whether there was such a field. */
 function hide(parent: Fields, name: string): boolean {
   const content = parent[name] ?? null;
   if (content === null) return false;
@@ -77,7 +80,10 @@ function hide(parent: Fields, name: string): boolean {
   return true;
 }
 
-/** The times in `managedFields` are whole seconds, so several managers may have been the last. */
+/**
+ * Names the field manager that changed the object last, or returns null. The times in `managedFields` are whole seconds, so
+ * several managers may tie, and are joined with "or".
+ */
 export function lastManager(object: Fields): string | null {
   const listed = fieldsAt(object, "metadata")["managedFields"];
   const entries = (Array.isArray(listed) ? listed : []).flatMap((entry) => {

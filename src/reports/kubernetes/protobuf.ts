@@ -1,9 +1,9 @@
 /**
  * Decodes the protobuf that kube-apiserver stores into the JSON that it serves, except that null is left out.
  *
- * The table lists the fields of each message as `NUMBER NAME TYPE`. The name is that in JSON: empty if the field's own fields
- * are inlined, and followed by `?` if a zero value is omitted. `[]` before a type is a list, `{}` a map, and a leading dot stands
- * for the message's own API version.
+ * The table `MESSAGES` has a row for each message, which lists its fields as `NUMBER NAME TYPE`. NAME is the name in JSON. It is
+ * empty if the field's own fields are inlined, and followed by `?` if a zero value is omitted. `[]` before a type is a list, `{}`
+ * a map, and a leading dot stands for the message's own API version.
  */
 import { DecodeError, Reader } from "../../api/reader.ts";
 import { EMPTY } from "../../base/bytes.ts";
@@ -23,7 +23,7 @@ interface Field {
   readonly type: string;
 }
 
-/** Types that have a JSON form of their own: their fields, and how these become that form. */
+/** Types with a special JSON form. Each has its row of fields, and a function that converts the fields to that form. */
 const LEAVES: Readonly<Record<string, readonly [string, (fields: Fields) => Tree]>> = {
   Time: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 0)],
   MicroTime: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 6)],
@@ -55,7 +55,7 @@ export interface DecodedProtobuf {
   readonly gaps: readonly string[];
 }
 
-/** `bytes` follow the mark. Throws if they are damaged. */
+/** Decodes an object. `bytes` begin after the four bytes that mark the format. Throws if they are damaged. */
 export function decodeProtobuf(bytes: Uint8Array): DecodedProtobuf {
   const envelope = new Decoder(bytes);
   let body: Uint8Array = EMPTY;
@@ -83,7 +83,7 @@ class Decoder {
     this.#reader.open(bytes, 0, bytes.length);
   }
 
-  /** Reads up to the reader's end. */
+  /** Decodes a message of this type, up to the reader's end. */
   message(type: string, path: string): Tree {
     const leaf = LEAVES[type];
     if (leaf !== undefined) return leaf[1](this.fields(leaf[0], "", path));
@@ -162,7 +162,10 @@ class Decoder {
 
 const parsedRows = new Map<string, Map<string, ReadonlyMap<number, Field>>>();
 
-/** The fields by their tags, so that one with another wire type counts as unknown. */
+/**
+ * Parses a row of the table into fields by their tags. A tag includes the wire type, so a field with another wire type counts as
+ * unknown.
+ */
 function parseRow(row: string, version: string): ReadonlyMap<number, Field> {
   const ofVersion = parsedRows.get(version) ?? new Map<string, ReadonlyMap<number, Field>>();
   const parsed = ofVersion.get(row);
@@ -183,7 +186,7 @@ function wireTypeOf(type: string): number {
   return ["bool", "int32", "int64"].includes(type) ? VARINT : SIZED;
 }
 
-/** Go's zero time is stored as an empty message. */
+/** Formats a time as in RFC 3339. Returns null for Go's zero time, which is stored as an empty message. */
 function timeText({ seconds, nanos }: Fields, digits: number): string | null {
   if (seconds === undefined) return null;
   const nanosText = String(Number(nanos ?? 0)).padStart(9, "0");

@@ -10,14 +10,14 @@ export function isFields(tree: unknown): tree is Fields {
   return typeof tree === "object" && tree !== null && !Array.isArray(tree);
 }
 
-/** The object at a path. An empty one if there is none, so that changing it has no effect. */
+/** Returns the object at a path. If there is none, returns a new empty object, so that changing it has no effect. */
 export function fieldsAt(tree: Tree | undefined, ...path: readonly string[]): Fields {
   const found = path.reduce((at, name) => (isFields(at) ? at[name] : undefined), tree);
   return isFields(found) ? found : {};
 }
 
 export function parseJson(text: string): Tree {
-  // A reviver makes parsing several times slower.
+  // A reviver makes parsing several times slower, so it is used only if the text may have an integer that needs a bigint.
   if (!/\d{16}/.test(text)) return JSON.parse(text) as Tree;
   return JSON.parse(text, (_name, value: unknown, { source = "" }: { source?: string } = {}) =>
     /^-?\d+$/.test(source) && !Number.isSafeInteger(value) ? BigInt(source) : value,

@@ -1,18 +1,21 @@
-/** YAML that kubectl reads back as the same object, and that cannot control a terminal. */
+/** Writes YAML that kubectl reads back as the same object, and that cannot control a terminal. */
 import { Document, Scalar, visit } from "yaml";
 import type { Tree } from "./tree.ts";
 
-/** As in `printable`, and the two characters that YAML forbids. */
+/** The control and invisible characters that `printable` escapes, and the two characters that YAML forbids. */
 const UNSAFE = /(?![\n\t])[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu;
-/** Go's parser takes more for a number than YAML 1.1 does, and ignores underscores in it. */
+/** What Go's parser reads as a number. It accepts more forms than YAML 1.1 does, and ignores underscores. */
 const GO_NUMBER = /^[-+]?(0[box][\da-f]+|(\d+(\.\d*)?|\.\d+)(e[-+]?\d+)?)$/i;
 /** A merge key, a tab outside of a block, or a block whose indentation parsers disagree about. */
 const AMBIGUOUS = /^<<$|^\s|^[^\n\t]*\t[^\n]*$/;
 
-/** Eight times that of an object with 40,000 lines at a depth of 25, such as a very large definition of a custom resource. */
+/**
+ * The limit for `effortOf`: eight times the effort for 40,000 lines at a depth of 25, as in a very large
+ * CustomResourceDefinition.
+ */
 const EFFORT_MAX = 200_000_000;
 
-/** Throws if the tree is so deep and wide that writing it would take minutes. */
+/** Returns the tree as YAML. Throws if the tree is so deep and wide that writing it would take minutes. */
 export function yamlText(tree: Tree): string {
   if (effortOf(tree, 1) > EFFORT_MAX) throw new RangeError("too deep for YAML");
   const document = new Document(tree, { compat: "yaml-1.1", aliasDuplicateObjects: false });
@@ -29,7 +32,7 @@ export function yamlText(tree: Tree): string {
   });
 }
 
-/** The library copies a line, with its indentation, once for each level above it. */
+/** Estimates the work of writing a tree. The library copies each line, with its indentation, once for each level above it. */
 function effortOf(tree: Tree, depth: number): number {
   if (typeof tree === "string") return tree.split("\n").length * depth ** 2;
   const children = typeof tree === "object" && tree !== null ? Object.values(tree) : [];
