@@ -20,7 +20,7 @@ class Series {
     });
   }
 
-  /** `value`: null removes the series. */
+  /** Sets the series of the object `key`, or removes the series if `value` is null. */
   set(key: string, labels: Labels, value: number | null): void {
     const before = this.#labels.get(key);
     if (before !== undefined) this.#gauge.remove(before);

@@ -91,7 +91,7 @@ const EXPLANATIONS: Readonly<Record<string, Explanation>> = {
   ENXIO: unreachable,
 };
 
-/** Texts of glibc and musl, in lower case. */
+/** Error codes by the text that glibc or musl has for them, in lower case. */
 const CODES_BY_TEXT: Readonly<Record<string, string>> = {
   "no space left on device": "ENOSPC",
   "disk quota exceeded": "EDQUOT",
@@ -133,8 +133,8 @@ const CLEAR_CODES: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 /**
- * Returns a `DiskError` if a file system error caused `thrown`, and else `thrown` itself. `place` is used if the error
- * names no path.
+ * Returns a `DiskError` if a file system error caused `thrown`, and otherwise `thrown` itself. `place` is the path to report if
+ * the error names none.
  */
 export function explainDisk(thrown: unknown, place: string): unknown {
   if (thrown instanceof DiskError) return thrown;
@@ -154,7 +154,7 @@ export function isDiskFull(error: unknown): boolean {
   return error instanceof Error && "code" in error && DISK_FULL.has(error.code);
 }
 
-/** For callers that know that the disk is full, but have no error code for it. */
+/** Returns the error for a full disk, for callers that know that the disk is full but have no error code. */
 export function fullDisk(place: string, cause: unknown): DiskError {
   return toDiskError("ENOSPC", place, cause);
 }
@@ -174,7 +174,10 @@ function toDiskError(name: string, path: string, cause: unknown): DiskError {
   return new DiskError(code, `${sentence(path)} (${name})`, cause);
 }
 
-/** Asks the nearest existing directory. A few inodes may be free again, since incomplete files were deleted. */
+/**
+ * Whether the file system of `path` still has inodes, judging by the nearest directory that exists. A few free inodes count as
+ * none, since they may belong to incomplete files that were deleted after the error.
+ */
 function hasInodes(path: string): boolean {
   for (let at = path; ; at = dirname(at)) {
     try {

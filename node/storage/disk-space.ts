@@ -1,16 +1,17 @@
 /**
- * Keeps the store from running into a full disk. LevelDB cannot go on after that, and it needs room even to delete data, and to
- * open. With `work` bytes for its largest step, this happens as less is free:
+ * Keeps the store from running into a full disk. LevelDB cannot continue after a write to a full disk, and it needs room even to
+ * delete data and to open. The work space (`work`) is the free space that the store's largest step needs. The reserve is a file
+ * that sets such space aside. Each line of this table applies once the free space falls below its amount:
  *
  * ```
  * 4 GiB      the file RESERVE takes `work` bytes, in case another program fills the disk
  * 3/2 work   the disk counts as full: writes that need space are rejected
- * 7/8 work   the reserve is given back, once nothing takes space any more
+ * 7/8 work   the reserve is given back, once the free space has stopped changing
  * 5/8 work   the log creates no further file on this disk
  * 1/2 work   commits wait; the log and memory keep their data
  * ```
  *
- * A running member measures in the thread pool, since even `statfs` can hang on a sick disk.
+ * A running member measures in the thread pool, since even `statfs` can hang on a failing disk.
  */
 import { randomBytes } from "node:crypto";
 import { appendFile, rm, stat, truncate } from "node:fs/promises";
@@ -20,26 +21,29 @@ import { FULL_BELOW, workBytes } from "../../src/api/disk-room.ts";
 import { type DiskSize, diskSizeNow, diskSizeOf } from "./free-space.ts";
 
 const MIB = 1024 * 1024;
-/** With more, there is time to write the reserve before another program has filled the disk. */
+/** With more free space, no reserve is kept: there is time to write one before another program has filled the disk. */
 const PLENTY_BYTES = 4096 * MIB;
-/** These are shares of the work space. */
+/** These limits are multiples of the work space. A disk that counts as full stays so until `FULL_UNTIL` is free. */
 const FULL_UNTIL = 1.625;
 const GIVE_BACK_BELOW = 0.875;
 const LOG_LEAVES = 0.625;
 const STEP_NEEDS = { commit: 0.5, flush: 0.25 } as const;
-/** With a smaller share of its disk free, the log does not wait for its readers. */
+/** If a smaller share of the log's disk is free, the log no longer keeps entries for readers that are behind. */
 const LOG_FREE_SHARE_MIN = 0.1;
-/** A program that is still filling the disk would take the reserve too. */
+/**
+ * The reserve is given back only after the free space has been steady this long. A program that is still filling the disk would
+ * take that space too.
+ */
 const STEADY_MS = 1_000;
-/** The part of the reserve that only a start may use. */
+/** The part of the reserve that a running member never gives back, so that its next start has room. */
 const START_BYTES = 2 * MIB;
 const POLL_MS = 100;
 /** The pause between measurements while space is plenty. Each commit still measures first. */
 const PLENTY_PAUSE_MS = 1_000;
-/** For a file system that does not tell its size, or that fails. The store and the log report the latter. */
+/** Stands for a file system that does not report its size, or that fails. The store and the log report failures themselves. */
 const UNLIMITED: DiskSize = { free: Infinity, total: Infinity };
 
-/** What the store has, and what it is about to write. */
+/** The size of the store's records, and of the data that the store is about to write. */
 export interface StoreBytes {
   readonly liveBytes: number;
   readonly pendingBytes: number;
@@ -49,7 +53,10 @@ export class DiskSpace {
   readonly #directory: string;
   readonly #logDirectory: string;
   readonly #reserve: string;
-  /** Null unless the member runs. Nothing waits then: a start or a stop must end, with an error if need be. */
+  /**
+   * Null unless the member is running. While it is null, nothing waits for space: a start or a stop must end, if necessary with
+   * an error.
+   */
   #store: (() => StoreBytes) | null = null;
   #hasStarted = false;
   #size: DiskSize = UNLIMITED;
@@ -58,13 +65,13 @@ export class DiskSpace {
   #isShared: boolean | null = null;
   /** The size of the reserve. */
   #heldBytes = 0;
-  /** The last measurement that was asked for; null once it is done. */
+  /** The latest measurement that was requested; null once it is done. */
   #measuring: Promise<number> | null = null;
   #tickedAtMs = Number.NEGATIVE_INFINITY;
   #isFull = false;
   #isGrowing = false;
   #waiting = 0;
-  /** The free space has hardly changed since then. */
+  /** The free space has stayed close to `bytes` since `sinceMs`. */
   #steady = { bytes: Number.POSITIVE_INFINITY, sinceMs: 0 };
 
   constructor(directory: string, logDirectory: string) {
@@ -73,17 +80,17 @@ export class DiskSpace {
     this.#reserve = join(directory, "RESERVE");
   }
 
-  /** What is left is needed for deletes and compactions. */
+  /** Whether the disk counts as full. The remaining space is needed for deletes and compactions. */
   get isFull(): boolean {
     return this.#isFull;
   }
 
-  /** Of the data directory's file system; infinite if it does not tell. After the start, from the last measurement. */
+  /** The size of the data directory's file system, or Infinity if it is unknown. After `start`, this is the last measurement. */
   get size(): DiskSize {
     return this.#hasStarted ? this.#size : sizeNow(this.#directory);
   }
 
-  /** The store cannot write at all. */
+  /** Whether the store is waiting for space, and so cannot write at all. */
   get isExhausted(): boolean {
     return this.#waiting > 0;
   }
@@ -107,8 +114,9 @@ export class DiskSpace {
   }
 
   /**
-   * Adjusts the reserve, and resolves with the bytes that are free then. Each measurement begins after the one before, whose
-   * result may predate the call. A disk that hangs thus takes only one thread of the pool.
+   * Measures the disk, adjusts the reserve, and resolves with the bytes that are then free. A measurement in progress is not
+   * shared, since its result may predate the call. The new one begins after it, so a disk that hangs blocks only one thread of
+   * the pool.
    */
   async measure(): Promise<number> {
     const wasRunning = this.#store !== null;
@@ -125,7 +133,7 @@ export class DiskSpace {
     return this.size.free - bytes >= this.#workBytes() * FULL_UNTIL;
   }
 
-  /** Resolves once there is room for this step of the store, with whether it had to wait. */
+  /** Waits until there is room for this step of the store. Resolves with whether it had to wait. */
   async roomFor(step: keyof typeof STEP_NEEDS): Promise<boolean> {
     const lacksRoom = async (): Promise<boolean> =>
       this.#store !== null && (await this.measure()) < this.#workBytes() * STEP_NEEDS[step];
@@ -137,7 +145,7 @@ export class DiskSpace {
     return true;
   }
 
-  /** The most that a new file of the log may take. */
+  /** Returns the largest size that a new log file may have. */
   async logBytesMax(): Promise<number> {
     if (this.#store === null || !this.#isPlenty) await this.measure();
     return this.#logSize.free - (this.#isShared === false ? 0 : this.#workBytes() * LOG_LEAVES);
@@ -159,10 +167,10 @@ export class DiskSpace {
     if (this.#isShared === false) this.#logSize = await sizeOf(this.#logDirectory);
     const left = this.#onSize(size);
     const { free } = size;
-    // Only this class creates the reserve, and not while space is plenty.
+    // Only this class creates the reserve, and never while space is plenty. So a running member need not look for a new one then.
     if (this.#store === null || this.#heldBytes > 0 || free <= PLENTY_BYTES)
       this.#heldBytes = await bytesOf(this.#reserve);
-    // A stop must not be taken for a start, which may use all of the reserve.
+    // The member stopped during the measurement. The code below would take that for a start, which may use up the reserve.
     if (wasRunning && this.#store === null) return free;
     const [held, work] = [this.#heldBytes, this.#workBytes()];
     const wanted = this.#reserveFor(free, held, work);
@@ -173,7 +181,7 @@ export class DiskSpace {
     return this.#size.free;
   }
 
-  /** Returns what is left once the store has written its pending data. */
+  /** Records a measurement. Returns the bytes that will be free once the store has written its pending data. */
   #onSize(size: DiskSize): number {
     this.#size = size;
     if (this.#isShared !== false) this.#logSize = size;
@@ -195,7 +203,7 @@ export class DiskSpace {
     return workBytes(this.#store?.().liveBytes ?? 0);
   }
 
-  /** Random bytes, since a file system that compresses would keep no room for zeros. */
+  /** Adds 1 MiB to the reserve. The bytes are random, since a file system that compresses would set no space aside for zeros. */
   async #grow(): Promise<void> {
     if (this.#isGrowing || this.#store === null) return;
     this.#isGrowing = true;
@@ -232,12 +240,12 @@ function sizeNow(directory: string): DiskSize {
   }
 }
 
-/** 0 if there is no such file. */
+/** Returns the size of a file, or 0 if there is no such file. */
 async function bytesOf(path: string): Promise<number> {
   return (await stat(path).catch(() => null))?.size ?? 0;
 }
 
-/** Null if a directory cannot be read. */
+/** Whether two directories are on the same file system. Returns null if one of them cannot be read. */
 async function areOnOneDisk(one: string, other: string): Promise<boolean | null> {
   try {
     return (await stat(one)).dev === (await stat(other)).dev;

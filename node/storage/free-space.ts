@@ -17,7 +17,7 @@ const EXT4 = 0xef53;
 /** ext4 keeps this much for its own metadata, even from root (`ext4_set_resv_clusters` in fs/ext4/super.c). */
 const METADATA_SHARE = 1 / 50;
 const METADATA_BLOCKS_MAX = 4096;
-/** Linux's flag for a file without a name, which Node does not export. It goes with O_DIRECTORY. */
+/** Linux's flag for a file without a name, which Node does not export. It must be combined with O_DIRECTORY. */
 const O_TMPFILE = 0o20_000_000;
 const TRIAL_BYTES = 64 * 1024;
 
@@ -30,7 +30,7 @@ export interface DiskSize {
   readonly total: number;
 }
 
-/** Rejects with the error of `statfs`. */
+/** Measures the file system of `directory`. Rejects with the error of `statfs`. */
 export async function diskSizeOf(directory: string): Promise<DiskSize> {
   return toDiskSize(directory, await statfs(directory));
 }
@@ -46,13 +46,15 @@ function toDiskSize(directory: string, stats: StatsFs): DiskSize {
   const withReserve = bfree - Math.min(Math.ceil(blocks * METADATA_SHARE), METADATA_BLOCKS_MAX);
   const hasReserve = type === EXT4 && withReserve > bavail;
   if (hasReserve && !owned.has(directory)) owned.set(directory, ownsReserve(directory));
-  // A group or a capability can grant the reserve too. A write proves that, but only when no other block is left.
+  // A group or a capability can grant the reserved blocks too. A trial write proves that, but only when no other block is free.
   const isUsable =
     hasReserve && (owned.get(directory) === true || (bavail === 0 && canWrite(directory)));
   return { free: (isUsable ? withReserve : bavail) * blockBytes, total: blocks * blockBytes };
 }
 
-/** Whether the blocks are reserved for this process's user. The mount names that user unless it is root. */
+/**
+ * Whether ext4's reserved blocks belong to this process's user. The mount option `resuid` names their owner; the default is root.
+ */
 function ownsReserve(directory: string): boolean {
   try {
     // In a user namespace, as in a rootless container, the file system sees another user.

@@ -1,6 +1,6 @@
 /**
- * Copies of the key index beside the store, so that a restart reads only the records written since
- * (src/mvcc/checkpoint.ts).
+ * Writes and reads checkpoints: copies of the key index that are kept beside the store. With a checkpoint, a restart reads only
+ * the records that were written after it (src/mvcc/checkpoint.ts).
  */
 import { type FileHandle, open } from "node:fs/promises";
 import { join } from "node:path";
@@ -16,9 +16,9 @@ import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";
 const READ_BYTES = 1024 * 1024;
 /** With fewer new records, a start is fast without a checkpoint. */
 const RECORDS_MIN = 25_000;
-/** A new checkpoint is due once this share of all records is newer. Writing it costs a microsecond per record. */
+/** A checkpoint is due once this share of all records is newer than the last one. Writing it costs a microsecond per record. */
 const NEW_RECORDS_SHARE = 1 / 8;
-/** With this share a checkpoint is due once nothing was written for `QUIET_MS`. */
+/** This smaller share is enough once nothing has been written for `QUIET_MS`. */
 const QUIET_RECORDS_SHARE = 1 / 32;
 const QUIET_MS = 10_000;
 /** Pause after a checkpoint that a compaction caused, and after a failure. */
@@ -28,13 +28,13 @@ export function checkpointPath(storePath: string): string {
   return join(storePath, "INDEX");
 }
 
-/** Null if there is no checkpoint that can be opened. The caller closes the file. */
+/** Opens the store's checkpoint, or returns null if there is none that can be opened. The caller closes the file. */
 export async function openCheckpoint(storePath: string): Promise<CheckpointFile | null> {
   const file = await open(checkpointPath(storePath), "r").catch(() => null);
   return file === null ? null : new CheckpointFile(file);
 }
 
-/** A read error ends the checkpoint early. The index is then rebuilt from the records. */
+/** Reads a checkpoint from a file. A read error counts as the end of the file, and the index is then rebuilt from the records. */
 export class CheckpointFile implements CheckpointSource {
   readonly #file: FileHandle;
   #bytes = Buffer.alloc(READ_BYTES);
@@ -83,7 +83,7 @@ export interface IndexCheckpointOptions {
   readonly logger: Logger;
 }
 
-/** Decides when to write a checkpoint, and puts it in place once the store on disk is at least as new. */
+/** Decides when to write a checkpoint. A new checkpoint replaces the old one only once the store on disk is at least as new. */
 export class IndexCheckpoints {
   readonly #machine: () => StateMachine;
   readonly #storePath: () => string;
@@ -94,7 +94,7 @@ export class IndexCheckpoints {
   #lastMain = 0;
   #lastRecords = 0;
   #waitUntilMs = 0;
-  /** The record count since `#quietSinceMs`. */
+  /** `recordsPut` has had this value since `#quietSinceMs`. */
   #quietRecords = 0;
   #quietSinceMs = 0;
   #writing: Promise<void> | null = null;
@@ -128,7 +128,7 @@ export class IndexCheckpoints {
     const { loadedCheckpoint: loaded } = machine.store;
     this.#source = machine;
     this.#lastMain = loaded?.main ?? 0;
-    // Records that the store had before count as new, unless a checkpoint covers them. A revision has at least one.
+    // Existing records count as new unless the loaded checkpoint covers them. Each revision after it has at least one record.
     const before =
       loaded === null
         ? machine.buffer.totals(Bucket.keys).count
@@ -150,11 +150,13 @@ export class IndexCheckpoints {
     }
     const isQuiet = nowMs - this.#quietSinceMs >= QUIET_MS;
     if (isQuiet && since >= Math.max(RECORDS_MIN, count * QUIET_RECORDS_SHARE)) return true;
-    // A compaction beyond its revision makes the checkpoint useless.
+    // A compaction beyond the checkpoint's revision makes the checkpoint useless.
     return store.compactRevision > this.#lastMain;
   }
 
-  /** A failure is logged and tried again later, since the member works without a checkpoint. */
+  /**
+   * Writes a checkpoint. A failure is only logged, and the write is repeated later, since the member works without a checkpoint.
+   */
   async #write(machine: StateMachine, nowMs: number): Promise<void> {
     const records = machine.buffer.recordsPut;
     const path = checkpointPath(this.#storePath());
@@ -182,7 +184,10 @@ export class IndexCheckpoints {
     throw new QuorateError("cancelled", "the checkpoint is outdated");
   }
 
-  /** Flushes the store until it is at least as new as the checkpoint on disk. An older store could not use it. */
+  /**
+   * Flushes the store until its data on disk is at least as new as the checkpoint, which an older store could not use. Returns
+   * false if the member stops or its state machine is replaced meanwhile.
+   */
   async #isDurable(machine: StateMachine, header: CheckpointHeader): Promise<boolean> {
     const { buffer } = machine;
     const isCurrent = (): boolean => !this.#stopped && this.#machine() === machine;

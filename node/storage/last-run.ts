@@ -1,28 +1,28 @@
 /**
- * Detects that the previous process was not shut down. LevelDB aborts the whole process if a damaged block breaks one
- * of its assertions, without throwing an error, and each start would fail at the same block. After such an end, the
- * next start therefore verifies the checksums of all store files before LevelDB opens them.
+ * Detects that the previous process ended without a shutdown. If a damaged block breaks one of LevelDB's assertions, LevelDB
+ * aborts the whole process without throwing an error, and each start would fail at the same block. If damage may have ended the
+ * previous process, the next start therefore verifies the checksums of all store files before LevelDB opens them.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import { verifyFiles } from "../../src/backend/level/verify.ts";
 import type { DataDir } from "./data-dir.ts";
 
-/** A process that ran this long did not fail because of its start. */
+/** A run is short if it ends without a shutdown within this time. A process that ran longer did not fail because of its start. */
 const STABLE_MS = 300_000;
 /** Short runs in a row before the checksums are verified. A single one is likely a kill or a power cut. */
 const SHORT_RUNS_MAX = 2;
-/** The record of a process that was shut down before it had made up for an earlier crash. */
+/** The record of a process that was shut down before its store had caught up after an earlier crash. */
 const BEHIND = "behind";
 
 interface PreviousRun {
-  /** It ended while it opened the store. */
+  /** Whether the process ended while it was opening the store. */
   readonly opening: boolean;
   /** How many short runs there were in a row, including the last one. */
   readonly shortRuns: number;
 }
 
 export class LastRun {
-  /** Also true if there was no previous process. */
+  /** Whether the previous process was shut down properly. Also true if there was no previous process. */
   readonly wasShutDown: boolean;
   readonly #dataDir: DataDir;
   readonly #previous: PreviousRun;
@@ -39,7 +39,7 @@ export class LastRun {
     this.#record("opening", this.#previous.shortRuns + 1);
   }
 
-  /** Whether the store may lack entries that an earlier process had applied. A shutdown flushes them. */
+  /** Whether the store may lack entries that an earlier process had applied. A crash can lose them; a shutdown flushes them. */
   get mayBeBehind(): boolean {
     return this.#mayBeBehind;
   }
@@ -67,7 +67,7 @@ export class LastRun {
     this.#timer.unref();
   }
 
-  /** The process is being shut down properly. */
+  /** Records that this process is being shut down properly. */
   onShutdown(): void {
     if (this.#timer !== null) clearTimeout(this.#timer);
     this.#dataDir.writeLastRun(this.#mayBeBehind ? BEHIND : null);
@@ -78,7 +78,7 @@ export class LastRun {
   }
 }
 
-/** An unreadable record counts as none, since a power cut may have damaged it. */
+/** Parses the record of the previous run. An unreadable record counts as none, since a power cut may have damaged it. */
 function parse(text: string | null): PreviousRun {
   const match = /^(opening|serving) (\d{1,6})\n?$/.exec(text ?? "");
   if (match === null) return { opening: false, shortRuns: 0 };

@@ -1,6 +1,6 @@
 /**
- * The files of the write-ahead log. Writes run on a thread of their own. Only a member without peers makes small ones on the
- * event loop, if its disk is fast.
+ * Creates, writes, and reads the files of the write-ahead log. Writes run on a separate thread. The exception is a member without
+ * peers, which makes small writes on the event loop if its disk is fast.
  */
 import * as fs from "node:fs";
 import { type FileHandle, open, rename, rm, unlink } from "node:fs/promises";
@@ -33,14 +33,14 @@ export interface LogDeviceOptions {
   readonly spins?: number;
   /** Decides which thread writes while there are no peers. By default the event loop makes small writes to a fast disk. */
   readonly threadChoice?: WriteThreadChoice;
-  /** Gets the time of each write as the writing thread has measured it, so without waits for the event loop. */
+  /** Receives the duration of each write. The writing thread measures it, so waits for the event loop are not included. */
   readonly times?: SlowWrites;
 }
 
 interface OpenFile {
   readonly fd: number;
   readonly size: number;
-  /** The owner of `fd`, unless the file was opened at the start. */
+  /** The handle that owns `fd`. Files that were opened at the start have none. */
   readonly handle?: FileHandle;
 }
 
@@ -54,8 +54,8 @@ const ZEROS = alignedBytes(ZEROS_SIZE);
 const BACKGROUND_STEP_SIZE = 256 * 1024;
 const BACKGROUND_PAUSE_MS = 20;
 /**
- * Without peers, the thread starts this long after the first write that needs it. Its start takes a quarter of the processor
- * time in which a member starts, and the first writes to a disk are often slow.
+ * Without peers, the thread starts this long after the first write that needs it. The first writes to a disk are often slow, and
+ * starting the thread for them would take a quarter of the processor time of the member's start.
  */
 const THREAD_DELAY_MS = 500;
 
@@ -71,7 +71,7 @@ export class FileLogDevice implements LogDevice {
   readonly #spins: number;
   readonly #times: SlowWrites | null;
   #thread: LogThread | null = null;
-  /** Starts the thread. Null until a write needs it. */
+  /** The timer that starts the thread. Null until a write needs the thread. */
   #threadStart: NodeJS.Timeout | null = null;
   /** The buffer in which the caller builds batches. */
   #batch: SharedArrayBuffer = new SharedArrayBuffer(0);
@@ -150,12 +150,12 @@ export class FileLogDevice implements LogDevice {
     return outcome === "read" ? bytes : null;
   }
 
-  /** One at a time, so that reads that hang take only one thread of the pool. */
+  /** Reads in the thread pool, one read at a time, so that reads that hang block only one thread. */
   load(name: string, offset: number, length: number): Promise<Uint8Array> {
     return this.#loads.run(() => this.#load(name, offset, length));
   }
 
-  /** Has a descriptor of its own, so that `remove` and `close` need not wait for it. */
+  /** Opens the file again, so that `remove` and `close` need not wait for the read. */
   async #load(name: string, offset: number, length: number): Promise<Uint8Array> {
     try {
       await using file = await open(join(this.#directory, name), "r");
@@ -186,12 +186,12 @@ export class FileLogDevice implements LogDevice {
       }
       const file = this.#file(recycled);
       assert(file.size === size, "a recycled file keeps its size");
-      // Its folios have the bounds of the old batches, so each new batch would share one with the next: see `#fill`.
+      // The cached folios have the bounds of the old batches, so each new batch would share a folio with the next: see `#fill`.
       await dropFromCache(file.fd, size);
       await rename(join(this.#directory, recycled), path);
       this.#files.delete(recycled);
       this.#files.set(name, file);
-      // The file has its new name already, so not even a full disk leaves the log as it was.
+      // The file already has its new name, so the log has changed. Even a full disk is therefore reported as "storage" here.
       await this.#syncDirectory().catch((error: unknown) => {
         throw new QuorateError("storage", `reuse log file ${recycled}: ${String(error)}`, error);
       });
@@ -202,11 +202,12 @@ export class FileLogDevice implements LogDevice {
   }
 
   /**
-   * Writes real zeros, since a later write into merely reserved blocks costs a journal commit. Writes them in steps, so
-   * that the log's own writes do not wait for all of it, and slowly as long as the file is not needed yet.
+   * Creates a file full of zeros. Reserving blocks is not enough, since a later write into them costs a commit of the file
+   * system's journal. The zeros are written in steps, so that the log's own writes do not wait for the whole file, and slowly
+   * while the file is not needed yet.
    *
-   * The zeros bypass the page cache where the file system allows it. Linux would keep each step as one large folio, which
-   * every later write to a part of it has to walk, and for which it is charged in full.
+   * The zeros bypass the page cache where the file system allows it. Otherwise Linux would cache each step as one large folio (a
+   * group of pages). Every later write to a part of that folio would have to walk all of it, and be charged for all of it.
    */
   async #fill(path: string, size: number, needed: Needed): Promise<void> {
     const { O_WRONLY, O_CREAT, O_EXCL, O_DIRECT } = fs.constants;
@@ -260,7 +261,9 @@ export class FileLogDevice implements LogDevice {
     return new Uint8Array(this.#batch);
   }
 
-  /** With peers, the event loop never writes: one write that hangs would stop heartbeats, and the means to notice it. */
+  /**
+   * With peers, the event loop never writes: a write that hangs would stop the heartbeats, and also the code that detects hangs.
+   */
   setHasPeers(hasPeers: boolean): void {
     this.#hasPeers = hasPeers;
     if (hasPeers) this.#startThread();
@@ -286,7 +289,10 @@ export class FileLogDevice implements LogDevice {
     });
   }
 
-  /** Null if the event loop writes. Until the thread has started, writes are faster without it. */
+  /**
+   * Returns the thread for a write of this size, or null if the event loop should write. Without peers, the event loop also
+   * writes until the thread is ready, which is faster than waiting.
+   */
   #threadFor(bytes: number): LogThread | null {
     if (this.#hasPeers) return this.#thread;
     if (this.#threadChoice.usesEventLoop(bytes)) return null;
@@ -298,7 +304,7 @@ export class FileLogDevice implements LogDevice {
     this.#thread ??= new LogThread(this.#batch, this.#spins);
   }
 
-  /** Writes on the event loop, but after the current turn, so that its messages are sent first. */
+  /** Writes on the event loop, but after the current turn, so that the messages of that turn are sent first. */
   #writeOnLoop(fd: number, offset: number, bytes: Uint8Array): Promise<number> {
     return Promise.resolve().then(() => {
       const startedMs = performance.now();
@@ -339,7 +345,10 @@ async function closeFile({ fd, handle }: OpenFile): Promise<void> {
   else await handle.close();
 }
 
-/** Zeros for direct I/O. V8 maps a resizable buffer as whole pages: it is aligned, and takes no memory while it is only read. */
+/**
+ * Returns zeros that are suitable for direct I/O. V8 maps a resizable buffer as whole pages, so the buffer is aligned, and it
+ * takes no memory as long as it is only read.
+ */
 export function alignedBytes(size: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(size, { maxByteLength: size }), 0, size);
 }

@@ -1,4 +1,4 @@
-/** The event loop's side of the log's thread, whose code is in `log-writer-thread.ts`. */
+/** Starts the thread that writes the log, and passes writes to it. The thread's own code is in `log-writer-thread.ts`. */
 import { Worker } from "node:worker_threads";
 import { threadScript } from "../../src/base/thread-script.ts";
 import { untilChanged } from "../../src/base/until-changed.ts";
@@ -22,7 +22,7 @@ import {
 export interface ThreadWrite {
   /** 0 or a negative system error number. */
   readonly errno: number;
-  /** Duration of the write, without the time between the threads. */
+  /** Duration of the write, without the time to pass the request and the result between the threads. */
   readonly tookMs: number;
 }
 
@@ -39,7 +39,7 @@ export class LogThread {
   /** A buffer to which writes from other memory are copied. */
   #copy: Uint8Array = new Uint8Array(new SharedArrayBuffer(0));
   #copyNumber = 0;
-  /** How many buffers the thread has got so far. */
+  /** How many buffers have been posted to the thread so far. */
   #buffers = 0;
   #requests = 0;
 
@@ -47,9 +47,9 @@ export class LogThread {
   constructor(batch: SharedArrayBuffer, spins: number) {
     const script = threadScript(import.meta.url, "log-writer-thread");
     const workerData: LogWriterData = { logControl: this.#memory, spins };
-    // The flags of this process may not suit a thread: `--eval` with `--input-type` ends it.
+    // The thread does not inherit the flags of this process, because `--eval` with `--input-type` would end it.
     this.#worker = new Worker(script, { workerData, name: "quorate-log", execArgv: [] });
-    // Not the event "online", which comes before the script is loaded.
+    // The thread's first message says that it is ready. The event "online" comes too early, before the script is loaded.
     this.#worker.once("message", () => (this.#isReady = true));
     // The thread ends only on request. If it dies, pending writes must fail.
     this.#worker.on("error", () => this.#worker.unref());
@@ -58,12 +58,12 @@ export class LogThread {
     this.use(batch);
   }
 
-  /** Whether it takes requests. They would wait otherwise. */
+  /** Whether the thread is ready for requests. Earlier requests wait until it is. */
   get isReady(): boolean {
     return this.#isReady;
   }
 
-  /** Writes from `batch` need no copy from now on. */
+  /** Shares `batch` with the thread, so that writes from it need no copy. */
   use(batch: SharedArrayBuffer): void {
     this.#batch = batch;
     this.#batchNumber = this.#post(batch, 0);
@@ -91,7 +91,8 @@ export class LogThread {
     this.#floats[OFFSET] = offset;
     const before = this.#requests;
     this.#request();
-    // The notification of the previous write can come this late, if the thread lost the CPU right after it stored the result.
+    // Waits in a loop, because the notification of the previous write can arrive this late. That happens if the thread lost the
+    // CPU right after it stored that write's result.
     while (Atomics.load(control, DONE) === before) await untilChanged(control, DONE, before);
     return { errno: control[ERRNO] ?? 0, tookMs: this.#floats[TOOK_MS] ?? 0 };
   }

@@ -1,6 +1,6 @@
 /**
- * The thread that writes the log to descriptors opened with O_DSYNC, one request at a time. It does not use libuv's
- * pool, because a write queued there waits for all others.
+ * The thread that writes the log, one request at a time, to descriptors that were opened with O_DSYNC. The log does not use
+ * libuv's thread pool, because a write would wait there for all the work that was queued before it.
  */
 import { writeSync } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
@@ -21,7 +21,7 @@ export const ERRNO = 6;
 export const FLOATS_BYTE = 32;
 /** Slot of the offset in the file. */
 export const OFFSET = 0;
-/** Slot of the duration of the write in milliseconds, without the time between the threads. */
+/** Slot of the write's duration in milliseconds, without the time to pass the request and the result between the threads. */
 export const TOOK_MS = 1;
 export const CONTROL_SIZE = 48;
 /** Value of the slot FD that ends the thread. */
@@ -35,7 +35,7 @@ export interface LogWriterData {
 
 export interface BufferMessage {
   readonly number: number;
-  /** Replaces the previous buffer with the same role. */
+  /** The buffer replaces the previous one with the same role: 0 for batches, 1 for copies of other memory. */
   readonly role: 0 | 1;
   readonly memory: SharedArrayBuffer;
 }
@@ -48,7 +48,7 @@ interface SystemError extends Error {
 export const EIO = -5;
 
 function serve(control: Int32Array, floats: Float64Array, spins: number): void {
-  // Collects the garbage of the start now. The thread creates no more, so the collector would never run.
+  // Collects the garbage from the thread's start now. The thread creates no more garbage, so the collector would never run.
   collectGarbage();
   parentPort?.postMessage("ready");
   let seen = 0;
@@ -112,7 +112,7 @@ export function writeDurably(
   }
 }
 
-/** The event loop imports this file for the slots. Only a thread with a control block serves requests. */
+/** Whether this is the log's thread, which gets the shared control block. The event loop imports this file too, for the slots. */
 function hasControlBlock(data: unknown): data is LogWriterData {
   return typeof data === "object" && data !== null && "logControl" in data;
 }

@@ -1,4 +1,4 @@
-/** Ids of members and clusters: the first 8 bytes of a SHA-1 hash, big-endian. */
+/** Computes the ids of members and clusters. An id is the first 8 bytes of a SHA-1 hash, big-endian. */
 import { createHash } from "node:crypto";
 import type { MemberId } from "../../src/raft/types.ts";
 

@@ -1,7 +1,7 @@
-/** Evicts a file from the page cache. Node offers `posix_fadvise` only through WASI, which works without a module. */
+/** Evicts a file from the page cache. Node offers `posix_fadvise` only through WASI, which works without a WebAssembly module. */
 import { setImmediate as turn } from "node:timers/promises";
 
-/** Node's type declarations lack it. */
+/** Node's type declarations lack `WebAssembly`. */
 declare const WebAssembly: {
   readonly Memory: new (pages: { initial: number; maximum: number }) => object;
 };
@@ -11,10 +11,13 @@ type Advise = (descriptor: number, offset: bigint, length: bigint, advice: numbe
 /** WASI's numbers for its standard input, and for POSIX_FADV_DONTNEED. */
 const INPUT = 0;
 const DONT_NEED = 4;
-/** The kernel frees this much in about half a millisecond, for which the event loop waits. */
+/** The kernel frees this much in about half a millisecond, during which the event loop is blocked. */
 const STEP_BYTES = 4 * 1024 * 1024;
 
-/** Only advice: changes nothing in the file, and does nothing where it is not available. `fd` must stay open meanwhile. */
+/**
+ * Advises the kernel to evict the file's pages. This changes nothing in the file, and does nothing where WASI is not available.
+ * `fd` must stay open until the call resolves.
+ */
 export async function dropFromCache(fd: number, size: number): Promise<void> {
   try {
     const { WASI } = process.getBuiltinModule("node:wasi");

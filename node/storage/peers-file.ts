@@ -3,7 +3,7 @@ import { parseHostUrl } from "../../src/base/urls.ts";
 import type { Member } from "../../src/state-machine/members.ts";
 import type { DataDir } from "./data-dir.ts";
 
-/** Empty if there is no valid file. */
+/** Returns the saved peer URLs, or an empty list if there is no valid file. */
 export function readPeers(dataDir: DataDir): readonly string[] {
   const text = dataDir.readText("PEERS");
   if (text === null) return [];
@@ -15,7 +15,7 @@ export function isAlone(dataDir: DataDir): boolean {
   return dataDir.readText("PEERS") === "\n";
 }
 
-/** The URLs of all `members` except `self`, one a line. */
+/** Returns the peer URLs of all `members` except `self`, one per line. */
 export function peersText(members: readonly Member[], self: bigint): string {
   return members
     .filter(({ id }) => id !== self)
@@ -24,7 +24,7 @@ export function peersText(members: readonly Member[], self: bigint): string {
     .join("\n");
 }
 
-/** Saves `peersText`. Always reads the file, and writes only if it differs. */
+/** Saves the result of `peersText`. Always reads the file, and writes it only if its content differs. */
 export function savePeers(dataDir: DataDir, members: readonly Member[], self: bigint): void {
   const text = peersText(members, self);
   if (dataDir.readText("PEERS")?.trim() === text) return;

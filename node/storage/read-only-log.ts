@@ -17,8 +17,8 @@ export function logMetadata({ clusterId, memberId }: Identity): Buffer {
 }
 
 /**
- * Throws "logCorruption", naming file and offset, or "configuration" if the log does not belong to `identity`. With
- * null, the log may belong to any member. As in a start, the log begins after its last gap.
+ * Reads the log as a start does: the log begins after its last gap. Throws "logCorruption", naming file and offset, or
+ * "configuration" if the log does not belong to `identity`. If `identity` is null, the log may belong to any member.
  */
 export function recoverReadOnly(device: ReadOnlyDevice, identity: Identity | null): Recovered {
   return recover(device, identity === null ? null : logMetadata(identity));

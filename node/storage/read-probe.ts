@@ -11,12 +11,15 @@ const BLOCK_BYTES = 4096;
 export class ReadProbe {
   readonly #path: string;
   readonly #block = alignedBytes(BLOCK_BYTES);
-  /** It stays open, because each further call would wake a thread of the pool and then the event loop. */
+  /**
+   * The file stays open, because each additional call to open or close it would wake a thread of the pool and then the event
+   * loop.
+   */
   #file: Promise<FileHandle> | null = null;
   #beganMs = Number.NEGATIVE_INFINITY;
   #isReading = false;
   #lastMs = 0;
-  /** How long the event loop had been idle in all when the read began, and how long it was idle during the last read. */
+  /** The event loop's total idle time when the latest read began, and its idle time during the last completed read. */
   #idleBeforeMs = 0;
   #lastIdleMs = 0;
 
@@ -35,7 +38,7 @@ export class ReadProbe {
     return Math.max(this.#lastIdleMs, this.#isReading ? loopIdleMs() - this.#idleBeforeMs : 0);
   }
 
-  /** Reads if the last read has ended, and began at least `everyMs` ago. */
+  /** Reads one block, unless a read is in progress or the last one began less than `everyMs` ago. */
   async maybeRead(nowMs: number, everyMs: number): Promise<void> {
     if (this.#isReading || nowMs - this.#beganMs < everyMs) return;
     this.#isReading = true;
@@ -45,7 +48,7 @@ export class ReadProbe {
       const file = await (this.#file ??= open(this.#path, constants.O_RDONLY | constants.O_DIRECT));
       await file.read(this.#block, 0, BLOCK_BYTES, 0);
     } catch {
-      // Some file systems have no direct I/O. Finding damage is the job of the scrub.
+      // Errors are ignored. Some file systems have no direct I/O, and finding damage is the job of the scrub.
       this.close();
     }
     this.#lastMs = performance.now() - nowMs;
@@ -53,7 +56,7 @@ export class ReadProbe {
     this.#isReading = false;
   }
 
-  /** Does not wait, since a read may hang. */
+  /** Closes the file without waiting, since a read may hang. */
   close(): void {
     this.#file?.then((file) => file.close()).catch(() => {});
     this.#file = null;

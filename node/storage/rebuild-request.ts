@@ -41,7 +41,7 @@ export interface Finding {
   readonly avoid: readonly MemberId[];
 }
 
-/** Null if there is no request. Throws "configuration" if the file is invalid. */
+/** Returns the saved request, or null if there is none. Throws "configuration" if the file is invalid. */
 export function readRebuildRequest(dataDir: DataDir): RebuildRequest | null {
   const text = dataDir.readText("REPAIR");
   if (text === null) return null;
@@ -84,7 +84,7 @@ export function endRebuildRequest(dataDir: DataDir): void {
   dataDir.writeText("REPAIR", null);
 }
 
-/** The request after another finding. What an earlier request recorded is kept. */
+/** Returns the request to save after a new finding. It keeps what the earlier request `before` has recorded. */
 export function planRebuildRequest(
   before: RebuildRequest | null,
   finding: Finding,

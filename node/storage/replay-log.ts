@@ -9,7 +9,7 @@ import { systemScheduler } from "../runtime/scheduler.ts";
 const ENTRIES_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Applies the entries up to `last`. Rejects with "corruption" if one is missing, and with the reason of `signal` if
+ * Applies the entries up to `last`. Rejects with "corruption" if an entry is missing, and with the reason of `signal` if it is
  * aborted.
  */
 export async function replayLog(
@@ -31,8 +31,9 @@ export async function replayLog(
 }
 
 /**
- * Applies every entry of the log, committed or not: an acknowledged one may lie after the last known commit index. Skips
- * the log if it has another entry at the end of the store: then a snapshot has replaced it.
+ * Applies every entry of the log, committed or not, because an acknowledged entry may lie after the last known commit index.
+ * Applies nothing if the log and the store disagree about the store's last entry, which means that a snapshot has replaced the
+ * log.
  */
 export async function replayWholeLog(
   machine: StateMachine,
@@ -50,7 +51,7 @@ export async function replayWholeLog(
     await replayLog(machine, log, log.lastIndex(), signal);
 }
 
-/** Applies one entry, and waits while too much of what was applied is not stored yet. */
+/** Applies one entry. Then waits if too much applied data has not been written to the store yet. */
 export async function applyEntry(
   machine: StateMachine,
   entry: Parameters<StateMachine["apply"]>[0],

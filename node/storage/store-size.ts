@@ -5,12 +5,18 @@ import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { DiskSpace } from "./disk-space.ts";
 
 const POLL_MS = 10;
-/** Less unused space is not worth rewriting the store, unless it is this share of the disk's free space. */
+/**
+ * A rewrite of the store is not worthwhile for less unused space than the smaller of these two limits. The share refers to the
+ * disk's free space.
+ */
 const UNUSED_BYTES_MIN = 16 * 1024 * 1024;
 const UNUSED_SHARE_MIN = 1 / 256;
-/** However short space is, a rewrite must free this share of what it copies. */
+/** Even when space is short, a rewrite must free at least this share of the bytes that it copies. */
 const FREED_SHARE_MIN = 1 / 8;
-/** The files may exceed a small quota by this much, which a burst of writes can leave behind before it is reclaimed. */
+/**
+ * The files may exceed even a small quota by this much. A burst of writes can leave that much unused space before it is
+ * reclaimed.
+ */
 const EXCESS_BYTES_MIN = 256 * 1024 * 1024;
 
 /** The size of the store's files, and how many bytes had been written to the store at that time. */
@@ -25,9 +31,9 @@ export class StoreSpace {
   #sample: Sample = { fileBytes: 1, committedBytes: 0 };
   #isTidying = false;
   #compacting: Promise<void> | null = null;
-  /** Records that compactions of the history had removed when the store was last rewritten. */
+  /** How many records the compactions of the history had removed when the store was last rewritten. */
   #removedBefore = 0;
-  /** The result of `deletedBytesOf` at that time. It has no entry for a store that a snapshot has brought since. */
+  /** The result of `deletedBytesOf` at the last rewrite. There is no entry for a store that has arrived as a snapshot since. */
   readonly #deletedBefore = new WeakMap<BackendBuffer, number>();
 
   constructor(machine: () => StateMachine, quotaBytes: number = Infinity) {
@@ -36,8 +42,8 @@ export class StoreSpace {
   }
 
   /**
-   * The files' size at the last sample, plus what was written since and what still waits to be written. Never 0, and never less
-   * than the records take: a store that was just opened or received has no sample yet.
+   * The size of the files at the last sample, plus the data that was written since or still waits to be written. It is never 0.
+   * It is also never less than the size of the records, because a store that was just opened or received has no sample yet.
    */
   get bytes(): number {
     const { buffer } = this.#machine();
@@ -47,8 +53,9 @@ export class StoreSpace {
   }
 
   /**
-   * The quota limits the records, which take less than in etcd's file, and the same on every member and in both formats. Space
-   * that waits to be reclaimed fills it only once the files have twice the quota. Never 0, which stands for unknown in responses.
+   * The bytes that count toward the quota. Normally that is the size of the records, which is less than in etcd's file, and the
+   * same on every member and in both store formats. Space that waits to be reclaimed fills the quota only once the files are
+   * twice as large as the quota. The result is never 0, which means "unknown" in responses.
    */
   get quotaUsedBytes(): number {
     const excessBytes = Math.max(this.#quotaBytes, EXCESS_BYTES_MIN);
@@ -73,9 +80,9 @@ export class StoreSpace {
   }
 
   /**
-   * Returns the space of removed records if it is more than the others take, so that the work stays in proportion to the writes.
-   * That happens sooner near the quota and on a full disk. Value files come first, each on its own. LevelDB would keep its share
-   * until enough new data follow.
+   * Reclaims the space of removed records. Value files are tidied first, each on its own. Then the store is rewritten if removed
+   * records take more space than live ones, which keeps the work in proportion to the writes. Near the quota and on a full disk,
+   * the rewrite comes sooner. Without a rewrite, LevelDB would keep the space until enough new data is written.
    */
   async maybeReclaim(disk: DiskSpace): Promise<void> {
     if (this.#isTidying) return;
@@ -83,7 +90,8 @@ export class StoreSpace {
     await this.#machine()
       .backend.tidy()
       .finally(() => (this.#isTidying = false));
-    // Each sample takes a call for each file, and tidying can only have made a rewrite less worthwhile.
+    // Checks with the old sample first, because a new one takes a call for each file. Tidying can only have made a rewrite less
+    // worthwhile.
     if (!this.#isWorthRewriting(disk)) return;
     await this.sample();
     if (this.#isWorthRewriting(disk)) await this.#compactOnce();
@@ -102,7 +110,7 @@ export class StoreSpace {
     return unused > worth || this.#crowdsQuota(unused);
   }
 
-  /** Whether removed records take more than half of the room that the others leave in the quota. */
+  /** Whether removed records take more than half of the room that the live records leave in the quota. */
   #crowdsQuota(unusedBytes: number): boolean {
     const { buffer } = this.#machine();
     const deleted = deletedBytesOf(buffer) - (this.#deletedBefore.get(buffer) ?? -Infinity);
@@ -112,7 +120,7 @@ export class StoreSpace {
     return freed > Math.max((this.#quotaBytes - needed) / 2, needed * FREED_SHARE_MIN);
   }
 
-  /** Compacts the whole store while it stays in use. Calls at the same time share the work. */
+  /** Compacts the whole store while it stays in use. Concurrent calls share the work. */
   async defragment(): Promise<void> {
     // Otherwise the records that the history compaction is deleting would keep their space.
     while (this.#machine().store.isCompacting) await systemScheduler.sleep(POLL_MS);
@@ -138,7 +146,7 @@ export class StoreSpace {
   }
 }
 
-/** Grows by about the size of each record that is deleted or overwritten. */
+/** Returns a counter that grows by about the size of each record that is deleted or overwritten. */
 function deletedBytesOf({ committedBytes, pendingBytes, liveBytes }: BackendBuffer): number {
   return committedBytes + pendingBytes - liveBytes;
 }

@@ -19,7 +19,7 @@ export class StoreWriter {
     this.#backend = backend;
   }
 
-  /** A record must be added only once. The payload is copied. */
+  /** Adds a record, and copies its payload. Each record must be added only once. */
   add(recordKey: Uint8Array, payload: Uint8Array): void {
     const value = toRecordValue(recordKey, payload);
     const size = recordKey.length + value.length;

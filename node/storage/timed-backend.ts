@@ -90,13 +90,16 @@ export class TimedBackend implements Backend {
   }
 
   async tidy(): Promise<void> {
-    // Only a conversion rewrites LevelDB's tables.
+    // Tidying rewrites LevelDB's tables only during a conversion to another store format. Only then must it wait for open views.
     await this.#inner.tidy(async () => {
       await (this.values.isConverted ? this.#space?.roomFor("commit") : this.#mayRewrite());
     });
   }
 
-  /** An open view keeps the deleted records, and the old files beside the new ones: the store would double instead of shrink. */
+  /**
+   * Waits until the disk has room and no view is open. An open view keeps deleted records, and keeps the old files beside the new
+   * ones, so a rewrite would double the store instead of shrinking it.
+   */
   async #mayRewrite(): Promise<void> {
     await this.#space?.roomFor("commit");
     if (this.#views.size === 0) return;

@@ -17,8 +17,8 @@ function isRestoreUnfinished(dataDir: DataDir): boolean {
 }
 
 /**
- * The directory of the log that an interrupted restore was writing, or "" if it had not begun to; null if there was no such
- * restore. Any other log is not its own.
+ * Returns the directory of the log that an interrupted restore was writing. Any other log does not belong to that restore.
+ * Returns "" if the restore had not begun to write a log, and null if no restore was interrupted.
  */
 export function unfinishedLog(dataDir: DataDir): string | null {
   if (isRestoreUnfinished(dataDir)) return readFileSync(markOf(dataDir), "utf8");
@@ -35,14 +35,14 @@ function isOnlyPrepared({ root, member, wal, lockPath }: DataDir): boolean {
     .every((path) => prepared.has(path) || basename(path) === "lost+found");
 }
 
-/** What has left each mark, and how to go on. */
+/** For each file that marks an unfinished operation: what was interrupted, and how to continue. */
 const INTERRUPTED = {
   RESTORING: 'a restore was interrupted: run the same "quorate snapshot restore" again',
   ADOPTING: "the adoption of etcd's data was interrupted: start the member as before",
   REVERTING: 'the return to etcd was interrupted: run the same "quorate revert" again',
 } as const;
 
-/** Throws "configuration" if a restore into this directory did not finish, or a change from or to etcd's files. */
+/** Throws "configuration" if a restore into this directory, or a conversion from or to etcd's files, did not finish. */
 export function refuseUnfinishedRestore({ root, member }: DataDir): void {
   for (const [mark, text] of Object.entries(INTERRUPTED)) {
     if (existsSync(join(member, mark)))

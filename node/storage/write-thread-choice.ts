@@ -1,14 +1,19 @@
 /**
- * Decides which thread writes a batch of the log of a member without peers. On a fast disk, passing a small batch to the log's
- * thread costs as much as writing it, and more if the processors are busy. The event loop then writes it itself. If the disk has
- * been slow recently, the thread writes, so that reads do not wait for the disk.
+ * Decides which thread writes a batch of the log in a member without peers. On a fast disk, passing a small batch to the log's
+ * thread costs as much as writing it, and more if the processors are busy. So the event loop writes such a batch itself. If the
+ * disk has been slow recently, the log's thread writes, so that reads do not wait for the disk.
+ *
+ * A credit keeps track of the disk's speed: fast writes add to the credit, and slow writes use it up.
  */
 
 /** One block, the size of a batch from few clients. Larger batches are worth the use of a second processor. */
 const LOOP_BYTES_MAX = 4_096;
 /** A write that takes longer counts as slow. */
 const SLOW_MS = 1;
-/** After a write within `SLOW_MS`, this applies instead: on a busy machine, some writes to a fast disk wait for a processor. */
+/**
+ * Replaces `SLOW_MS` if the previous write took at most `SLOW_MS`. On a busy machine, single writes to a fast disk are slow
+ * because they wait for a processor.
+ */
 const SLOW_ONCE_MS = 2;
 /**
  * Credit for each fast write. A slow write costs its full duration. In the long run, slow writes thus delay the event
@@ -21,9 +26,14 @@ const CREDIT_MS_MIN = 1.6;
 const CREDIT_MS_MAX = 3.2;
 /** Limits how long a very slow write keeps the event loop from writing. */
 const DEBT_MS_MAX = 1.6;
-/** After this many writes in a row without a read, mostly writes wait for the event loop, and they need the disk anyway. */
+/**
+ * After this many writes in a row without a read, blocking the event loop does little harm. It mostly delays other writes, which
+ * have to wait for the disk anyway.
+ */
 const UNREAD_WRITES_MIN = 16;
-/** The times above are then multiplied by this, which is still far below a heartbeat interval. */
+/**
+ * While there are no reads, the times above are multiplied by this factor. The results are still far below a heartbeat interval.
+ */
 const UNREAD_FACTOR = 8;
 
 export class WriteThreadChoice {
@@ -33,7 +43,7 @@ export class WriteThreadChoice {
   #seenReads = 0;
   #unreadWrites = 0;
 
-  /** `reads` counts the reads that needed this member. Without it, there may always be some. */
+  /** `reads` returns how many reads have needed this member so far. Without it, the class assumes that there always are reads. */
   constructor(reads: () => number = () => Number.NaN) {
     this.#reads = reads;
   }
@@ -44,7 +54,7 @@ export class WriteThreadChoice {
     return bytes <= LOOP_BYTES_MAX && (isUnread ? this.#unreadCredit : this.#credit).isEnough;
   }
 
-  /** Takes the duration of a write, on either thread. */
+  /** Records the duration of a write, whichever thread made it. */
   record(ms: number): void {
     this.#credit.record(ms);
     this.#unreadCredit.record(ms / UNREAD_FACTOR);

@@ -1,6 +1,7 @@
 /**
- * The certificates for client connections or for peer connections, reloaded when their files change. New handshakes use the new
- * ones, open connections stay as they are. If new files are invalid, the member logs why and keeps the old certificates.
+ * Holds the certificates for client connections or for peer connections, and reloads them when their files change. New handshakes
+ * use the new certificates, and open connections stay as they are. If the new files are invalid, the member logs why and keeps
+ * the old certificates.
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
@@ -35,12 +36,12 @@ const HALF_WRITTEN_MS = 1_000;
 /** At most LOGGED_MAX rejected connections are logged within this time. The metric counts all. */
 const LOG_WINDOW_MS = 60_000;
 const LOGGED_MAX = 30;
-/** Between two calls of `takeRejectedCertificates`, so many hosts are told apart. */
+/** At most this many hosts are recorded between two calls of `takeRejectedCertificates`. */
 const REJECTED_HOSTS_MAX = 3;
 
 export interface RejectedCertificates {
   readonly count: number;
-  /** The latest. */
+  /** The reason for the latest rejection. */
   readonly reason: string;
 }
 
@@ -51,7 +52,7 @@ export class Credentials {
   readonly #expiry: ExpiryWatch;
   #material: Material;
   #files: FileSet;
-  /** What the trial handshake has found in the current material. */
+  /** The flaws that a trial handshake (`trial.ts`) has found in the current certificates. */
   #tried: readonly Flaw[] = [];
   #stopWatching: () => void = () => {};
   #settleTimer: NodeJS.Timeout | null = null;
@@ -69,7 +70,7 @@ export class Credentials {
   /** How often changed files were loaded, and how often they were invalid. */
   reloads = 0;
   failures = 0;
-  /** The certificate must be for one of these hosts, unless there is none. */
+  /** Returns the member's host names. The certificate must be valid for one of them, unless the list is empty. */
   hosts: () => readonly string[] = () => [];
 
   /** Reads all files and begins to watch them. Rejects with a "configuration" error that names the file and the reason. */
@@ -100,7 +101,7 @@ export class Credentials {
     return this.#material;
   }
 
-  /** What other members or clients have against the current certificates. */
+  /** The reasons why other members or clients would reject the current certificates. */
   get flaws(): readonly Flaw[] {
     return [...this.#tried, ...this.#nameFlaws(this.#material)];
   }
@@ -120,7 +121,8 @@ export class Credentials {
   }
 
   /**
-   * The TLS options for the listeners of `server`, which gets all later certificates too. Throws if there is no certificate.
+   * Returns the TLS options for the listeners of `server`, and registers `server` for reloaded certificates. Throws if there is
+   * no certificate.
    */
   listenerOptions(server: GrpcServer, allowPlaintext: boolean): TlsListenerOptions {
     const { settings } = this;
@@ -147,7 +149,10 @@ export class Credentials {
     };
   }
 
-  /** By host, those of `rejectedConnections` since the last call whose certificate was not accepted. */
+  /**
+   * Returns, by host, the connections whose certificate was rejected since the last call. They also count in
+   * `rejectedConnections`.
+   */
   takeRejectedCertificates(): ReadonlyMap<string, RejectedCertificates> {
     const taken = this.#rejectedCertificates;
     this.#rejectedCertificates = new Map();
@@ -185,7 +190,7 @@ export class Credentials {
     this.#servers.clear();
   }
 
-  /** Limits the log, so that a port scan or a client in a loop does not fill it. */
+  /** Whether another rejection may be logged. The limit keeps a port scan or a client in a loop from filling the log. */
   #mayLog(): boolean {
     const nowMs = performance.now();
     if (nowMs - this.#loggingSinceMs >= LOG_WINDOW_MS) {
@@ -241,7 +246,10 @@ export class Credentials {
     }
   }
 
-  /** Throws if connections would fail that succeed now. A CA can always be removed, since its key may have been stolen. */
+  /**
+   * Throws if the new certificates would break connections that work now. Removing a CA is always allowed, since its key may have
+   * been stolen.
+   */
   #rejectIfWorse(material: Material, tried: readonly Flaw[]): void {
     const isSure = ({ fails }: Flaw): boolean => fails !== "sameTrust";
     const failing = new Set(this.flaws.filter(isSure).map(({ role }) => role));

@@ -4,8 +4,8 @@ import type { LoadedCertificate } from "./material.ts";
 
 const DAY_MS = 24 * 3_600_000;
 /**
- * Warns this long before the end, or in the last fifth of a shorter lifetime, so that certificates renewed daily cause no
- * warning.
+ * The warning begins this long before a certificate expires, but not before the last fifth of its lifetime. So certificates that
+ * are renewed daily cause no warning.
  */
 const WARNING_MS = 14 * DAY_MS;
 const LIFETIME_SHARE = 5;

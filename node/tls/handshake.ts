@@ -4,12 +4,13 @@ import type { Duplex } from "node:stream";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
 import { withoutLastDot } from "../../src/base/urls.ts";
 
-/** Also the limit of the listeners for peers. */
+/** The time limit for a handshake. The listeners for peers use the same limit. */
 export const HANDSHAKE_MS_MAX = 10_000;
 
 /**
- * Makes a TLS connection over `socket`. Once the handshake is complete, `findError` must verify the other end, with
- * `findRejection` for its chain. If it returns a reason, the connection is closed and this rejects with it.
+ * Makes a TLS connection over `socket`. Once the handshake is complete, `findError` must verify the other end, using
+ * `findRejection` for its certificate chain. If `findError` returns a reason, the connection is closed and the promise rejects
+ * with that reason.
  */
 export function shakeHands(
   socket: Duplex,

@@ -2,8 +2,8 @@
 import type { ClientOptions } from "../../src/client/client.ts";
 
 /**
- * As PEM: those of Node.js, and as in Go those of the operating system, which SSL_CERT_FILE and SSL_CERT_DIR may replace.
- * Companies install their own CA there.
+ * Returns the CAs of Node.js and of the operating system, as PEM. The latter are trusted as in Go, because companies install
+ * their own CA there. SSL_CERT_FILE and SSL_CERT_DIR can replace them.
  */
 export function machineAuthorities(): string {
   // A command that makes no connection starts sooner without this module.
@@ -11,10 +11,10 @@ export function machineAuthorities(): string {
   return [...new Set([...getCACertificates("default"), ...getCACertificates("system")])].join("\n");
 }
 
-/** Adds them to the options of a client that uses TLS without a CA of its own. */
+/** Adds the machine's CAs to the options of a client that uses TLS and has no CA of its own. */
 export function withMachineAuthorities(options: ClientOptions): ClientOptions {
   const { endpoints, tls } = options;
-  // Options for TLS would also turn it on for endpoints without a scheme.
+  // Setting `tls` in other cases would turn on TLS for endpoints without a scheme.
   const usesTls = tls !== undefined || endpoints.every((url) => /^https:/i.test(url));
   return usesTls ? { ...options, tls: { ...tls, ca: tls?.ca ?? machineAuthorities() } } : options;
 }

@@ -49,7 +49,7 @@ export function filesOf(settings: TlsSettings): NamedFile[] {
   return [...pairs.flatMap(({ certificate, key }) => [certificate, key]), ...single];
 }
 
-/** Rejects with a "configuration" error that names the file and the reason. */
+/** Reads all files that `settings` names. Rejects with a "configuration" error that names the file and the reason. */
 export async function readFiles(settings: TlsSettings): Promise<FileSet> {
   const files = new Map<string, Buffer>();
   for (const { flag, path } of filesOf(settings))
@@ -61,7 +61,10 @@ export function areEqual(a: FileSet, b: FileSet): boolean {
   return a.size === b.size && [...a].every(([path, bytes]) => b.get(path)?.equals(bytes) === true);
 }
 
-/** Checks the files, for the time `now`. Throws a "configuration" error that names the file and the reason. */
+/**
+ * Parses the files, and checks that they are valid at the time `now`. Throws a "configuration" error that names the file and the
+ * reason.
+ */
 export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date): Material {
   const { protocol, pair, clientPair, trusted, revocations } = settings;
   const warnings: string[] = [];
@@ -222,8 +225,8 @@ function readCertificates(file: NamedFile, text: string): X509Certificate[] {
 }
 
 /**
- * Creates a context, to find what OpenSSL rejects: keys that are too short, digests that are too weak. As in Go, a CA may be
- * trusted without the one that signed it.
+ * Creates a TLS context, and throws if OpenSSL rejects it, as it does for short keys and weak digests. As in Go, an intermediate
+ * CA may be trusted without the CA that signed it.
  */
 function tryContext(file: NamedFile, options: SecureContextOptions): SecureContext {
   try {

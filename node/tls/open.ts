@@ -17,7 +17,7 @@ export interface MemberTls {
   close(): void;
 }
 
-/** Rejects with a "configuration" error that names the file and the reason. */
+/** Loads the certificates for clients and for peers. Rejects with a "configuration" error that names the file and the reason. */
 export async function openTls(config: Config, logger: Logger): Promise<MemberTls> {
   const open = async (settings: TlsSettings): Promise<Credentials> =>
     await Credentials.open(
@@ -60,8 +60,8 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
 }
 
 /**
- * Throws a "configuration" error if the member needs others for a quorum, and its certificates keep it from working with them.
- * From then on, a reloaded certificate must be for the member's peer URL.
+ * Throws a "configuration" error if the member needs other members for a quorum, but its certificates would keep it from
+ * connecting with them. After this call, a reloaded certificate must also be valid for the member's peer URL.
  */
 export function requirePeerCertificates(
   peer: Credentials,
@@ -86,9 +86,10 @@ export function requirePeerCertificates(
   const isServer = ownUrls().length > 0;
   const others = voterUrls();
   const needs = { server: isServer, client: others.length > 0 ? others.every(usesTls) : isServer };
-  // The others may not ask for a certificate at all. Only a member that has served with them has published its client URLs.
+  // The other members may not ask for a client certificate at all. A member that has published its client URLs has worked with
+  // them before, so a flaw in its client certificate does not stop it.
   if ((members().get(id)?.clientUrls.length ?? 0) > 0) needs.client = false;
-  // A wrong date ends with a reload, or when the clock is set.
+  // A flaw in the dates does not stop the start, because a reload or a corrected clock ends it.
   const flaw = peer.flaws.find(
     ({ role, fails }) => needs[role] && (fails === "all" || fails === "verified"),
   );

@@ -1,4 +1,4 @@
-/** --auto-tls: the member creates its own certificate, in the same folder as etcd. */
+/** Implements --auto-tls: the member creates its own certificate, in the same folder that etcd uses. */
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -59,7 +59,10 @@ export function withOwnCertificate(
   return { ...settings, pair };
 }
 
-/** A power cut may have left an empty file, or only half of a new pair. Throws if a file exists but cannot be read. */
+/**
+ * Whether certificate and key exist, match, and are valid now. A power cut may have left an empty file, or only half of a new
+ * pair. Throws if a file exists but cannot be read.
+ */
 function isValid(pair: NamedPair, now: Date): boolean {
   const [certificate, key] = [pair.certificate, pair.key].map(({ flag, path }) =>
     existsSync(path) ? readUserPem(path, `--${flag}: ${path}`) : undefined,

@@ -26,8 +26,11 @@ export interface Flaw {
   /** The member's role in the connections that fail. */
   readonly role: Role;
   /**
-   * Which of them fail: all, those whose other end verifies like this member, the same because of a date, or those whose other
-   * end also trusts no more CAs than this member.
+   * Which connections fail:
+   * - `all`: every connection.
+   * - `verified`: those whose other end verifies certificates as this member does.
+   * - `dated`: the same as `verified`, but the cause is a certificate's dates.
+   * - `sameTrust`: those whose other end verifies like this member, and also trusts no more CAs than this member.
    */
   readonly fails: "all" | "verified" | "dated" | "sameTrust";
   /** Names the flag, the cause, and what to do. */
@@ -58,7 +61,7 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
     const rejection = verdicts[role];
     if (rejection === null) return;
     const isOwnTrust = rejection.isUnknownIssuer || rejection.datesOf === "trusted";
-    // A member's CAs are those of its clients, which often differ from the CA that they expect of it.
+    // On the client side, the member trusts the CAs of its clients. Those often differ from the CA of its own certificate.
     if (isOwnTrust && side === "client") return;
     const sure = rejection.datesOf === "shown" ? "dated" : "verified";
     const fails = isOwnTrust ? "sameTrust" : sure;
@@ -82,10 +85,13 @@ export function hasWeakKey(certificate: X509Certificate): boolean {
   }
 }
 
-/** What each end has against the certificate of the other, by the role of that certificate. */
+/** Why each certificate was rejected by the other end, or null if it was accepted. The key is the role of the certificate. */
 type Verdicts = Readonly<Record<Role, Rejection | null>>;
 
-/** Without `client`, both ends have the same certificate. Rejects if the handshake itself fails. */
+/**
+ * Runs a handshake in memory, and returns the verdicts on both certificates. If `client` is null, both ends use the server's
+ * certificate. Rejects if the handshake itself fails.
+ */
 export async function tryHandshake(
   server: SecureContextOptions,
   client: SecureContext | null,

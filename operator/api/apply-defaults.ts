@@ -1,4 +1,4 @@
-/** Fills in the defaults of specs. The API server does it too, but an object may be older than a default. Pure. */
+/** Fills in the defaults of specs. The API server does that too, but an object may be older than a default. Pure. */
 import type {
   DefaultedBackupScheduleSpec,
   DefaultedBackupSpec,
@@ -31,7 +31,7 @@ function fillDefaults<T>(schema: ObjectNode, spec: object): T {
   return fillIn(schema, spec as JsonObject, "all") as T;
 }
 
-/** The result has `tls` unless `unsafe.plaintext` is true. */
+/** Returns a cluster's spec with all defaults. The result has `tls` unless `unsafe.plaintext` is true. */
 export function withDefaults(spec: QuorateClusterSpec): DefaultedClusterSpec {
   const complete = fillDefaults<DefaultedClusterSpec>(CLUSTER_SPEC, spec);
   if (complete.tls !== undefined || complete.unsafe.plaintext) return complete;

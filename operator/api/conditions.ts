@@ -4,7 +4,7 @@ import type { Condition, QuorateBackupStatus } from "./gen/types.ts";
 import type { OperationType } from "./operations.ts";
 import type * as reasons from "./reasons.ts";
 
-/** These stand for whatever Kubernetes says about a Job or its pod. With `string`, a misspelled reason would compile. */
+/** These stand for any reason that Kubernetes gives for a Job or its pod. With `string`, a misspelled reason would compile. */
 export type KubernetesReason = "OOMKilled" | "Evicted" | "BackoffLimitExceeded";
 export type TransferReason = keyof typeof reasons.TRANSFER_REASONS | "NodeLost" | KubernetesReason;
 export type WaitReason =
@@ -26,7 +26,7 @@ export type ClusterReason<Type extends ClusterConditionType = ClusterConditionTy
         | (Type extends "Ready" | "Reconciling" | "Stalled" ? WaitReason | OperationType : never)
     : never;
 
-/** Of any condition or event. */
+/** The reason of any condition or event. */
 export type Reason =
   | ClusterReason
   | BackupReason
@@ -44,7 +44,7 @@ export interface Observation<Type = ConditionType, Why = Reason> {
   readonly status: ConditionStatus;
   readonly reason: Why;
   readonly message: string;
-  /** Only if it describes an earlier generation than the other conditions. */
+  /** Set only if this condition describes an earlier generation than the other conditions. */
   readonly observedGeneration?: number;
 }
 
@@ -53,7 +53,7 @@ export type ClusterCondition<Type extends ClusterConditionType> = Observation<
   ClusterReason<Type>
 >;
 
-/** `holds`: null if that is unknown. */
+/** Builds a condition of a cluster. If `holds` is null, its status is Unknown. */
 export function condition<Type extends ClusterConditionType>(
   type: Type,
   holds: boolean | null,
@@ -63,7 +63,7 @@ export function condition<Type extends ClusterConditionType>(
   return { type, status: statusOf(holds), reason, message };
 }
 
-/** Conditions that share their reason and message, as those of every resource but a cluster do. */
+/** Builds conditions that share one reason and message. All resources except clusters have such conditions. */
 export function conditionsFor(
   reason: Reason,
   message: string,
@@ -81,7 +81,7 @@ function statusOf(holds: boolean | null): ConditionStatus {
   return holds === null ? "Unknown" : holds ? "True" : "False";
 }
 
-/** The reason of conditions while reconciles keep failing. They stay until a whole reconcile has succeeded. */
+/** The reason that conditions have while reconciles keep failing. They keep it until a whole reconcile has succeeded. */
 export const RECONCILE_FAILED = "ReconcileFailed";
 
 /** Limit of the schema. Longer messages are truncated, because the API server would reject the whole status. */
@@ -90,7 +90,7 @@ const REASON = /^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$/;
 
 /**
  * Returns every observation in the given order, then the conditions of `previous` that were not observed. `lastTransitionTime`
- * changes only with the status. @param now RFC 3339, whole seconds.
+ * changes only when a condition's status changes. `now` is in RFC 3339, with whole seconds.
  */
 export function setConditions(
   previous: readonly Condition[] | undefined,
@@ -125,7 +125,9 @@ function truncate(message: string): string {
   return `${message.slice(0, MESSAGE_LENGTH_MAX - 1)}…`;
 }
 
-/** Its reason is typed, so that a comparison with a misspelled one does not compile. */
+/**
+ * Returns the condition of this type, or null. Its reason is typed, so that a comparison with a misspelled one does not compile.
+ */
 export function findCondition(
   conditions: readonly Condition[] | undefined,
   type: ConditionType,

@@ -33,7 +33,7 @@ export function parseQuantity(quantity: string | number): number | null {
   return parseScaled(quantity, 0);
 }
 
-/** `scale`: the result counts 10^-scale of the unit. */
+/** Like `parseQuantity`, but the result is multiplied by 10^`scale` before it is rounded. */
 function parseScaled(quantity: string | number, scale: number): number | null {
   const match = QUANTITY_FORM.exec(String(quantity));
   if (match === null) return null;
@@ -52,23 +52,23 @@ function dividedUp(value: bigint, divisor: bigint): bigint {
   return (value + divisor - 1n) / divisor;
 }
 
-/** For a field that the schema has checked. Throws a RangeError if the text is not a quantity. */
+/** Like `parseQuantity`, for a field that the schema has checked. Throws a RangeError if the text is not a quantity. */
 export function quantityOf(quantity: string | number): number {
   return valid(quantity, parseQuantity(quantity));
 }
 
-/** The same in thousandths, for quantities of CPU. */
+/** Like `quantityOf`, but in thousandths, for quantities of CPU. */
 export function milliQuantityOf(quantity: string | number): number {
   return valid(quantity, parseScaled(quantity, 3));
 }
 
-/** A number of bytes as a quantity such as "250Ki", rounded up to so many significant digits. */
+/** Formats a number of bytes as a quantity such as "250Ki", rounded up to `digits` significant digits. */
 export function roundedQuantity(bytes: number, digits: number): string {
   const [suffix = "", factor = 1n] =
     Object.entries(BINARY).findLast(([, each]) => bytes >= each) ?? [];
   const value = bytes / Number(factor);
   const step = 10 ** (Math.floor(Math.log10(Math.max(1, value))) + 1 - digits);
-  // "1.1Gi" is no whole number of bytes, and must not become larger for that.
+  // "1.1Gi" is not a whole number of bytes, so parsing has rounded it up. `toFixed` keeps that from turning it into "1.2Gi".
   const steps = Math.ceil(Number((value / step).toFixed(4)));
   return `${Number((steps * step).toPrecision(digits))}${suffix}`;
 }

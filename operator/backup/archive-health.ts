@@ -20,7 +20,7 @@ export interface ArchiveFacts {
   /** Why there is nothing to archive now; null if there is. */
   readonly rest: "Hibernating" | "Following" | "NotBegun" | "Restoring" | null;
   readonly report: Read<ArchiveReport>;
-  /** Why the last proof failed; null if it did not. */
+  /** Why the last proof (a test restore of the archive) failed; null if it did not. */
   readonly proofFailure: string | null;
   /** When the archive was first asked for, in milliseconds since 1970. */
   readonly since: number;
@@ -32,12 +32,15 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 const PERIODS_MS = { Never: null, Daily: DAY_MS, Weekly: 7 * DAY_MS } as const;
 
-/** Time between two proofs; null if none is wanted. */
+/** Returns the time between two proofs, or null if the spec turns them off. */
 export function proofPeriodMs({ prove }: Pick<DefaultedArchiveSpec, "prove">): number | null {
   return PERIODS_MS[prove];
 }
 
-/** The message says nothing that changes all the time, or the status would be written all the time. */
+/**
+ * Returns the condition and the status of the archive. The message must not contain values that change constantly, because each
+ * change causes a write of the status.
+ */
 export function archiveState(facts: ArchiveFacts): ArchiveState {
   const [status, reason, message] = judge(facts);
   const known = facts.report.known ? statusOf(facts.report.value) : facts.before;
@@ -49,7 +52,7 @@ export function archiveState(facts: ArchiveFacts): ArchiveState {
   };
 }
 
-/** Problems that often end by themselves, as when a member restarts. They count once the archive is behind. */
+/** Problems that often end by themselves, as when a member restarts. They are reported only once the archive is behind. */
 const OF_MEMBERS: ReadonlySet<string> = new Set(["ClusterUnavailable", "Interrupted", "Failed"]);
 
 const RESTS = {
@@ -86,7 +89,7 @@ function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null 
   if (to === null) return ["False", "Behind", `no full snapshot is complete yet${because}`];
   const lagSeconds = report.known ? report.value.lagSeconds : null;
   const lagMs = lagSeconds === null ? now - Date.parse(to) : lagSeconds * 1000;
-  // The status is up to a minute old, and counts while the pod does not answer.
+  // While the pod does not answer, the lag comes from the last status. That can be a minute old, so it gets an extra minute.
   const mostMs = MINUTE_MS + 2 * durationMs(spec.interval) + (lagSeconds === null ? MINUTE_MS : 0);
   if (lagMs <= mostMs) return null;
   const until =
@@ -94,7 +97,10 @@ function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null 
   return ["False", "Behind", `${until}${because}`];
 }
 
-/** A gap is no fault any more once later changes can be restored. */
+/**
+ * Reports the latest gap, a period to which the cluster cannot be restored. A gap is no longer a fault once later changes can be
+ * restored.
+ */
 function judgeGaps({ report }: ArchiveFacts): Judgment | null {
   const last = report.known ? report.value.gaps.at(-1) : undefined;
   if (!report.known || last === undefined) return null;
@@ -128,7 +134,7 @@ function judgeProof({
   return ["False", "NotProved", `the archive has not passed a test restore since ${timeText(at)}`];
 }
 
-/** The report as the status of a cluster. */
+/** Converts the archiver's report to the cluster's `status.archive`. */
 export function statusOf(report: ArchiveReport): ArchiveStatus {
   const { restorableFrom, restorableTo, revision, lagSeconds, gaps, provedAt } = report;
   return {

@@ -3,7 +3,7 @@ import type { ArchiveStatus } from "../../src/backup/archiver/state.ts";
 
 export type ArchiveReport = Omit<ArchiveStatus, "index">;
 
-/** Throws an Error if the text is not a report. */
+/** Parses a report. Throws an Error if the text is not one. */
 export function parseReport(text: string): ArchiveReport {
   const parsed: unknown = JSON.parse(text);
   if (typeof parsed !== "object" || parsed === null || !("restorableTo" in parsed))

@@ -12,10 +12,13 @@ import { CLAIM_LABEL } from "./names.ts";
 import type { Job, JobPod } from "./objects.ts";
 import { runningJob } from "./outcome.ts";
 
-/** Some storage, such as NFS, lets several nodes mount such a volume anyway. */
+/**
+ * How long a pending pod may wait for the claim before that is reported. Some storage, such as NFS, lets several nodes mount a
+ * ReadWriteOnce volume anyway.
+ */
 const MOUNT_MS = 60_000;
 
-/** The node on which a pod uses the Job's claim with backups; null if none does, or if nodes can share the claim. */
+/** Returns the node on which a pod uses the Job's backup claim. Returns null if no pod does, or if nodes can share the claim. */
 export async function attachedNode(kube: KubeApi, { metadata, spec }: Job): Promise<string | null> {
   if (metadata.labels?.[CLAIM_LABEL] === undefined) return null;
   const volume = spec.template.spec.volumes?.find(({ name }) => name === CLAIM_VOLUME);

@@ -49,7 +49,10 @@ export function planBackup(facts: ObservedBackup): BackupDecision {
   return planEnd(facts, spec, job, jobOutcome(job.job, job.pods, facts.now));
 }
 
-/** Another container may keep the Job from ending. */
+/**
+ * Plans for a backup that has ended. An unfinished Job is deleted, because another container, such as a sidecar, may keep it
+ * running.
+ */
 function afterwards({ backup, job }: ObservedBackup): BackupDecision {
   const isLeft =
     job !== null && isOwned(job.job, backup) && !isFinished(job.job) && !isTerminating(job.job);
@@ -102,7 +105,7 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
   return { status, action: { kind: "createJob", job, isRemoval: false }, afterMs: LOOK_MS };
 }
 
-/** Reason and message why the backup cannot begin; null if it can. */
+/** Returns the reason and message why the backup cannot begin, or null if it can. */
 function blockerOf(
   facts: ObservedBackup,
   spec: DefaultedBackupSpec,
@@ -116,7 +119,7 @@ function blockerOf(
   return clusterBlocker(cluster, spec.clusterRef.name);
 }
 
-/** Reason and message why no backup of this cluster can begin; null if one can. */
+/** Returns the reason and message why no backup of this cluster can begin, or null if one can. */
 export function clusterBlocker(
   cluster: QuorateCluster | null,
   name: string,
@@ -157,14 +160,14 @@ function planEnd(
             `unexpected result of the Job: ${JSON.stringify(outcome.result)}`,
           );
     case "failed": {
-      // At the deadline Kubernetes deletes the pod, which knew what it waited for.
+      // At the deadline, Kubernetes deletes the pod. Only the previous status then says what the pod was waiting for.
       const before = pods.length === 0 ? (facts.backup.status?.message ?? "") : "";
       const message =
         before === "" ? outcome.message : `${outcome.message}; last status: ${before}`;
       return failed(facts, outcome.reason, message);
     }
     default:
-      // The Job runs again, finds the manifest, and reports its result.
+      // The result was lost with the pod. A new Job finds the manifest of the stored backup, and reports the result again.
       return { status: null, action: { kind: "deleteJob", job }, afterMs: 1_000 };
   }
 }
@@ -192,7 +195,7 @@ function complete(
   return { status, action: NONE, afterMs: null };
 }
 
-/** A path on a claim as `pvc://CLAIM/PATH`, instead of the Job's mount path. */
+/** Returns the URI for the status. A file on a claim is shown as `pvc://CLAIM/PATH` instead of the Job's mount path. */
 function uriOf({ destination }: DefaultedBackupSpec, uri: string): string {
   if (destination.pvc === undefined) return uri;
   return uri.replace(`file://${CLAIM_ROOT}/`, `pvc://${destination.pvc.claimName}/`);
@@ -208,7 +211,9 @@ function waiting(facts: ObservedBackup, reason: BackupReason, message: string): 
   return { status, action: NONE, afterMs: LOOK_MS };
 }
 
-/** The members that have a pod; otherwise those in the cluster's status, or those that its spec asks for. */
+/**
+ * Returns the members that have a pod. If none has, returns those in the cluster's status, or else those that its spec asks for.
+ */
 function membersOf(
   { metadata, spec, status }: QuorateCluster,
   access: MemberAccess | null,

@@ -37,7 +37,7 @@ import { jobOutcome, runningJob } from "./outcome.ts";
 import { readJob } from "./reconcile-backup.ts";
 import { findSnapshot } from "./find-snapshot.ts";
 
-/** Enough for a large snapshot from a slow store. */
+/** The deadline of the Jobs. It is enough for a large snapshot from a slow store. */
 const DEADLINE_SECONDS = 6 * 3_600;
 
 export class BackupService implements BackupPort {
@@ -106,12 +106,12 @@ export class BackupService implements BackupPort {
     const kube = this.#kube;
     const ref = { namespace: order.namespace, name: order.name };
     const image = { image: order.image, ...pulled(pull) };
-    // It serves the check, and then the restore.
+    // The relay serves the claim's files first to the check and then to the restore, so it gets the time for both.
     const wanted = buildRelayJob({ ...order, image, deadlineSeconds: 2 * DEADLINE_SECONDS });
     const job =
       (await kube.get<Job>(JOB, ref)) ??
       (await kube.create(JOB, onNode(wanted, await attachedNode(kube, wanted))));
-    // They are never updated, since a pod may have read the key.
+    // Existing objects are never updated, since a pod may already have read the key from the Secret.
     for (const { resource, object } of buildRelayObjects(job, randomBytes(32), hasNetworkPolicy))
       if ((await kube.get(resource, ref)) === null) await kube.create(resource, object);
   }

@@ -18,7 +18,7 @@ export interface BackupContext {
   readonly image: TransferImage;
 }
 
-/** For backups that ask members themselves, instead of a Job. */
+/** The context for backups in which the operator calls the members itself, without a Job. */
 export interface MemberBackupContext extends BackupContext {
   readonly admins: AdminPool;
 }
@@ -29,7 +29,7 @@ export function refOf({ metadata }: KubeObject): ObjectRef {
   return { namespace: metadata.namespace ?? null, name: metadata.name };
 }
 
-/** Takes one step after the other, also after one has failed. Rejects with the first error. */
+/** Runs the steps in order, and continues even if one fails. Then rejects with the first error, if there was one. */
 export async function doAll(steps: readonly (() => Promise<unknown>)[]): Promise<void> {
   const errors: unknown[] = [];
   for (const step of steps) await step().catch((thrown: unknown) => errors.push(thrown));

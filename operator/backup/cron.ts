@@ -1,4 +1,7 @@
-/** The times of a cron expression: five fields, or `@daily` and the like, in a time zone with its clock changes. */
+/**
+ * Computes the times of a cron expression, in a time zone with its clock changes. The expression has five fields, or is a
+ * shortcut such as `@daily`.
+ */
 import { Cron } from "croner";
 
 /** Counting stops here, because a schedule may run each minute and have been suspended for months. */

@@ -3,7 +3,10 @@ import { copySeconds } from "../cluster/model/copy-time.ts";
 
 const BASE_SECONDS = 900;
 
-/** `bytes`: the size of the database, for a step that copies it. */
+/**
+ * Returns the spec's deadline, or else a default that grows with `bytes`. A step that copies the database passes its size as
+ * `bytes`.
+ */
 export function deadlineSecondsOf(
   spec: { readonly activeDeadlineSeconds?: number | undefined },
   bytes = 0,

@@ -4,7 +4,7 @@
 export const BACKUP_LABEL = "quorate.io/backup";
 /** Label of the objects of an archive and their pods: name of the cluster. */
 export const ARCHIVE_LABEL = "quorate.io/archive";
-/** Label of pods with a volume that only one node can have: digest of the claim's name. */
+/** Label of pods with a volume that only one node can mount: digest of the claim's name. */
 export const CLAIM_LABEL = "quorate.io/claim";
 /** Label of backups that a schedule created: name of the schedule. */
 export const SCHEDULE_LABEL = "quorate.io/schedule";
@@ -17,7 +17,10 @@ export const FILE_FINALIZER = "quorate.io/stored-file";
 /** Annotation that users set to "true" to delete a backup whose store cannot be reached. The stored file is left behind. */
 export const ABANDON_FILE = "quorate.io/abandon-stored-file";
 
-/** Deterministic, so that an operator that was killed after creating the Job finds it again. Backup names leave room for it. */
+/**
+ * Returns the name of a backup's Job. It is deterministic, so that an operator that was killed after creating the Job finds it
+ * again. Names of backups are short enough for the suffix.
+ */
 export function jobNameOf(backup: string, purpose: "backup" | "delete"): string {
   return `${backup}-${purpose}`;
 }
@@ -32,7 +35,7 @@ export function archiveName(cluster: string): string {
   return `${cluster}-archive`;
 }
 
-/** Name of the Job that restores an archive as a proof. */
+/** Name of the Job that verifies an archive by restoring it. */
 export function proofName(cluster: string): string {
   return `${archiveName(cluster)}-prove`;
 }

@@ -40,12 +40,12 @@ export interface ObservedArchive extends ArchiveFacts {
 
 export interface ObservedProof extends ObservedJob {
   readonly outcome: JobOutcome;
-  /** When it was created and, if it failed, when that was; in milliseconds since 1970. */
+  /** When the Job was created, and when it failed if it did. Both are in milliseconds since 1970. */
   readonly beganAt: number;
   readonly failedAt: number;
 }
 
-/** Null if the spec asks for no archive. Rejects with errors of the API server. */
+/** Returns the state of the archive, or null if the spec asks for none. Rejects with errors of the API server. */
 export async function observeArchive(
   kube: KubeApi,
   ask: AskArchive,
@@ -76,10 +76,13 @@ export async function observeArchive(
   };
 }
 
-/** Long enough for a new node to join. */
+/** How long the pod of a proof (a test restore) may take to start. It is long enough for a new node to join. */
 const PROOF_START_MS = 900_000;
 
-/** At the Job's deadline a pod that never started is deleted, and with it the cause. So that is reported before. */
+/**
+ * Returns why the proof has failed, or null. A pod that does not start is reported before the Job's deadline, because Kubernetes
+ * then deletes the pod, and the cause is lost.
+ */
 function proofFailureOf(
   { job, pods, outcome, beganAt }: ObservedProof,
   now: number,
@@ -96,9 +99,9 @@ function restOf(
   if (spec.replicas === 0) return "Hibernating";
   if (spec.follow !== undefined && status?.follow?.phase !== "Done") return "Following";
   const { type, step } = status?.operation ?? {};
-  // Until then a copy from another namespace has the original's id, and would write into its history.
+  // Until these operations end, a cluster copied from another namespace has the original's id, and would write into its archive.
   if (type === "Bootstrap" || type === "RecoverQuorum") return "NotBegun";
-  // The Job that restores runs where the first member's volume is, and may need this one there.
+  // The restore Job runs on the node of the first member's volume, and may need to mount the archive's claim there.
   const isOnOneNode =
     place.known && place.value.kind === "claim" && place.value.isOnOneNode === true;
   return isOnOneNode && type === "Restore" && (step === "StopMembers" || step === "MakeDisk")
@@ -154,7 +157,7 @@ async function readProof(
   };
 }
 
-/** While the pod is being replaced there may be two of them. The one that answers counts. */
+/** Asks the archiver's pod for its report. While the pod is being replaced there may be two pods, and the first answer counts. */
 async function readReport(
   kube: KubeApi,
   ask: AskArchive,
@@ -179,7 +182,7 @@ async function readReport(
   return unknown(why);
 }
 
-/** Characters of a container's last output. */
+/** The most characters of a container's last output that a message quotes. */
 const OUTPUT_LENGTH_MAX = 600;
 
 /** Why the container does not run, with its last output; null if it runs or has only just been created. */

@@ -54,9 +54,9 @@ export interface ObservedJob {
 export type BackupAction =
   | { readonly kind: "none" }
   | { readonly kind: "finalizer"; readonly present: boolean }
-  /** `isRemoval`: the Job deletes the stored file. If the namespace is terminating and accepts no Jobs, remove the finalizer. */
+  /** If `isRemoval`, the Job deletes the stored file. If a terminating namespace rejects that Job, the finalizer is removed. */
   | { readonly kind: "createJob"; readonly job: Job; readonly isRemoval: boolean }
-  /** The Job stays until its pods have ended, unless `leavesPods`. */
+  /** The Job remains until its pods have ended, unless `leavesPods` is set. */
   | { readonly kind: "deleteJob"; readonly job: Job; readonly leavesPods?: true }
   | { readonly kind: "deletePod"; readonly pod: HeldPod }
   /** Removes the finalizer if the namespace is terminating, otherwise does nothing. */
@@ -73,7 +73,7 @@ export interface BackupDecision {
 /** Interval of reconciles for changes that no watch reports. */
 export const LOOK_MS = 30_000;
 
-/** The status with these changes and the conditions that follow from its phase. `reason`: the reason of all conditions. */
+/** Returns the status with these changes, and with the conditions that follow from its phase. All conditions get `reason`. */
 export function statusOf(
   { backup, now }: Pick<ObservedBackup, "backup" | "now">,
   changes: QuorateBackupStatus & { readonly phase: NonNullable<QuorateBackupStatus["phase"]> },
@@ -87,7 +87,7 @@ export function statusOf(
     Reconciling: phase === "Pending" || phase === "Running" || phase === "Deleting",
     Stalled: phase === "Failed",
   });
-  // The status of a backup that has failed is not written again, so it cannot wait until a report of errors is withdrawn.
+  // `setConditions` would keep ReconcileFailed, but the status of a failed backup is never written again. So replace it now.
   const before = backup.status?.conditions?.filter(
     (each) => phase !== "Failed" || each.reason !== RECONCILE_FAILED,
   );
@@ -99,7 +99,7 @@ export function statusOf(
   };
 }
 
-/** After Kubernetes has rejected the Job that `announced` says is running. */
+/** Returns the status after Kubernetes has rejected a Job. `announced` is the status that was written before the attempt. */
 export function refusedStatus(
   facts: Pick<ObservedBackup, "backup" | "now">,
   announced: QuorateBackupStatus,
@@ -139,7 +139,7 @@ export function bucketOf({ spec }: Pick<QuorateBackupStore, "spec">): Bucket {
   throw new Error("the API server accepts no QuorateBackupStore without s3, gcs or azure");
 }
 
-/** The operator's image with the cluster's pull policy and pull secrets: Jobs run in the namespace of the members. */
+/** Returns the operator's image with the cluster's pull policy and pull secrets, because Jobs run in the members' namespace. */
 export function pulledAs(image: TransferImage, cluster: QuorateCluster | null): TransferImage {
   // The default policy of the operator's image says nothing about an image that a user has chosen.
   const isReplaced =

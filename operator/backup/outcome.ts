@@ -1,4 +1,4 @@
-/** The outcome of a Job, from its status and its pods. Pure. */
+/** Derives the outcome of a Job from its status and its pods. Pure. */
 import { type Condition, isOverdue, hasStopped } from "../cluster/model/kube-types.ts";
 import type { RunningJob } from "../cluster/model/backup-port.ts";
 import { REMEDIES } from "../cluster/model/remedies.ts";
@@ -15,7 +15,7 @@ import type { TransferReason, KubernetesReason } from "../api/conditions.ts";
 export type JobOutcome =
   /** `note`: what the Job waits for or how its last attempt failed; may be empty. */
   | { readonly kind: "running"; readonly note: string }
-  /** An attempt has failed, but another container keeps its pod. Delete the pod, and the Job tries again. */
+  /** An attempt has failed, but another container keeps the pod running. Once the pod is deleted, the Job tries again. */
   | { readonly kind: "held"; readonly pod: HeldPod; readonly note: string }
   | { readonly kind: "succeeded"; readonly result: TransferResult }
   | { readonly kind: "failed"; readonly reason: TransferReason; readonly message: string }
@@ -36,12 +36,18 @@ function hasCondition({ status }: Job, type: string): boolean {
   return (status?.conditions ?? []).some((each) => each.type === type && each.status === "True");
 }
 
-/** Kubernetes neither ends a Job nor starts another pod for it before all of its deleted pods have stopped. */
+/**
+ * Returns a deleted pod that should have stopped by now, if there is one. Such a pod blocks the Job: Kubernetes neither ends a
+ * Job nor starts another pod for it until all of its deleted pods have stopped.
+ */
 export function strandedPod(pods: readonly JobPod[], now: number): JobPod | undefined {
   return pods.find((pod) => isOverdue(pod, now) && !hasStopped(pod));
 }
 
-/** `FailureTarget` comes before `Failed`. A pod that is still stopping may yet report its result. */
+/**
+ * Returns the condition that says that the Job has failed. Kubernetes sets `FailureTarget` before `Failed`. It counts only once
+ * all pods have stopped, since a stopping pod may still report its result.
+ */
 function failureConditionOf(job: Job, pods: readonly JobPod[]): Condition | undefined {
   const types = pods.every(hasStopped) ? ["Failed", "FailureTarget"] : ["Failed"];
   return job.status?.conditions?.find(
@@ -49,13 +55,16 @@ function failureConditionOf(job: Job, pods: readonly JobPod[]): Condition | unde
   );
 }
 
-/** Forcing the deletion does not help: the Job controller keeps its finalizer on the pod until that has the phase Failed. */
+/**
+ * Explains how to get rid of a stranded pod. Forcing its deletion does not help, because the Job controller keeps its finalizer
+ * on the pod until the pod has the phase Failed.
+ */
 function describeStranded({ metadata, spec }: JobPod): string {
   const node = spec?.nodeName ?? "";
   return `the node ${node} has not stopped the deleted pod ${metadata.name}. If the machine is off, run one of these commands: ${REMEDIES.taintNode(node)}, ${REMEDIES.deleteNode(node)}`;
 }
 
-/** `now`: milliseconds since 1970. */
+/** Returns the outcome of a Job. `now` is in milliseconds since 1970. */
 export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobOutcome {
   const stranded = strandedPod(pods, now);
   const failed = failureConditionOf(job, pods);
@@ -64,7 +73,7 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
     .toSorted((a, b) => a.finishedAt.localeCompare(b.finishedAt));
   const held = pods.find((pod) => isHeld(pod));
   const result = ended.findLast(({ exitCode }) => exitCode === 0)?.result ?? null;
-  // A Job that only another container kept running may fail at its deadline, after the transfer has succeeded.
+  // A successful transfer counts even if the Job fails. Another container may have kept the Job running until its deadline.
   if (result !== null && (isFinished(job) || (failed ?? held ?? stranded) !== undefined))
     return { kind: "succeeded", result };
   if (hasCondition(job, "Complete")) return { kind: "lost" };
@@ -94,7 +103,7 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
   return { kind: "running", note: whyNotStarted(job, pods) ?? note };
 }
 
-/** Whether an unfinished Job works, and if not, for how long. */
+/** Describes an unfinished Job: whether its transfer is running, and if not, for how long it has been idle and why. */
 export function runningJob(
   { job, pods }: { readonly job: Job; readonly pods: readonly JobPod[] },
   note: string,
@@ -135,7 +144,10 @@ function blockedImagesOf(job: Job, pods: readonly JobPod[]): string[] {
     .map(({ image }) => image);
 }
 
-/** When the node controller marked the pod of a silent node as unready. Unlike a kubelet, it gives no reason. */
+/**
+ * Returns when the pod was marked as unready because its node stopped answering. The node controller does that without a reason,
+ * whereas a kubelet gives one.
+ */
 function silentSince(pod: JobPod): string | undefined {
   const ready = conditionOf(pod, "Ready");
   return ready?.status === "False" && ready.reason === undefined
@@ -205,7 +217,10 @@ function withLast(message: string, last: string): string {
   return last === "" ? message : `${message}; the last attempt: ${last}`;
 }
 
-/** A quota or an admission policy may reject the pods of a Job. Only its events say so. */
+/**
+ * Returns a hint if the Job has started but has no pod. A quota or an admission policy may reject its pods, and only the Job's
+ * events say so.
+ */
 function missingPodOf({ metadata, status }: Job, pods: readonly JobPod[]): string | undefined {
   const { startTime, active = 0, failed = 0 } = status ?? {};
   if (startTime === undefined || pods.length + active + failed > 0) return undefined;

@@ -25,7 +25,10 @@ export type ProbeTarget =
 /** Sends one request to a store. Rejects with a `StoreError`. */
 export type Probe = (target: ProbeTarget, signal: AbortSignal, prefix?: string) => Promise<void>;
 
-/** The second attempt corrects a wrong clock. Both fit into the probe's time, so that the message has the reason. */
+/**
+ * Allows a second attempt, which corrects for a wrong clock. Both attempts end before the probe times out, so that the message
+ * has the real cause.
+ */
 const LIMITS: StoreLimits = { connectMs: 3_000, idleMs: 3_000, attempts: 2, pauseMs: 100 };
 
 export async function probeStore(
@@ -61,7 +64,10 @@ export class MissingSecret extends Error {
   }
 }
 
-/** Not the operator's own credentials, which say nothing about those of Jobs. Any response shows that the endpoint is right. */
+/**
+ * Credentials for an S3 store without a Secret. Any response to them shows that the endpoint is right. The operator's own
+ * credentials are not used, since they say nothing about those of Jobs.
+ */
 const DUMMY: S3Credentials = {
   accessKeyId: "quorate-operator",
   secretAccessKey: "quorate-operator",
@@ -71,8 +77,8 @@ const DUMMY: S3Credentials = {
 type ReadKey = (secret: LocalReference, key: string) => Promise<string>;
 
 /**
- * Null if there is nothing to ask: only Jobs have the credentials, and the address is Google's or Microsoft's. Rejects with
- * `MissingSecret`.
+ * Returns the settings for probing a store. Returns null for a Google or Azure store without a Secret: only Jobs have its
+ * credentials, and the provider's address needs no check. Rejects with `MissingSecret`.
  */
 export async function targetOf(
   kube: KubeApi,
@@ -84,7 +90,7 @@ export async function targetOf(
     const value = secret?.data?.[key];
     if (value === undefined) throw new MissingSecret(name, key);
     const bytes = Buffer.from(value, "base64");
-    // Jobs get all but Google's key as variables, and a container with a zero byte in one does not start.
+    // Jobs get every key except Google's as an environment variable. A container does not start if a variable has a zero byte.
     if (key !== GCS_KEY && bytes.includes(0))
       throw new StoreError(
         "credentials",

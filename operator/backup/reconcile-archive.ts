@@ -1,4 +1,7 @@
-/** Keeps the objects of a cluster's archive in line with its spec, and verifies the archive regularly. */
+/**
+ * Keeps the objects of a cluster's archive in line with its spec. Also starts regular proofs, which are test restores of the
+ * archive.
+ */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { digestOf } from "../base/digest.ts";
@@ -38,7 +41,7 @@ import { type AskArchive, type ObservedArchive, observeArchive } from "./observe
 import { type MemberAccess, pulledAs } from "./observed-backup.ts";
 import { readAccess } from "./reconcile-backup.ts";
 
-/** No watch reports changes of stores, Secrets and the archive itself. */
+/** The interval of reconciles. No watch reports changes of stores, Secrets, and the archive itself. */
 const LOOK_MS = 60_000;
 /** Time until the next proof after one that failed. */
 const RETRY_MS = 3_600_000;
@@ -77,7 +80,7 @@ async function removeAll(kube: KubeApi, cluster: QuorateCluster): Promise<void> 
   if (deployment === null) return;
   await remove(kube, cluster, JOB, proofName(cluster.metadata.name));
   for (const resource of OPTIONAL) await remove(kube, cluster, resource, name);
-  // Last, since it tells the next reconcile that something is left.
+  // The Deployment goes last, since its existence tells the next reconcile that something is left.
   await remove(kube, cluster, DEPLOYMENT, name);
 }
 
@@ -107,7 +110,7 @@ async function apply(
   { resource, object }: AppliedObject,
 ): Promise<void> {
   const live = await kube.get(resource, refOf(object));
-  // The status of the cluster names an object of another owner.
+  // An object of another owner is left alone. The cluster's status reports it.
   if (live !== null && (!belongsTo(live, cluster, ARCHIVE_LABEL) || !differs(object, live))) return;
   const field = changedField(object, await kube.apply(resource, object));
   if (field !== null)
@@ -150,8 +153,8 @@ async function inputOf(
 }
 
 /**
- * All members that the spec asks for, whether they have a pod now or not: another list would restart the archive's pod with each
- * pod of a member.
+ * Describes the cluster for the archiver. It lists all members that the spec asks for, even those without a pod. A list of the
+ * current pods would restart the archiver whenever a member's pod is replaced.
  */
 function sourceOf(cluster: QuorateCluster, access: MemberAccess | null): SourceCluster {
   const { name, namespace = "" } = cluster.metadata;
@@ -172,7 +175,10 @@ function sourceOf(cluster: QuorateCluster, access: MemberAccess | null): SourceC
   };
 }
 
-/** Changes with each Secret that the pod uses. Credentials in its environment are those of its start. */
+/**
+ * Returns a digest that changes with each Secret that the pod uses. The pod must then restart, because its environment keeps the
+ * credentials that it started with.
+ */
 async function secretsOf(
   kube: KubeApi,
   cluster: QuorateCluster,
@@ -201,7 +207,7 @@ function secretNamesOf(place: BackupStorage): readonly string[] {
   }
 }
 
-/** Creates the Job of the next proof when it is due. The one before stays until then, since it has the outcome. */
+/** Creates the Job of the next proof when it is due. The previous Job stays until then, since it holds the last outcome. */
 async function prove(
   context: BackupContext,
   facts: ObservedArchive,
@@ -215,7 +221,8 @@ async function prove(
     return isRunning ? await remove(kube, cluster, JOB, job) : undefined;
   const held = proof?.pods.find((pod) => isHeld(pod));
   if (proof !== null && held !== undefined) {
-    // If the proof has succeeded, the archive says so. Without the pod of a failed one, the Job tries again or fails.
+    // Another container keeps the pod running. After a success the Job can go, because the archive records the proof. After a
+    // failure only the pod is deleted, so that the Job tries again or fails.
     if (proof.outcome.kind === "succeeded") return await remove(kube, cluster, JOB, job);
     const { uid = "" } = held.metadata;
     await kube.delete(POD, refOf(held), { preconditions: { uid } });

@@ -39,7 +39,7 @@ import type { Job, JobPod } from "./objects.ts";
 import { reconcileRecord } from "./reconcile-record.ts";
 import { reconcileVolumeBackup } from "./reconcile-volume-backup.ts";
 
-/** Rejects with errors of the API server; the queue then retries. */
+/** Runs one reconcile. Rejects with errors of the API server, and the queue then retries. */
 export async function reconcileBackup(
   context: MemberBackupContext,
   ref: ObjectRef,
@@ -69,7 +69,7 @@ async function reconcileFileBackup(
   } catch (thrown) {
     const { action, status } = decision;
     if (action.kind !== "createJob" || status === null || !isRefusal(thrown)) throw thrown;
-    // Without the Job, a backup that counts as running would keep members from being restarted.
+    // Corrects the status. A backup that has no Job but counts as running would keep members from being restarted.
     const refused = refusedStatus({ backup, now: context.wall() }, status, thrown.message);
     await reportStatus(context, { ...backup, status }, refused);
     return { afterMs: action.isRemoval ? AGAIN_MS : null };
@@ -114,7 +114,10 @@ function needsNoMembers({ metadata, status }: QuorateBackup): boolean {
   return metadata.deletionTimestamp !== undefined || phase === "Complete" || phase === "Failed";
 }
 
-/** From the running pods, since the spec may have changed; null if no member has a pod. */
+/**
+ * Returns the client scheme of each member, or null if no member has a pod. The schemes come from the pods, since the spec may
+ * have changed after they started.
+ */
 export async function readAccess(kube: KubeApi, cluster: ObjectRef): Promise<MemberAccess | null> {
   const labelSelector = `${CLUSTER_LABEL}=${cluster.name}`;
   const { items } = await kube.list<Pod>(POD, { namespace: cluster.namespace, labelSelector });
@@ -189,12 +192,15 @@ async function createJob(
   }
 }
 
-/** A terminating namespace accepts no new objects, not even Jobs, and would wait for this backup for ever. */
+/** Whether the error comes from a terminating namespace. It accepts no new Jobs, so it would wait for this backup forever. */
 function isNamespaceTerminating({ code, message }: KubeError): boolean {
   return code === "forbidden" && /being terminated/.test(message);
 }
 
-/** Creates a ConfigMap as a dry run to find out whether the namespace is terminating, also without the right to read it. */
+/**
+ * Removes the finalizer if the namespace is terminating. A dry run of creating a ConfigMap shows that, even without the right to
+ * read the namespace.
+ */
 async function releaseIfTerminating(kube: KubeApi, backup: QuorateBackup): Promise<void> {
   const { namespace = "" } = backup.metadata;
   const metadata = { name: jobNameOf(backup.metadata.name, "delete"), namespace };

@@ -1,4 +1,7 @@
-/** Writes the record annotation of a QuorateBackup. If the backup is a copy of another one, it ends without taking a snapshot. */
+/**
+ * Writes the record annotation of a QuorateBackup (see `record.ts`). A backup that is a copy of another one ends without taking a
+ * snapshot.
+ */
 import { timeText } from "../../src/base/time-text.ts";
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
 import { canonicalJson } from "../base/json.ts";
@@ -8,7 +11,7 @@ import { type BackupContext, refOf } from "./context.ts";
 import { statusOf } from "./observed-backup.ts";
 import { type BackupRecord, RECORD_ANNOTATION, currentRecord, isCopy } from "./record.ts";
 
-/** Resolves to the backup as it is afterwards. A copy has ended then, so that it takes no snapshot. */
+/** Updates the record, and resolves with the updated backup. A copy is marked as ended here, so that it takes no snapshot. */
 export async function reconcileRecord(
   context: BackupContext,
   found: QuorateBackup,

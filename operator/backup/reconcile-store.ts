@@ -95,7 +95,10 @@ async function checkStore(
   }
 }
 
-/** Credentials may be limited to a folder. "" is the whole bucket. Rejects with the store's error if none can be read. */
+/**
+ * Returns a folder that the credentials can read, since they may be limited to one. "" stands for the whole bucket. Rejects with
+ * the store's error if no folder can be read.
+ */
 async function readableFolder(
   ask: (prefix: string) => Promise<void>,
   foldersInUse: () => Promise<readonly string[]>,
@@ -148,7 +151,10 @@ function describe(
   }
 }
 
-/** Ready, since the operator will never know more, and tools that wait for the store would wait for ever. */
+/**
+ * The result for credentials that the operator cannot check. The store counts as ready, because the operator will never know
+ * more, and tools that wait for the store would wait forever.
+ */
 function unseen(message: string): StoreCheck {
   return { status: "True", reason: "CredentialsNotSeen", message };
 }

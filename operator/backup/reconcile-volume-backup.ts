@@ -34,7 +34,7 @@ export async function reconcileVolumeBackup(
     await act(context.kube, action);
   } catch (thrown) {
     if (!isRefusal(thrown) || status === null) throw thrown;
-    // A backup that counts as running would keep members from being restarted.
+    // Marks the backup as failed. While it counts as running, it keeps members from being restarted.
     const current = { ...backup, status };
     const message = `Kubernetes rejects the VolumeSnapshot: ${thrown.message}`;
     const refused = failed({ backup: current, now: context.wall() }, "Refused", message);
@@ -70,7 +70,7 @@ async function observe(
   };
 }
 
-/** A member with every write that was acknowledged before this call, or why there is none. */
+/** Returns a member that has every write that was acknowledged before this call, or a text that says why there is none. */
 async function findSource(
   { kube, admins }: MemberBackupContext,
   { spec }: QuorateBackup,
@@ -93,8 +93,8 @@ async function findSource(
 }
 
 /**
- * All members that answer a linearizable read. Such a member has applied every earlier write, and applies only what its own log
- * has on disk.
+ * Returns all members that answer a linearizable read. Such a member has applied every earlier write. These writes are also on
+ * its volume, because a member applies only entries that its own log has on disk.
  */
 async function readMembers(admin: Admin): Promise<readonly Candidate[]> {
   const members = await admin.members();
@@ -122,7 +122,7 @@ async function act(kube: KubeApi, action: VolumeAction): Promise<void> {
       try {
         await kube.create(VOLUME_SNAPSHOT, action.snapshot);
       } catch (thrown) {
-        // The next reconcile looks at whose it is.
+        // If the VolumeSnapshot exists already, the next reconcile checks whether it belongs to this backup.
         if (!(thrown instanceof KubeError) || thrown.code !== "alreadyExists") throw thrown;
       }
       return;

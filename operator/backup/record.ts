@@ -11,13 +11,16 @@ import { VELERO_LABEL } from "../cluster/model/names.ts";
 /** Annotation of a QuorateBackup: its record. */
 export const RECORD_ANNOTATION = "quorate.io/record";
 
-/** Operators of other versions read it. */
+/** The content of the annotation. Operators of other versions read it, so its format must stay compatible. */
 export interface BackupRecord {
-  /** The name, and a digest of cluster and destination. With others it is another backup. */
+  /**
+   * The backup's name, and a digest of its cluster, destination, and compression. If they differ, the record is of another
+   * backup.
+   */
   readonly of: string;
-  /** UID of the first object, under which the data are stored. Null if it is not known. */
+  /** UID of the original QuorateBackup, under which the data is stored. Null if it is not known. */
   readonly uid: string | null;
-  /** Absent before the backup has ended. */
+  /** The final status; absent until the backup has ended. */
   readonly result?: QuorateBackupStatus;
 }
 
@@ -38,7 +41,7 @@ function parseRecord(text: string | undefined, backup: QuorateBackup): BackupRec
   };
 }
 
-/** Null before the operator has seen the backup. */
+/** Returns the record in the backup's annotation, or null if the operator has not seen this backup yet. */
 export function recordOn(backup: QuorateBackup): BackupRecord | null {
   return parseRecord(backup.metadata.annotations?.[RECORD_ANNOTATION], backup);
 }
@@ -51,7 +54,10 @@ export function storedUid(backup: QuorateBackup): string {
   return recordOn(backup)?.uid ?? inUri ?? metadata.uid ?? "";
 }
 
-/** Whether another object has made the data. That one may still exist, in another namespace or Kubernetes cluster. */
+/**
+ * Whether the data was stored for another QuorateBackup. That original may still exist, in another namespace or Kubernetes
+ * cluster.
+ */
 export function isCopy(backup: QuorateBackup): boolean {
   return recordOn(backup)?.uid === null || storedUid(backup) !== backup.metadata.uid;
 }

@@ -28,7 +28,7 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
   // Without its volume claim the file is gone too.
   const isClaimGone = spec.destination.pvc !== undefined && facts.claim === null;
   if (isAbandoned || wasNeverBegun || isClaimGone) return release();
-  // The original may still need the file.
+  // A copy of a QuorateBackup leaves the file alone, because the original may still need it.
   if (isCopy(backup)) return release();
   if (job !== null && isRunning(job, facts.now))
     return deleting(facts, "the running backup is being stopped", {
@@ -53,7 +53,7 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
   return deleting(facts, "the stored file is being deleted", action);
 }
 
-/** The backup recorded how its cluster shaped Jobs, since a backup may outlive its cluster. */
+/** Returns the cluster's template for Jobs. A backup may outlive its cluster, so its status has a copy to fall back on. */
 export function templateOf({
   cluster,
   backup,

@@ -18,9 +18,9 @@ export interface ObservedSchedule {
 export type ScheduleAction =
   /** Create the backup for the time `at`, after deleting the unfinished backups in `replace`. */
   | { readonly kind: "create"; readonly at: number; readonly replace: readonly string[] }
-  /** A backup is due but the previous one is still running. At `until` it is too late for this one. */
+  /** A backup is due, but the previous one is still running. After `until`, it is too late to start the new one. */
   | { readonly kind: "blocked"; readonly at: number; readonly until: number }
-  /** Null: the schedule has no next time or is suspended. */
+  /** No backup is due before `until`, which is null if the schedule has no next time or is suspended. */
   | { readonly kind: "wait"; readonly until: number | null };
 
 export interface ScheduleDecision {
@@ -66,7 +66,10 @@ function missedOf(
   return due !== null && due > (lastAt ?? createdAt) ? Math.max(0, passed - 1) : passed;
 }
 
-/** Deterministic, so that a repeated attempt finds the existing backup. At most 253 characters. */
+/**
+ * Returns the name of the backup for the time `at`, with at most 253 characters. The name is deterministic, so that a repeated
+ * attempt finds the existing backup.
+ */
 export function backupNameOf(schedule: string, at: number): string {
   const [date = "", time = ""] = new Date(at).toISOString().split("T");
   const suffix = `${date.replaceAll("-", "")}-${time.slice(0, "02:00:00".length).replaceAll(":", "")}`;

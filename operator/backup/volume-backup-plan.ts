@@ -16,7 +16,7 @@ import {
 } from "./volume-snapshot.ts";
 import { deadlineSecondsOf } from "./deadline.ts";
 
-/** The member whose volume is copied. It had every write acknowledged before it was read. */
+/** The member whose volume is copied. It has every write that was acknowledged before the operator chose it. */
 export interface VolumeSource {
   readonly member: string;
   readonly claimName: string;
@@ -37,14 +37,14 @@ export interface ObservedVolumeBackup {
   readonly snapshot: VolumeSnapshot | null;
   /** The claim that the snapshot is taken from; null if it does not exist, or before there is a snapshot. */
   readonly claim: Claim | null;
-  /** Looked for only while there is no snapshot. A text says why there is none. */
+  /** The member to copy, or a text that says why there is none. It is looked for only while there is no snapshot. */
   readonly source: VolumeSource | string;
 }
 
 export type VolumeAction =
   | { readonly kind: "none" }
   | { readonly kind: "create"; readonly snapshot: VolumeSnapshot }
-  /** The VolumeSnapshot stays when its QuorateBackup is deleted. */
+  /** Removes the VolumeSnapshot's owner, so that it stays when its QuorateBackup is deleted. */
   | { readonly kind: "release"; readonly snapshot: VolumeSnapshot };
 
 export interface VolumeDecision {
@@ -54,9 +54,12 @@ export interface VolumeDecision {
   readonly afterMs: number | null;
 }
 
-/** VolumeSnapshots are not watched, since their kind may be missing. */
+/** The interval of reconciles. VolumeSnapshots are not watched, since their CRD may not be installed. */
 const LOOK_MS = 5_000;
-/** For a copy with an error. The error of a single failed poll stays in the status until the snapshot is ready. */
+/**
+ * How long the storage provider may copy a snapshot whose status has an error. The limit is generous, because the error of a
+ * single failed poll stays in the status until the snapshot is ready.
+ */
 const COPY_SECONDS = 86_400;
 const NONE: VolumeAction = { kind: "none" };
 
@@ -103,7 +106,10 @@ function planStart(facts: ObservedVolumeBackup): VolumeDecision {
   return { status, action: { kind: "create", snapshot }, afterMs: LOOK_MS };
 }
 
-/** The deadline is for the part that needs the member. How long the storage then copies depends on the size alone. */
+/**
+ * Waits for a snapshot that is not ready yet. The backup's deadline applies only until the snapshot is taken, which is the part
+ * that needs the member. The time that the provider then needs to copy it depends only on its size.
+ */
 function planWait(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeDecision {
   const { backup, now } = facts;
   const activeDeadlineSeconds = deadlineSecondsOf(backup.spec);
@@ -138,7 +144,7 @@ function planWait(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): Volume
 function planEnd(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeDecision {
   const { backup, claim, now } = facts;
   const { startedAt = "", member = "" } = backup.status ?? {};
-  // The snapshot names its claim, and a new claim of that name may have been empty.
+  // The snapshot refers to its claim by name. If the claim was replaced meanwhile, the snapshot may be of an empty volume.
   if (Date.parse(claim?.metadata.creationTimestamp ?? "") > Date.parse(startedAt))
     return failed(
       facts,

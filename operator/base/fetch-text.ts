@@ -5,7 +5,10 @@ import type { Duplex } from "node:stream";
 const TIMEOUT_MS = 2_000;
 const BYTES_MAX = 65_536;
 
-/** Rejects unless the whole text arrives with the status 200. `connection`: an open one to the server; absent: a new one. */
+/**
+ * Fetches a text, and rejects unless all of it arrives with the status 200. Uses `connection` if it is given, and otherwise opens
+ * a new one.
+ */
 export function fetchText(url: URL, connection?: Duplex): Promise<string> {
   const options: RequestOptions = {
     timeout: TIMEOUT_MS,

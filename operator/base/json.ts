@@ -26,7 +26,7 @@ export function isSameJson(a: unknown, b: unknown): boolean {
   return Object.keys(other).every((name) => other[name] === undefined || one[name] !== undefined);
 }
 
-/** The object in a text that users can edit, such as an annotation; null if it is anything else. */
+/** Parses a text that users can edit, such as an annotation. Returns null unless it is a JSON object. */
 export function parseObject(text: string | undefined): Readonly<Record<string, unknown>> | null {
   try {
     const parsed: unknown = JSON.parse(text ?? "null");

@@ -36,7 +36,7 @@ const OWNED: readonly Resource[] = [
   JOB,
 ];
 
-/** Reconciles mostly wait for members. */
+/** The number of concurrent reconciles. They spend most of their time waiting for members. */
 const WORKERS = 8;
 
 /** Watched objects only say which cluster to reconcile, so only their metadata is kept. */
@@ -133,10 +133,10 @@ export function describeAction(action: Action): Record<string, unknown> {
     case "issue":
       return { action: action.kind, secret: action.leaf.secret };
     case "resizePod":
-      // Without the containers' variables.
+      // Leaves out the containers' environment variables.
       return { action: action.kind, name: action.name };
     case "savePasswords":
-      // Only how many there are.
+      // Logs only the number of passwords.
       return { action: action.kind, passwords: action.passwords.length };
     case "compact":
     case "defragment":

@@ -35,7 +35,10 @@ export interface ClusterReconciler extends Observer {
 /** Clusters without changes are reconciled too, since members send no events. */
 const IDLE_MS = 30_000;
 
-/** Rejects if a call has failed that is tried again at once; the queue retries with increasing delays. */
+/**
+ * Runs one reconcile. Rejects if a call has failed and its action is not set aside (`model/setbacks.ts`). The queue then retries
+ * with increasing delays.
+ */
 export async function reconcileCluster(
   reconciler: ClusterReconciler,
   ref: ObjectRef,
@@ -69,8 +72,7 @@ export async function reconcileCluster(
   const failure = hasActed
     ? await perform(reconciler, { observed, admin }, setbacks, action)
     : null;
-  // The status comes last: if it cannot be written, the action was done all the same, and it can include what Kubernetes
-  // refused.
+  // The status comes last, so that it can include what Kubernetes has refused, and so that a failed write of it blocks no action.
   await reportStatus(reconciler, observed, planned, setbacks.all);
   if (failure !== null) throw failure.thrown;
   const pauseMs = planned.kind === "wait" ? planned.afterMs : IDLE_MS;
@@ -78,7 +80,10 @@ export async function reconcileCluster(
   return { afterMs, lookout: alarmLookout(admin, observed) };
 }
 
-/** Carries out the parts of the action until one fails. Returns its failure, unless the status reports it from now on. */
+/**
+ * Carries out the parts of the action until one fails. Returns that failure, unless the part is now set aside and reported in the
+ * status.
+ */
 async function perform(
   reconciler: ClusterReconciler,
   { observed, admin }: Observed,

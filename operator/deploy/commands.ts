@@ -67,7 +67,8 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
 
 function readFlags(name: string, table: FlagTable, args: string[]): Values {
   const flags = Object.keys(table);
-  // npm takes flags before `--` for its own settings, and the command would go to another context than the one that was named.
+  // npm treats flags before `--` as its own settings. The command would then silently use another context than the one that was
+  // named.
   const taken = flags.find(
     (flag) => flag !== "registry" && `npm_config_${flag.replace("-", "_")}` in process.env,
   );

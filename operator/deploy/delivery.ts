@@ -48,7 +48,10 @@ export function chooseDelivery(kubectl: Kubectl, registry: string | undefined): 
   };
 }
 
-/** Goes by the name of the cluster in the kubeconfig, which stays when a context is renamed. */
+/**
+ * Returns the command that loads an image into a local cluster, or null. The tool is recognized by the kubeconfig's cluster name,
+ * which stays when a context is renamed.
+ */
 function loadCommand({ context: { cluster, extensions = [] } }: Kubectl): Command | null {
   if (extensions.some(({ extension }) => extension?.provider === "minikube.sigs.k8s.io"))
     return ["minikube", "image", "load", `--profile=${cluster}`];

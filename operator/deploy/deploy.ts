@@ -95,12 +95,12 @@ export async function deploy(options: DeployOptions): Promise<void> {
     await progress.deployment(SHELL, kubectl.namespace);
     greet(kubectl, !hasData, existing.sample?.spec.auth !== undefined);
   } finally {
-    // The operator is upgraded even if the sample is not ready.
+    // The operator has been upgraded even if the sample is not ready, so the members' upgrade is offered in any case.
     offerMemberUpgrades(kubectl, image);
   }
 }
 
-/** Throws if an object that this command would write was made in another way. */
+/** Returns what earlier runs have created. Throws if an object that this command would write was made in another way. */
 function findExisting(
   kubectl: Kubectl,
   objects: readonly KubeObject[],
@@ -130,7 +130,10 @@ function findExisting(
   };
 }
 
-/** The same tag means the same sources, so what works is not built again. */
+/**
+ * Whether the image must be built and the operator installed. The same tag means the same sources, so a working installation is
+ * not built again.
+ */
 function needsInstallation({ operator, sample }: Existing, image: string): boolean {
   if (operator === undefined) return true;
   const running = operator.spec.template.spec.containers[0]?.image;
@@ -149,10 +152,10 @@ function createMissing(kubectl: Kubectl, objects: readonly KubeObject[]): void {
   if (kubectl.find(objects).length === 0) kubectl.send(["create"], objects);
 }
 
-/** Writes only to a cluster that is new: another one may be in use. */
+/** Prints how to use the cluster. It runs the example put and get only on a new cluster, since an existing one may be in use. */
 function greet(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
   const where = [`--context=${kubectl.name}`, `--namespace=${kubectl.namespace}`];
-  // The certificate in the pod belongs to no user; the plugin logs in as root.
+  // With authentication, the shell pod's certificate belongs to no user. The plugin is used instead, since it logs in as root.
   const ctl = (...words: string[]): Command =>
     hasAuth
       ? ["npx", "kubectl-quorate", "ctl", SAMPLE, ...where, "--", ...words]

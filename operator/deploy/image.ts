@@ -9,7 +9,7 @@ import { type Command, Failure, capture, isInstalled, show, withFolder } from ".
 export const BUILDERS = ["docker", "podman", "buildah"] as const;
 export type Builder = (typeof BUILDERS)[number];
 
-/** A host that cannot be taken for an account on Docker Hub, and optionally a path. */
+/** A registry's host, and optionally a path. The host must not be mistakable for the name of an account on Docker Hub. */
 const REGISTRY = /^(localhost|[a-z0-9-]+(\.[a-z0-9-]+)+|[a-z0-9-]+(?=:))(:\d+)?(\/[a-z0-9._-]+)*$/;
 
 export function repositoryIn(registry: string, image = "quorate"): string {
@@ -30,7 +30,7 @@ export function imageIn(repository: string, tag: string): Image {
   return { repository, tag, name: `${repository}:${tag}` };
 }
 
-/** The first builder that works: docker may be installed without a running engine. */
+/** Returns the first builder that works. Being on PATH is not enough, since docker may be installed without a running engine. */
 export function findBuilder(wanted: string | undefined): Builder {
   const candidates = BUILDERS.filter((builder) => wanted === undefined || builder === wanted);
   if (candidates.length === 0)
@@ -57,7 +57,8 @@ export function buildImage(builder: Builder, image: string, flags: readonly stri
       writeFileSync(join(folder, id), text, { mode: 0o600 });
       return `--secret=id=${id},src=${join(folder, id)}`;
     });
-    // docker caches layers and keeps a base image without being asked, but some of its drivers leave the result in their cache.
+    // docker caches layers and keeps the base image by default. But some of its drivers leave the result in their cache without
+    // `--load`.
     const caching = builder === "docker" ? ["--load"] : ["--layers", "--pull=missing"];
     const inputs = [
       ...secrets,
@@ -89,8 +90,9 @@ export function saveImage(builder: Builder, image: string, path: string): void {
 }
 
 /**
- * What npm needs in the build to reach the registry that it reaches here. The CAs are a file of their own: npm passes
- * its settings to scripts as variables, and Linux starts no program with one above 128 KiB.
+ * Returns the settings and CAs with which npm in the build reaches the same registry as npm on this machine. The CAs are a
+ * separate file, because npm passes its settings to scripts as environment variables, and Linux starts no program with a variable
+ * above 128 KiB.
  */
 function npmSecrets(): Record<"npmrc" | "ca", string> {
   const setting = (name: string): string => capture(["npm", "config", "get", name]).trim();

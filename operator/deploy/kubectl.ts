@@ -1,4 +1,6 @@
-/** kubectl, bound to one context: a change of the current context during a build must not redirect the installation. */
+/**
+ * Runs kubectl with a fixed context, so that a change of the current context during a build does not redirect the installation.
+ */
 import type { KubeObject } from "../kube/api.ts";
 import { type Command, Failure, capture, requireProgram } from "./programs.ts";
 
@@ -56,7 +58,7 @@ export class Kubectl {
     return objectsOf(capture(this.command(["get", ...args, ...AS_JSON], namespace)));
   }
 
-  /** Those of the objects that exist, as they are stored. */
+  /** Returns the stored versions of those `objects` that exist. */
   find<T extends KubeObject>(objects: readonly KubeObject[]): T[] {
     return objectsOf(this.send(["get", ...AS_JSON], objects));
   }
@@ -71,7 +73,7 @@ export class Kubectl {
 
 const AS_JSON = ["--ignore-not-found", "--output=json"];
 
-/** kubectl prints nothing, one object, or a list. */
+/** Parses kubectl's output, which is empty, one object, or a list. */
 function objectsOf<T extends KubeObject>(json: string): T[] {
   if (json.trim() === "") return [];
   const found = JSON.parse(json) as T & { readonly items?: T[] };

@@ -1,4 +1,7 @@
-/** The objects that `npm run deploy` creates. Each has a label, and an object without it is never changed or deleted. */
+/**
+ * Builds the objects that `npm run deploy` creates. Each has a label, and objects without that label are never changed or
+ * deleted.
+ */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseAllDocuments } from "yaml";
@@ -42,7 +45,7 @@ function labeled<T extends KubeObject>(object: T): T {
   return { ...object, metadata: { ...object.metadata, labels } };
 }
 
-/** The objects of the install manifest, with its namespace apart: others may use that too. */
+/** Returns the objects of the install manifest. The namespace is returned separately, because other things may use it too. */
 export function operatorObjects(image?: Image): {
   namespace: KubeObject[];
   objects: KubeObject[];
@@ -68,7 +71,9 @@ export function sampleCluster(namespace: string, storage: object): KubeObject {
   });
 }
 
-/** A pod in which `quorate ctl` is connected to the sample. A Deployment, since a pod without an owner would stop a drain. */
+/**
+ * Builds a Deployment in whose pod `quorate ctl` is connected to the sample cluster. A pod without an owner would block drains.
+ */
 export function shellDeployment(namespace: string, image: string): KubeObject {
   const names = clusterNames(SAMPLE);
   const labels = { "app.kubernetes.io/name": SHELL };

@@ -11,7 +11,7 @@ const OUTPUT_BYTES_MAX = 256 * 2 ** 20;
 /** An expected failure. Its message says what to do, and is printed without a stack trace. */
 export class Failure extends Error {}
 
-/** The folder of `--output`. npm runs scripts in the root of the package, and not where the user is. */
+/** Resolves `--output` against the user's directory, since npm runs scripts in the root of the package. */
 export function outputFolder(given: string | undefined): string {
   return resolve(process.env["INIT_CWD"] ?? "", given ?? join(ROOT, "release"));
 }
@@ -27,7 +27,7 @@ export function requireProgram(program: string, advice: string): void {
   if (!isInstalled(program)) throw new Failure(`${program} is not on PATH. ${advice}`);
 }
 
-/** Returns the program's output. */
+/** Runs a program, and returns its output. */
 export function capture([program, ...args]: Command, input = ""): string {
   const options = { cwd: ROOT, input, encoding: "utf8", maxBuffer: OUTPUT_BYTES_MAX } as const;
   const { status, stdout, stderr, error } = spawnSync(program, args, options);
@@ -44,7 +44,7 @@ export function show(command: Command, advice: string): void {
   if (status !== 0) throw new Failure(`${error?.message ?? `${program} failed`}. ${advice}`);
 }
 
-/** The command as a shell needs it. */
+/** Returns the command as a user would type it, quoted for a shell. */
 export function typed(command: Command): string {
   return command
     .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`))
@@ -58,7 +58,7 @@ export function say(line: string): void {
 /** Calls `use` with a folder that only this user can read, and deletes it afterwards. */
 export function withFolder(use: (folder: string) => void): void {
   const folder = mkdtempSync(join(tmpdir(), "quorate-"));
-  // Ctrl-C then ends only the running program, whose failure leads to the deletion.
+  // Ignoring SIGINT makes Ctrl-C end only the child program. Its failure then leads to the deletion of the folder.
   const ignore = (): void => {};
   process.on("SIGINT", ignore);
   try {

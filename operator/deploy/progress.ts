@@ -75,7 +75,7 @@ export class Progress {
   readonly #image: string;
   readonly #advice: string;
 
-  /** `advice`: what to do if a node does not get `image`. */
+  /** `advice` says what to do if a node cannot get `image`. */
   constructor(kubectl: Kubectl, image: string, advice: string) {
     this.#kubectl = kubectl;
     this.#image = image;
@@ -111,7 +111,10 @@ export class Progress {
     );
   }
 
-  /** `stateOf` returns null at the end of the wait. */
+  /**
+   * Waits for an object, and prints each change of its state. `stateOf` describes the state, or returns null once the object is
+   * ready.
+   */
   async #await<T extends KubeObject>(
     object: string,
     namespace: string,
@@ -122,7 +125,7 @@ export class Progress {
       this.#kubectl
         .get<Pod>(["pods", selector], namespace)
         .filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-    // A pod from an earlier run may wait five minutes before it tries to get its image again.
+    // Deletes the pods that an earlier run has left without their image, since they may wait five minutes before the next pull.
     this.#kubectl.send(
       ["delete", "--wait=false"],
       pods().filter((pod) => this.#missingImage(pod) !== null),
@@ -152,7 +155,7 @@ export class Progress {
     return isMissing ? (waiting?.message ?? "") : null;
   }
 
-  /** Throws if the pod's node does not get the image. */
+  /** Returns why the pod has not started, if that is known. Throws if its node cannot get the image. */
   #problemOf(pod: Pod): string[] {
     const { metadata, status } = pod;
     const cause = this.#missingImage(pod);

@@ -7,10 +7,13 @@ import { BUILD_INPUTS, askGit, ownCommit } from "../../src/process/commit.ts";
 import { ROOT } from "./programs.ts";
 
 const DIGITS = 8;
-/** What npm leaves among the sources. */
+/** Files that npm creates among the sources. They are left out of the digest. */
 const INSTALLED = ["**/node_modules", "src/client/dist", "src/client/LICENSE"];
 
-/** The version, the commit if it is known, and a digest, which tells edited sources and other processors apart. */
+/**
+ * Returns a tag of the version, the commit if it is known, and a digest. The digest distinguishes edited sources and other
+ * architectures.
+ */
 export function buildTag(platformFlags: readonly string[] = []): string {
   const hash = createHash("sha256").update([ownCommit(), process.arch, ...platformFlags].join());
   const patterns = BUILD_INPUTS.flatMap((input) => [input, `${input}/**`]);
@@ -23,7 +26,7 @@ export function buildTag(platformFlags: readonly string[] = []): string {
   return [QUORATE_VERSION, ...hashes.map((each) => each.slice(0, DIGITS))].join("-");
 }
 
-/** The bare version belongs to one build: the unchanged commit that has the Git tag vVERSION. */
+/** Returns the tag for a release. Only one build gets the bare version: the unchanged commit that has the Git tag vVERSION. */
 export function releaseTag(): string {
   const tagged = askGit("rev-parse", "--verify", `refs/tags/v${QUORATE_VERSION}^{commit}`).trim();
   return tagged === ownCommit() ? QUORATE_VERSION : buildTag();

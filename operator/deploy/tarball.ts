@@ -41,7 +41,10 @@ export function tarball(options: TarballOptions): void {
   say(`\nWrote ${writeTarball(outputFolder(options.output), architecture, version)}`);
 }
 
-/** Returns its path. Installers find the programs by the name of the top folder, so that is etcd's. */
+/**
+ * Builds the tarball, and returns its path. The top folder is named like etcd's, because installers find the programs by that
+ * name.
+ */
 export function writeTarball(
   output: string,
   architecture: Architecture,
@@ -58,7 +61,7 @@ export function writeTarball(
     const bytes = readFileSync(join(folder, "quorate"));
     const entries: TarEntry[] = [
       { path: top, bytes: new Uint8Array(), mode: EXECUTABLE },
-      // Copies, because tar cannot unpack a link without its target.
+      // These are copies and not links, because tar cannot unpack a link without its target.
       ...["etcd", "etcdctl", "etcdutl"].map((name) => ({
         path: top + name,
         bytes,
@@ -79,7 +82,10 @@ export function writeTarball(
   return file;
 }
 
-/** Compresses a part only once, however often it occurs. That saves most of the time of the build. */
+/**
+ * Compresses the parts into one gzip stream. A part that occurs several times is compressed only once, which saves most of the
+ * build's time.
+ */
 function gzip(parts: readonly Uint8Array[]): Buffer {
   const unfinished = { finishFlush: constants.Z_FULL_FLUSH };
   const deflated = new Map(

@@ -23,7 +23,7 @@ export interface ObjectMeta {
   annotations?: Record<string, string>;
   finalizers?: string[];
   ownerReferences?: OwnerReference[];
-  /** Only in a list that asks for them. */
+  /** Present only in a list that sets `ListOptions.managedFields`. */
   managedFields?: { manager?: string; fieldsV1?: Record<string, object> }[];
 }
 
@@ -109,7 +109,7 @@ export interface KubeApi {
 export interface KubeExtras {
   /** Reads `spec.replicas` of the `scale` subresource. */
   readScale(resource: Resource, ref: ObjectRef): Promise<number>;
-  /** Sets it, as `kubectl scale` does. */
+  /** Sets `spec.replicas` of the `scale` subresource, as `kubectl scale` does. */
   scale(resource: Resource, ref: ObjectRef, replicas: number): Promise<void>;
   /** The bytes of a container's log. With `follow`, until the signal is aborted or the container ends. */
   logs(ref: ObjectRef, options: LogOptions, signal: AbortSignal): AsyncIterable<Uint8Array>;
@@ -154,7 +154,7 @@ export type KubeErrorCode =
   | "unavailable"
   | "internal";
 
-/** The message is the API server's own. */
+/** A failed call to the API server. The message is the API server's own. */
 export class KubeError extends Error {
   override readonly name = "KubeError";
   readonly code: KubeErrorCode;
@@ -182,7 +182,7 @@ export class KubeError extends Error {
   }
 }
 
-/** Whether the API server has rejected the request itself, so that the same one would be rejected again. */
+/** Whether the API server has rejected the request itself, so that repeating it would not help. */
 export function isRefusal(thrown: unknown): thrown is KubeError {
   return thrown instanceof KubeError && (thrown.code === "forbidden" || thrown.code === "invalid");
 }

@@ -26,7 +26,9 @@ import { watchEvents, withoutManagedFields } from "./watch-stream.ts";
 
 const TIMEOUT_MS = 30_000;
 const PAGE_ITEMS = 500;
-/** After this time without a byte a watch ends: its connection may be dead. Most API servers send bookmarks each minute. */
+/**
+ * A watch ends after this time without a byte, since its connection may be dead. Most API servers send a bookmark each minute.
+ */
 const SILENCE_MS = 150_000;
 const APPLY = "application/apply-patch+yaml";
 const MERGE = "application/merge-patch+json";
@@ -41,7 +43,7 @@ export interface ClientOptions {
   readonly timeoutMs?: number;
   /** How long a watch may receive nothing; 150 s by default. */
   readonly silenceMs?: number;
-  /** By default that of the operator. */
+  /** Defaults to the operator's field manager. */
   readonly fieldManager?: string;
 }
 

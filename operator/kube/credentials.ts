@@ -1,4 +1,7 @@
-/** Address and credentials of the API server. @kubernetes/client-node reads kubeconfigs and tokens; undici keeps connections. */
+/**
+ * Provides the address and credentials of the API server. @kubernetes/client-node reads kubeconfigs and tokens, and undici keeps
+ * the connections.
+ */
 import type { AgentOptions } from "node:https";
 import { delimiter, dirname } from "node:path";
 import type { ConnectionOptions } from "node:tls";
@@ -32,15 +35,18 @@ export interface Access {
 }
 
 /**
- * Without these options: the service account in a pod, otherwise like kubectl KUBECONFIG or the file in the home directory.
- * `kubeconfig` names another file, `context` a context other than the current one.
+ * Where the credentials come from. `kubeconfig` names a file, and `context` a context other than the current one. By default, a
+ * pod uses its service account. Elsewhere, as in kubectl, KUBECONFIG or the file in the home directory is used.
  */
 export interface CredentialSource {
   readonly kubeconfig?: string;
   readonly context?: string;
 }
 
-/** @kubernetes/client-node would open a connection for each request. This class records its TLS options and opens none. */
+/**
+ * Records the TLS options of a kubeconfig without opening connections. @kubernetes/client-node would open a new one for each
+ * request.
+ */
 class RecordingConfig extends KubeConfig {
   recorded: DispatcherOptions | null = null;
 
@@ -49,14 +55,14 @@ class RecordingConfig extends KubeConfig {
     try {
       this.loadFromString(text);
     } catch (thrown) {
-      // After its first line, the parser's message quotes the file, which has keys and tokens.
+      // Only the first line of the parser's message is kept. The rest quotes the file, which has keys and tokens.
       const [reason] = QuorateError.from(thrown).message.split("\n");
       throw new QuorateError("configuration", `${file}: ${reason}`);
     }
     this.makePathsAbsolute(dirname(file));
   }
 
-  /** The library would read all but the first file of KUBECONFIG with its own class. */
+  /** Reads every file of KUBECONFIG with this class. The library would use its own class for all files but the first. */
   override loadFromDefault(): void {
     const [first, ...others] = (process.env["KUBECONFIG"] ?? "").split(delimiter).filter(Boolean);
     if (first === undefined) return super.loadFromDefault();
@@ -140,7 +146,7 @@ export class Credentials {
   #dispatcherFor(options: DispatcherOptions): Dispatcher {
     const tlsOptions = JSON.stringify(options);
     if (this.#dispatcher !== null && tlsOptions === this.#tlsOptions) return this.#dispatcher;
-    // Running requests end on the old one.
+    // Requests in progress still finish on the old dispatcher.
     void this.#dispatcher?.close();
     this.#dispatcher = build(options);
     this.#tlsOptions = tlsOptions;
@@ -180,7 +186,7 @@ function inCluster(): boolean {
 
 function build(options: DispatcherOptions): Dispatcher {
   const limits = {
-    // Each call has its own deadline, and a watch may be silent for long.
+    // 0 turns these timeouts off. Each call has its own deadline, and a watch may be silent for a long time.
     bodyTimeout: 0,
     headersTimeout: 0,
     keepAliveTimeout: IDLE_MS_MAX,

@@ -1,7 +1,7 @@
 /**
- * Leader election with a Lease: only its holder reconciles. A lease has expired when this process has seen no change for its
- * duration; the times written into it do not count, since clocks differ. A stalled process may go on working for a moment after
- * it lost the lease, so every action of the operator has to be safe even if two operators perform it.
+ * Elects a leader with a Lease: only its holder reconciles. A lease has expired when this process has seen no change for its
+ * duration. The times written into the lease are ignored, since clocks differ. A stalled process may keep working for a moment
+ * after it has lost the lease, so every action of the operator has to be safe even if two operators perform it.
  */
 import type { Logger, Random } from "../../src/base/ports.ts";
 import { LEASE, apiVersion } from "./resources.ts";
@@ -29,11 +29,14 @@ export interface ElectorOptions {
   readonly times: LeaseTimes;
   /** Called once, when this process becomes the leader. */
   readonly onLeading: () => void;
-  /** Called at most once, after `onLeading`, but not after `stop`. Another process may lead: work must end at once. */
+  /**
+   * Called at most once, after `onLeading`, but not after `stop`. Another process may be leading by then, so work must end at
+   * once.
+   */
   readonly onLost: (reason: string) => void;
 }
 
-/** Time for releasing the lease during shutdown. Later it expires by itself. */
+/** How long a shutdown tries to release the lease. If that fails, the lease expires by itself. */
 const RELEASE_MS_MAX = 3_000;
 
 export type Lease = KubeObject & {
@@ -68,7 +71,7 @@ export class Elector {
     return this.#isLeader;
   }
 
-  /** The holder when the lease was last read; null before. */
+  /** The holder when the lease was last read; null before the first read. */
   get holder(): string | null {
     return this.#holder;
   }
@@ -122,7 +125,7 @@ export class Elector {
     }
   }
 
-  /** Whether this process holds the lease now; false also after the timeout. */
+  /** Tries to acquire or renew the lease. Resolves with false if that fails or takes longer than `milliseconds`. */
   async #attempt(milliseconds: number): Promise<boolean> {
     const { time, logger } = this.#options;
     const late = new AbortController();
@@ -175,7 +178,7 @@ export class Elector {
     this.#holder = spec?.holderIdentity ?? "";
   }
 
-  /** A lease without a holder was released. */
+  /** Whether another process may take the lease. A lease without a holder was released, and can be taken at once. */
   #isExpired(holder: string): boolean {
     const { time, times } = this.#options;
     return holder === "" || (this.#seen !== null && time.now() - this.#seen.at >= times.leaseMs);

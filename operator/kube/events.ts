@@ -28,7 +28,7 @@ const NOTE_BYTES_MAX = 1024;
 const SERIES_MS = 6 * 60_000;
 /** Interval at which a growing count is written. */
 const HEARTBEAT_MS = 30_000;
-/** Events with one reason that an object may record at once; one more is allowed after each `TOKEN_MS`. */
+/** How many events with the same reason an object may record at once. One more is allowed after each `TOKEN_MS`. */
 const BURST = 25;
 const TOKEN_MS = 60_000;
 const SERIES_MAX = 2_000;

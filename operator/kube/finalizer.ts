@@ -3,8 +3,8 @@ import { type KubeApi, KubeError, type KubeObject, type Resource } from "./api.t
 import { NAMESPACE } from "./resources.ts";
 
 /**
- * "unknown": the operator may not read the namespace. Its Role in the namespace is enough, since a request for a namespace by its
- * name counts as one within it.
+ * Returns the state of a namespace, or "unknown" if the operator may not read it. A Role in that namespace is enough to read it,
+ * because a request for a namespace by name counts as a request within it.
  */
 export async function stateOfNamespace(
   kube: KubeApi,

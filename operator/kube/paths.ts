@@ -11,14 +11,17 @@ export function groupPath(resource: Resource): string {
     : `/apis/${resource.group}/${resource.version}`;
 }
 
-/** `namespace`: null for all namespaces, and for cluster-scoped kinds. */
+/** Returns the path of a collection. `namespace` is null for all namespaces, and for cluster-scoped kinds. */
 export function collectionPath(resource: Resource, namespace: string | null): string {
   const scope =
     resource.namespaced && namespace !== null ? `/namespaces/${segment(namespace)}` : "";
   return `${groupPath(resource)}${scope}/${resource.plural}`;
 }
 
-/** Throws without a namespace for a namespaced kind: the path would name another object or a whole collection. */
+/**
+ * Returns the path of an object. Throws if a namespaced object has no namespace, since the path would then name another object or
+ * a whole collection.
+ */
 export function objectPath(resource: Resource, ref: ObjectRef, subresource?: string): string {
   if (resource.namespaced && ref.namespace === null) {
     throw new KubeError("invalid", `${resource.kind} ${ref.name} has no namespace`);
@@ -27,7 +30,7 @@ export function objectPath(resource: Resource, ref: ObjectRef, subresource?: str
   return `${collectionPath(resource, ref.namespace)}/${segment(ref.name)}${below}`;
 }
 
-/** With the leading question mark; empty without parameters. */
+/** Returns the query string with its leading question mark, or "" if there are no parameters. */
 export function queryText(query: Query): string {
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(query)) {

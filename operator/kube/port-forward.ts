@@ -33,8 +33,8 @@ export async function openPort(access: Access, path: string, userAgent: string):
 }
 
 /**
- * Buffers without a limit: a WebSocket cannot be paused. The gRPC connections that it is for have their own flow control, so
- * little is ever on the way.
+ * The stream of one forwarded connection. It buffers without a limit, because a WebSocket cannot be paused. Little data is ever
+ * in flight, since the gRPC connections that use it have their own flow control.
  */
 class PodConnection extends Duplex {
   readonly #socket: WebSocket;

@@ -1,14 +1,14 @@
 /**
  * The queue of keys to reconcile. A key is queued at most once, and no two workers reconcile it at the same time. A key that is
- * added while it is reconciled is reconciled again. Failures are retried with a growing delay, and a key that is
- * reconciled again and again gets pauses.
+ * added while it is being reconciled is reconciled again afterward. Failures are retried with a growing delay, and a key that is
+ * reconciled too often is slowed down.
  */
 import type { Random } from "../../src/base/ports.ts";
 import type { Time } from "../../src/process/time.ts";
 import { KubeError } from "./api.ts";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 
-/** When to reconcile a key again: after `afterMs` milliseconds; null: only after the next `add`. */
+/** Says when to reconcile a key again: after `afterMs` milliseconds or, if that is null, only after the next `add`. */
 export interface ReconcileResult {
   readonly afterMs: number | null;
   /** A check that can start the next reconcile earlier. */
@@ -18,7 +18,7 @@ export interface ReconcileResult {
 /** A check between reconciles that is cheaper than a reconcile. It occupies no worker. */
 export interface EarlyCheck {
   readonly everyMs: number;
-  /** True: reconcile now. A check that rejects is repeated. */
+  /** Resolves with true if the key should be reconciled now. A check that rejects is repeated. */
   readonly isDue: () => Promise<boolean>;
 }
 
@@ -45,7 +45,10 @@ export interface QueueObserver {
 
 const BACKOFF: Backoff = { firstMs: 100, longestMs: 60_000 };
 const RATE = { burst: 100, perSecond: 20 };
-/** The same for one key. Its reconciles may start each other without end, such as when another controller undoes each change. */
+/**
+ * The token bucket of each single key. Its reconciles may trigger each other without end, as when another controller undoes each
+ * change.
+ */
 const KEY_RATE = { burst: 100, everyMs: 500 };
 
 interface Item {
@@ -246,7 +249,7 @@ export class WorkQueue {
     return Math.max(own, asked);
   }
 
-  /** Returns 0, or the time until the key has a token. */
+  /** Takes a token from the key's bucket and returns 0, or returns the milliseconds until the bucket has one. */
   #takeKeyToken(key: string): number {
     const now = this.#options.time.now();
     for (const [other, at] of this.#refilledAt) {

@@ -73,7 +73,8 @@ export function rootSchema({ doc, rules, spec, status }: ResourceSchema): Schema
       kind: { type: "string" },
       metadata: { type: "object" },
       spec: schemaOf(spec),
-      // Tools that follow kstatus take an object without a status for finished, and one with an older generation for unfinished.
+      // The default makes a new object look unfinished to tools that follow kstatus. They would treat an object without a status
+      // as finished.
       status: { ...schemaOf(status), default: { observedGeneration: 0 } },
     },
   };

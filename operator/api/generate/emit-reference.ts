@@ -159,7 +159,7 @@ function clusterConditions(): string[] {
   ];
 }
 
-/** Sorted by name. Equal rows are merged, with all their conditions. */
+/** Sorts the rows by reason, and merges rows that differ only in their conditions. */
 function merged(rows: readonly ReasonRow[]): ReasonRow[] {
   const byText = new Map<string, ReasonRow>();
   for (const row of rows) {
@@ -280,7 +280,7 @@ function range(minimum: number | undefined, maximum: number | undefined): string
   return "integer";
 }
 
-/** Objects show the defaults of their fields instead. */
+/** Returns the cell for a field's default. The cell of an object is empty, because its fields show their own defaults. */
 function defaultOf({ kind, required, value, implied }: Node): string {
   if (required === true) return "required";
   // The description says how the operator chooses such a value.

@@ -3,7 +3,7 @@ import type { Node, ObjectNode, ResourceSchema } from "../schema/node.ts";
 
 const COMMENT_COLUMNS = 110;
 
-/** The status is built field by field, so its optional fields may also be `undefined`. */
+/** The variants of a type. The status is built field by field, so in that view optional fields may also be `undefined`. */
 type View = "written" | "defaulted" | "status";
 
 export function emitTypes(resources: readonly ResourceSchema[]): string {

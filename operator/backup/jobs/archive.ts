@@ -1,6 +1,6 @@
 /**
- * Builds the objects of a cluster's archive: the Deployment that stores every change, and the Job that verifies the archive by
- * restoring it.
+ * Builds the objects of a cluster's archive: the Deployment that stores every change, and the Job of a proof. A proof verifies
+ * the archive by restoring it.
  */
 import type { DefaultedArchiveSpec, JobTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { durationMs } from "../../../src/process/duration.ts";
@@ -30,16 +30,16 @@ import {
 } from "./job.ts";
 import { attachStorage } from "./storage.ts";
 
-/** Serves metrics, the state of the archive, and whether its process works. */
+/** The port on which the archiver serves its metrics, the state of the archive, and its liveness check. */
 export const ARCHIVE_PORT = 8080;
 const PORT_NAME = "metrics";
-/** On the pod: digest of the Secrets that it reads only when it starts. */
+/** Annotation of the pod: a digest of the Secrets that the pod reads only when it starts. A change restarts the pod. */
 const SECRETS_ANNOTATION = "quorate.io/secrets";
 const KEYS_DIR = "/etc/quorate/encryption";
 const KEYS_FILE = "encryption-keys";
 const WORK_DIR = "/var/lib/quorate";
 const WORK_VOLUME = "work";
-/** The downloaded snapshot, and two and a half times its size to restore it. */
+/** The disk space for a proof, as a multiple of the database's size: 1 for the downloaded snapshot, and 2.5 to restore it. */
 const PROOF_COPIES = 3.5;
 const PROOF_SPARE_BYTES = 512 * 2 ** 20;
 const HOUR_SECONDS = 3_600;
@@ -55,16 +55,16 @@ export interface ArchiveInput {
   readonly image: TransferImage;
   readonly template: JobTemplateSpec;
   readonly assignsIds: boolean;
-  /** Changes with the Secrets that the pod reads only when it starts. */
+  /** A digest that changes with the Secrets that the pod reads only when it starts. */
   readonly secrets: string;
 }
 
-/** Where an archive is, as flags. Each cluster has a folder of its own in `path`. */
+/** Returns the flags that locate an archive. Each cluster has its own folder in `path`. */
 function placeArguments(path: string, cluster: string): string[] {
   return [`--path=${path}`, `--cluster=${cluster}`];
 }
 
-/** What a Job needs to read the archive up to a moment, beside its store. */
+/** Returns what a Job needs, in addition to the store, to read an archive up to a given time or revision. */
 export function attachMoment({ archive }: ArchivedState): readonly Attached[] {
   const { path, cluster, clusterId, keys, at } = archive;
   const flags = { "cluster-id": clusterId, "to-time": at?.time, "to-revision": at?.revision };
@@ -74,7 +74,7 @@ export function attachMoment({ archive }: ArchivedState): readonly Attached[] {
   return attachArchive(path, cluster, keys, moment);
 }
 
-/** What it takes to read an archive, beside its store. */
+/** Returns what a Job needs, in addition to the store, to read an archive. */
 export function attachArchive(
   path: string,
   cluster: string,
@@ -90,7 +90,10 @@ function attachKeys(secretName: string | null): Attached {
   return attachSecret("encryption-keys", secretName, KEYS_DIR, flag);
 }
 
-/** A cluster's archive lies below its namespace unless the spec says otherwise: others may have a cluster of the same name. */
+/**
+ * Returns the folder for archives in the store. It defaults to the namespace, because other namespaces may have a cluster of the
+ * same name.
+ */
 export function archivePath(path: string | undefined, namespace: string): string {
   const parts = (path ?? namespace).split("/").filter((part) => part !== "");
   return parts.join("/");
@@ -118,7 +121,7 @@ function seconds(text: string): string {
   return `${durationMs(text) / 1000}s`;
 }
 
-/** `replicas`: 0 while there is nothing to archive. */
+/** Builds the archiver's Deployment. `replicas` is 0 while there is nothing to archive. */
 export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObject {
   const { cluster, spec, template } = input;
   const { name } = cluster.metadata;
@@ -158,7 +161,7 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
   const annotations = { [SECRETS_ANNOTATION]: input.secrets };
   return owned(cluster, DEPLOYMENT, {
     replicas,
-    // Two pods would do no harm, but a volume may let in only one.
+    // Two pods would do no harm, but a volume may admit only one.
     strategy: { type: "Recreate" },
     revisionHistoryLimit: 2,
     selector: { matchLabels: archiveSelector(name) },
@@ -186,7 +189,8 @@ export function buildArchiveMonitor(
 }
 
 /**
- * These objects lack the label by which the controller of the cluster finds its own, and deletes those that it does not know.
+ * Builds an object of the archive that the cluster owns. The object does not get the cluster label, because the cluster
+ * controller deletes unknown objects with that label.
  */
 function owned(
   cluster: QuorateCluster,
@@ -213,8 +217,8 @@ function owned(
 }
 
 /**
- * The Job restores the newest state, and compares it with the members' data. It works on the node's own disk, unless the
- * template has a volume for that.
+ * Builds the Job of a proof, which restores the newest state and compares it with the members' data. The Job works on the node's
+ * own disk, unless the template has a volume for that.
  */
 export function buildProof(input: ArchiveInput): Job {
   const { cluster, image, template, assignsIds } = input;
@@ -239,7 +243,7 @@ export function buildProof(input: ArchiveInput): Job {
     template,
     assignsIds,
     labels: { [ARCHIVE_LABEL]: name },
-    // Like a member, it holds an index of all keys in memory.
+    // No limit, because the Job holds an index of all keys in memory, like a member.
     memoryLimit: null,
     ...(isOnNode && !limitsDisk(template) ? { diskBytes } : {}),
     deadlineSeconds: PROOF_DEADLINE_SECONDS,
@@ -250,7 +254,10 @@ export function buildProof(input: ArchiveInput): Job {
   });
 }
 
-/** Kubernetes rejects a request above the limit. Without one it requests as much as the limit. */
+/**
+ * Whether the template limits the container's ephemeral storage. The Job then sets no request: Kubernetes would reject one above
+ * the limit, and requests as much as the limit by default.
+ */
 function limitsDisk({ spec }: JobTemplateSpec): boolean {
   const containers = (spec?.["containers"] ?? []) as readonly {
     readonly name?: string;

@@ -21,7 +21,7 @@ export interface Attached {
   readonly env: readonly Variable[];
   /** ServiceAccount of the pod; null: the default one, without a token. */
   readonly serviceAccountName: string | null;
-  /** Of the pod. */
+  /** Labels for the pod. */
   readonly labels: Readonly<Record<string, string>>;
 }
 
@@ -34,7 +34,7 @@ export const NOTHING: Attached = {
   labels: {},
 };
 
-/** Mounts a Secret. `arg`: the flag with the path of its file. */
+/** Mounts a Secret. `arg` is the flag that tells the transfer where the mounted file is. */
 export function attachSecret(
   name: string,
   secretName: string,

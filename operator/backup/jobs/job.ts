@@ -31,7 +31,7 @@ const RETRIES = 3;
 const GRACE_SECONDS = 30;
 /** Transfers stream, so the size of the backup does not matter. */
 export const MEMORY_LIMIT = "1Gi";
-/** How long a finished Job is kept. By then its result is in a status; otherwise the Job is created again. */
+/** How long a finished Job is kept. By then its result is normally in a status. If it is not, the Job is created again. */
 const KEPT_SECONDS = 86_400;
 /** Deadline of the Job that deletes a stored file. */
 const DELETE_DEADLINE_SECONDS = 600;
@@ -57,9 +57,12 @@ export interface SourceCluster extends ClusterKey {
   /** Whether members accept the operator's client certificate as root; otherwise they may require the password. */
   readonly certificateIsRoot: boolean;
   readonly members: readonly SourceMember[];
-  /** Of the database; absent if it is not known. */
+  /** The size of the database; absent if it is not known. */
   readonly sizeBytes?: number;
-  /** Names of which each member's certificate has one; empty: the names in its URL. */
+  /**
+   * Each member's certificate has one of these names. If the list is empty, the certificate has the host name of the member's
+   * URL.
+   */
   readonly serverNames: readonly string[];
   /** Version of the members; null if unknown. */
   readonly version: string | null;
@@ -77,7 +80,7 @@ export interface Connection {
   readonly attached: readonly Attached[];
 }
 
-/** How a transfer reaches the members as root. */
+/** Returns the flags and credentials with which a transfer connects to the members as root. */
 export function connectionTo(cluster: SourceCluster): Connection {
   const has = (wanted: Scheme): boolean => cluster.members.some(({ scheme }) => scheme === wanted);
   const { peerService, operatorTls, operatorAuth } = clusterNames(cluster.name);
@@ -122,7 +125,7 @@ export function buildBackupJob(input: BackupJobInput): Job {
   });
 }
 
-/** The Job deletes the stored file of a backup. */
+/** Builds the Job that deletes the stored file of a backup. */
 export function buildDeleteJob(input: Omit<BackupJobInput, "cluster">): Job {
   const { backup, spec, place } = input;
   return buildJob({
@@ -165,7 +168,7 @@ function identityArguments(backup: BackupIdentity, spec: DefaultedBackupSpec): s
   ];
 }
 
-/** Folder of all backups of a destination; null: the root. */
+/** Returns the folder for all backups of a destination, or null for the root of the bucket or claim. */
 export function pathOf({ destination }: Pick<DefaultedBackupSpec, "destination">): string | null {
   const path = destination.pvc === undefined ? destination.path : destination.pvc.subPath;
   return path === undefined || path === "" ? null : path;
@@ -182,7 +185,7 @@ function ownerOf({ name, uid }: BackupIdentity): OwnerReference {
   };
 }
 
-/** The Secret is optional, because it only exists if `spec.auth` is set. */
+/** Mounts root's passwords. The Secret is optional, because it exists only if `spec.auth` is set. */
 function attachPasswords(secretName: string): Attached {
   const arg = `--root-passwords=${AUTH_DIR}/${PASSWORDS_KEY}`;
   const attached = attachSecret("operator-auth", secretName, AUTH_DIR, arg);
@@ -196,7 +199,7 @@ export interface JobInput {
   readonly name: string;
   readonly owner: OwnerReference;
   readonly deadlineSeconds: number;
-  /** `archive` for its own commands; `transfer` unless given. */
+  /** The subcommand of `quorate-operator`. Defaults to `transfer`. */
   readonly program?: "transfer" | "archive";
   /** Arguments after the program. */
   readonly args: readonly string[];
@@ -204,7 +207,7 @@ export interface JobInput {
   readonly labels: Readonly<Record<string, string>>;
   /** Null: no limit. */
   readonly memoryLimit: string | null;
-  /** What it needs of the node's own disk; absent: nothing worth mentioning. */
+  /** The space that the Job needs on the node's own disk; absent if it is negligible. */
   readonly diskBytes?: number;
   /** How long the finished Job is kept; a day by default. */
   readonly keptSeconds?: number;
@@ -213,14 +216,14 @@ export interface JobInput {
   readonly assignsIds: boolean;
 }
 
-/** What a cluster's template cannot change of the container. */
+/** The fields of the transfer container that a cluster's template cannot change. */
 export const TRANSFER: OwnContainer = {
   name: TRANSFER_CONTAINER,
   fields: ["name", "command", "args", "terminationMessagePath", "terminationMessagePolicy"],
   volumes: [],
 };
 
-/** Labels of a pod that transfers. They must not match the selectors of a cluster's Services and disruption budgets. */
+/** Returns the labels of a transfer's pod. They must not match the selectors of a cluster's Services and disruption budgets. */
 export function transferLabels(
   labels: Readonly<Record<string, string>>,
   attached: readonly Attached[],
@@ -240,7 +243,8 @@ export function buildJob(input: JobInput): Job {
     { ...input.labels, "velero.io/exclude-from-backup": "true" },
     input.attached,
   );
-  // A node that shuts down is not a failure of the transfer. One that runs out of disk space may be.
+  // A disruption, such as a node's shutdown, does not count as a failed attempt. It does count for a Job that uses the node's
+  // disk, since that Job may have caused its own eviction.
   const disruptions =
     input.diskBytes === undefined
       ? [{ action: "Ignore", onPodConditions: [{ type: "DisruptionTarget", status: "True" }] }]
@@ -281,8 +285,8 @@ export function buildJob(input: JobInput): Job {
 }
 
 /**
- * The scheduler does not look where a volume is attached, so the pods that use it ask for each other's node. The first one may
- * run anywhere, since it matches its own term.
+ * Keeps all pods that use the same ReadWriteOnce claim on one node, because the scheduler ignores where a volume is attached. The
+ * first pod may run anywhere, since it matches its own affinity term.
  */
 function affinityOf(attached: readonly Attached[]): { readonly affinity?: object } {
   const [claim] = attached.flatMap(({ labels }) => labels[CLAIM_LABEL] ?? []);
@@ -294,7 +298,7 @@ function affinityOf(attached: readonly Attached[]): { readonly affinity?: object
 
 const RESULT = [`--result=${TERMINATION_FILE}`];
 
-/** `last`: arguments after those of what is attached. */
+/** Builds the pod's spec. The container's arguments are `args`, then those of `input.attached`, then `last`. */
 export function buildPod(
   input: Pick<JobInput, "image" | "attached" | "memoryLimit" | "diskBytes" | "assignsIds">,
   args: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * Builds the Job that serves the files of a backup claim to the other Jobs of a restore, for Jobs that run on nodes which cannot
- * mount the claim. Pure.
+ * Builds the relay: a Job that serves the files of a backup claim to the other Jobs of a restore. Those Jobs need it if they run
+ * on nodes that cannot mount the claim. Pure.
  */
 import type { AppliedObject } from "../../cluster/model/action.ts";
 import type { BackupStorage, JobBase } from "../../cluster/model/backup-port.ts";
@@ -33,7 +33,7 @@ export function buildRelayJob({ place, ...rest }: RelayJobInput): Job {
   });
 }
 
-/** `node`: the only one that can mount the claim now; null if the scheduler may choose. */
+/** Pins the Job to `node`, the only node that can mount the claim now. If `node` is null, the scheduler chooses. */
 export function onNode(job: Job, node: string | null): Job {
   if (node === null) return job;
   const { metadata, spec } = job.spec.template;
@@ -51,14 +51,17 @@ function attachKey(name: string): Attached {
   return attachSecret("relay", name, KEY_DIR, `--relay-key-file=${KEY_DIR}/key`);
 }
 
-/** These have the Job's name, and are deleted with it. Its pod cannot start before the last one exists. */
+/**
+ * Builds the relay's Service, NetworkPolicy, and Secret. They have the Job's name, and are deleted with the Job. The Secret comes
+ * last, because the pod can start as soon as it exists.
+ */
 export function buildRelayObjects(
   job: Job,
   key: Buffer,
   hasNetworkPolicy: boolean,
 ): readonly AppliedObject[] {
   const { name, namespace = "", uid = "" } = job.metadata;
-  // The cluster controller deletes unknown objects with this label.
+  // The cluster label is left out, because the cluster controller deletes unknown objects that have it.
   const { [CLUSTER_LABEL]: _, ...labels } = job.metadata.labels ?? {};
   const ownerReferences = [{ apiVersion: job.apiVersion, kind: job.kind, name, uid }];
   const metadata = { name, namespace, labels, ownerReferences };

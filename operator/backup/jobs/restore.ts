@@ -1,6 +1,7 @@
 /**
- * The Job that restores a snapshot to the volume of ordinal 0. No pod of that ordinal may run meanwhile, since the Job mounts its
- * volume. If it is created again with the same nonce, it continues or reports its result again.
+ * Builds the Job that restores a snapshot to the volume of ordinal 0, and reads its outcome. The pod of that ordinal must not run
+ * meanwhile, since the Job mounts its volume. A Job that is created again with the same nonce continues the work, or repeats the
+ * result.
  */
 import type {
   RunningJob,
@@ -20,13 +21,16 @@ import { type JobOutcome, jobOutcome } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 import type { FailureReason, RestoreResult } from "../../../src/backup/transfer/result.ts";
 
-/** After that, a failed copy of a running cluster is tried again. */
+/** How long a finished Job that copies a running cluster is kept. Once a failed Job is gone, the copy is tried again. */
 const SEED_KEPT_SECONDS = 300;
 
 export interface RestoreJobInput extends RestoreTarget {
   /** The image of the members, because their version reads the restored data. */
   readonly image: TransferImage;
-  /** Null: the volume has the data, as a copy of another member's or from the stage `Build`. */
+  /**
+   * Null if the data is on the volume already: the volume is a copy of another member's, or the stage `Build` has written the
+   * data.
+   */
   readonly origin: SnapshotLocation | null;
   readonly relay?: string | undefined;
   readonly deadlineSeconds: number;
@@ -47,7 +51,7 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
     labels,
     template: input.template,
     assignsIds: input.assignsIds,
-    // Like a member, it opens the new store with an index of all keys in memory.
+    // No limit, because the Job opens the new store with an index of all keys in memory, like a member.
     memoryLimit: null,
     deadlineSeconds: input.deadlineSeconds,
     ...(origin !== null && "followed" in origin ? { keptSeconds: SEED_KEPT_SECONDS } : {}),
@@ -103,8 +107,9 @@ export async function readRestore(
 }
 
 /**
- * Whether a transfer that failed with this reason has certainly left the previous data in place: it reported the failure before
- * it replaced anything. A transfer that was killed or timed out may have replaced them. Run again, it finishes the restore.
+ * Whether a transfer that failed with this reason has certainly left the previous data in place. That is so if the transfer
+ * reported the failure itself, which it does before it replaces anything. A transfer that was killed or timed out may have
+ * replaced the data. Running it again finishes the restore.
  */
 export function leavesDataAlone(reason: string): boolean {
   return HARMLESS.has(reason);

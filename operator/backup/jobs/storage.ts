@@ -1,4 +1,7 @@
-/** What a Job needs to use a store: flags, credentials, certificates. One function for each kind of store. Pure. */
+/**
+ * Builds the flags, credentials, and certificates that a Job needs to use a store, with one function for each kind of store.
+ * Pure.
+ */
 import type {
   AzureStoreSpec,
   DefaultedS3StoreSpec,
@@ -15,7 +18,7 @@ export const CLAIM_ROOT = "/mnt/backups";
 export const CLAIM_VOLUME = "backups";
 const STORE_CA_DIR = "/etc/quorate/store-ca";
 const CREDENTIALS_DIR = "/etc/quorate/store-credentials";
-/** The kubelet replaces tokens in time. */
+/** The lifetime of a projected token. The kubelet replaces the token before it expires. */
 const TOKEN_SECONDS = 3600;
 /** Keys of the Secrets with credentials. */
 export const GCS_KEY = "credentials.json";
@@ -68,7 +71,7 @@ function attachGcsCredentials({
     const flag = `--gcs-key-file=${CREDENTIALS_DIR}/${GCS_KEY}`;
     return attachSecret(name, secret.name, CREDENTIALS_DIR, flag);
   }
-  // Without this, the library takes GKE's server for identities for absent if it needs a moment to answer.
+  // Without this variable, Google's library concludes that GKE's metadata server is absent if the server is slow to answer.
   const onGke = { name: "METADATA_SERVER_DETECTION", value: "assume-present" };
   if (provider === undefined) return { ...NOTHING, env: [onGke] };
   const serviceAccountToken = {
@@ -134,7 +137,7 @@ function attachS3(s3: DefaultedS3StoreSpec, readOnly: boolean): Attached {
   };
 }
 
-/** Only for Jobs that write. */
+/** Returns the flags for storing new objects. Only Jobs that write need them. */
 function objectArguments({ storageClass, encryption, objectLock }: DefaultedS3StoreSpec): string[] {
   const flags = {
     "s3-storage-class": storageClass,
@@ -148,7 +151,7 @@ function objectArguments({ storageClass, encryption, objectLock }: DefaultedS3St
   );
 }
 
-/** Variables with the values of the Secret's keys of the same names. */
+/** Returns environment variables that take their values from the Secret's keys of the same names. */
 function environmentOf(
   secret: LocalReference | undefined,
   required: readonly string[],

@@ -1,6 +1,6 @@
 /**
- * The Job that verifies the source of a restore while the members still serve: the file exists, can be read, and is undamaged. It
- * writes nothing and mounts no member's volume.
+ * Builds the Job that verifies the source of a restore while the members still serve: the file exists, can be read, and is
+ * undamaged. The Job writes nothing and mounts no member's volume.
  */
 import type { CheckProgress, JobBase, SnapshotLocation } from "../../cluster/model/backup-port.ts";
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
@@ -11,14 +11,17 @@ import type { Job } from "../objects.ts";
 import { jobOutcome } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 
-/** Normally the restore operation deletes the Job. This removes one that a delayed operator created after the operation ended. */
+/**
+ * How long the finished Job is kept. Normally the restore operation deletes it. This limit removes a Job that a delayed operator
+ * created after the operation had ended.
+ */
 const KEPT_SECONDS = 600;
 
 export interface CheckJobInput extends JobBase {
   readonly image: TransferImage;
   readonly origin: SnapshotLocation;
   readonly relay?: string | undefined;
-  /** Earlier releases have no `--check-program`. */
+  /** Whether the Job runs this operator's own program. Those of earlier releases have no `--check-program`. */
   readonly isOwnProgram?: boolean;
   readonly deadlineSeconds: number;
 }

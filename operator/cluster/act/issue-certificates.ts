@@ -43,8 +43,8 @@ function newCa({ metadata }: QuorateCluster, now: number): CertificateAuthority 
 }
 
 /**
- * The Secret of a new CA. If an older one was lost, its certificates are still in use: then members trust the new one before it
- * signs, as in a rotation.
+ * Builds the Secret with a new CA. If an older CA was lost, its certificates are still in use. The new CA is then introduced as
+ * in a rotation, so that members trust it before they get certificates from it.
  */
 export function createdCa(observed: ObservedState): AppliedObject {
   const { certificate, key } = newCa(observed.cluster, observed.now);
@@ -81,7 +81,10 @@ export function passwordSecret(
   return keptSecret(observed, clusterNames(observed.cluster.metadata.name).operatorAuth, texts);
 }
 
-/** The Secret of a certificate, which is signed, copied or kept, with its trust bundle. */
+/**
+ * Builds the Secret with a certificate and its trust bundle. The certificate is copied or kept if possible, and otherwise newly
+ * signed.
+ */
 export function certificateSecret(
   observed: ObservedState,
   leaf: ManagedCertificate,
@@ -110,7 +113,10 @@ function sign({ cluster, secrets, now }: ObservedState, leaf: ManagedCertificate
   });
 }
 
-/** The Secret of the CA in the next stage: trust a new one as well, sign with it, trust only the new one. */
+/**
+ * Builds the CA's Secret for the next stage of a rotation. `introduce` trusts a new CA as well, `promote` signs with it, and
+ * `retire` stops trusting the old one.
+ */
 export function rotatedCa(
   observed: ObservedState,
   stage: "introduce" | "promote" | "retire",

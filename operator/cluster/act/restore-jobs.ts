@@ -90,7 +90,10 @@ function deletingJob(nameOf: typeof restoreJobName): Handler<unknown> {
   );
 }
 
-/** The claim with the data of a VolumeSnapshot, and with its size if that is larger: storages make no smaller volume from it. */
+/**
+ * Returns the claim with a VolumeSnapshot as its data source. The claim grows to the snapshot's size if necessary, because
+ * storage providers create no smaller volume from it.
+ */
 function copied(claim: Claim, size: string | number, { name, bytes }: VolumeCopy): Claim {
   const storage = bytes !== null && bytes > quantityOf(size) ? String(bytes) : String(size);
   const { group: apiGroup, kind } = VOLUME_SNAPSHOT;
@@ -106,7 +109,10 @@ function copied(claim: Claim, size: string | number, { name, bytes }: VolumeCopy
   };
 }
 
-/** If the volume cannot be read, only the member's present node is known to mount it. */
+/**
+ * Returns the nodes that can mount the first member's volume. If the PersistentVolume cannot be read, only the member's current
+ * node is known to qualify.
+ */
 async function firstVolumeReach(
   { kube, observed }: Actor,
   node: string,
@@ -156,7 +162,7 @@ function readerOf(
 ): Omit<SnapshotSource, "origin"> {
   const { cluster, defaults } = observed;
   const { image, programImage } = restoreImagesOf(observed, journal, lacksOperatorImage);
-  // Renaming directories needs no program of the members.
+  // The stage `Replace` only renames directories, so it does not need the members' image.
   const main = stage === "Replace" ? programImage : image;
   return {
     image: main,

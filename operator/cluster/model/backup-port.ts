@@ -1,4 +1,4 @@
-/** What the cluster controller needs of backups and restores. `operator/backup` implements it. */
+/** Declares what the cluster controller needs from backups and restores. `operator/backup` implements it. */
 import type { ClusterCondition, WaitReason } from "../../api/conditions.ts";
 import type {
   ArchiveStatus,
@@ -32,10 +32,10 @@ export type BackupStorage = Bucket | ClaimStorage;
 
 export type SnapshotLocation = StoredFile | ArchivedState | RunningSource;
 
-/** A running cluster, which the restored one follows from then on. */
+/** A running cluster to copy the data from. The restored cluster then follows it. */
 export interface RunningSource {
   readonly followed: FollowedCluster;
-  /** Hexadecimal; null: any cluster that answers. */
+  /** The ID that the cluster must have, in hexadecimal. If it is null, any cluster that answers is accepted. */
   readonly clusterId: string | null;
 }
 
@@ -43,13 +43,13 @@ export interface StoredFile {
   readonly place: BackupStorage;
   /** Key in the bucket, or path on the volume. */
   readonly key: string;
-  /** Of the stored file, hexadecimal; null if unknown. */
+  /** The checksum of the stored file, in hexadecimal; null if unknown. */
   readonly sha256: string | null;
   /** Whether the snapshot was taken with authentication on; null if unknown. */
   readonly authEnabled: boolean | null;
 }
 
-/** What a cluster's archive has of one moment. */
+/** The state of a cluster at one moment, as its archive has recorded it. */
 export interface ArchivedState {
   readonly place: BackupStorage;
   readonly archive: {
@@ -57,11 +57,11 @@ export interface ArchivedState {
     readonly path: string;
     /** Name of the archived cluster. */
     readonly cluster: string;
-    /** Hexadecimal; absent: any cluster in that folder. */
+    /** The ID of the archived cluster, in hexadecimal. If it is absent, any cluster in that folder is accepted. */
     readonly clusterId?: string;
     /** The Secret with the encryption keys; null if the archive is not encrypted. */
     readonly keys: string | null;
-    /** Null: the last moment. */
+    /** The moment to restore; null for the latest. */
     readonly at: MomentSpec | null;
   };
 }
@@ -76,9 +76,9 @@ export interface VolumeCopy {
 export type FoundSnapshot =
   | { readonly kind: "found"; readonly origin: SnapshotLocation }
   | { readonly kind: "volume"; readonly copy: VolumeCopy }
-  /** It may still appear. `message` says what is missing. */
+  /** The snapshot may still appear. `message` says what is missing. */
   | { readonly kind: "missing"; readonly reason: WaitReason; readonly message: string }
-  /** It never will appear: the user has to choose another source. */
+  /** The snapshot will never appear, so the user has to choose another source. */
   | { readonly kind: "refused"; readonly reason: WaitReason; readonly message: string };
 
 /** What every Job has. */
@@ -94,14 +94,14 @@ export interface JobBase {
 }
 
 /**
- * A restore in place has two Jobs. `Build` writes the new data beside the old data, and never touches those. `Replace` exchanges
- * them.
+ * A restore in place has two Jobs. `Build` writes the new data beside the old data, which it never touches. `Replace` then
+ * exchanges the two.
  */
 export type RestoreStage = "Build" | "Replace";
 
 /** What the restore Job does. */
 export interface RestoreTarget extends JobBase {
-  /** Absent: both stages. */
+  /** Absent if one Job performs both stages. */
   readonly stage?: RestoreStage | undefined;
   /** Claim of the first member, and where members mount its volume. */
   readonly claimName: string;
@@ -110,7 +110,7 @@ export interface RestoreTarget extends JobBase {
   readonly dataDir: string;
   /** Identifies this restore. Existing data are kept as `<dataDir>.before-<nonce>`. */
   readonly nonce: string;
-  /** Whether the volume may have data. If not, the Job fails when it finds some. */
+  /** Whether the volume may have data already. If this is false, the Job fails when it finds data. */
   readonly inPlace: boolean;
   /** Name and peer URL of the restored member. */
   readonly member: string;
@@ -135,7 +135,7 @@ export interface SnapshotSource {
   /** How `image` and `programImage` are pulled. */
   readonly pull: DefaultedImageSpec;
   readonly programPull: DefaultedImageSpec;
-  /** Name of the relay through which the snapshot is read; absent: none. */
+  /** Name of the relay, a Job that serves a claim's files to other nodes. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
 }
 
@@ -149,20 +149,25 @@ export interface RelayRequest extends JobBase {
 
 export interface RunningJob {
   readonly kind: "running";
-  /** What it waits for, or how the last attempt failed; else empty. */
+  /** What the Job waits for, or how its last attempt failed; otherwise empty. */
   readonly note: string;
-  /** For how long none of its pods has been running on a node that answers; absent while one is. */
+  /** How long the Job has had no running pod on a node that answers. Absent while it has one. */
   readonly idleMs?: number;
-  /** Its pod needs a claim with backups, and no node accepts it, or the claim is attached to another node. */
+  /**
+   * Whether the Job's pod cannot get its backup claim: either no node accepts the pod, or the claim is attached to another node.
+   */
   readonly cannotMountBackups?: boolean;
-  /** Images that its pod cannot pull. All of them if it has no pod, since an admission policy may reject any. */
+  /**
+   * Images that the Job's pod cannot pull. Lists all images if the Job has no pod, since an admission policy may reject any of
+   * them.
+   */
   readonly blockedImages?: readonly string[];
 }
 
 export type RelayProgress =
   | { readonly kind: "absent" }
   | { readonly kind: "ended" }
-  /** Its program rejects the command, as that of an earlier release does. */
+  /** The Job's program rejects the command `relay`, as that of an earlier release does. */
   | { readonly kind: "unsupported" }
   | RunningJob;
 
@@ -175,7 +180,7 @@ export interface RestoreRequest extends RestoreTarget, Omit<SnapshotSource, "ori
 /** The Job that verifies the snapshot before the members stop. It writes nothing. */
 export interface CheckRequest extends JobBase, SnapshotSource {}
 
-/** An attempt has failed, but another container keeps its pod. Without the pod the Job tries again. */
+/** An attempt has failed, but another container keeps the pod running. Once the pod is deleted, the Job tries again. */
 export interface HeldAttempt {
   readonly kind: "held";
   readonly pod: { readonly name: string; readonly uid: string };
@@ -187,18 +192,18 @@ export type CheckProgress =
   | RunningJob
   | HeldAttempt
   | { readonly kind: "failed"; readonly message: string }
-  /** `sizeBytes`: of the uncompressed snapshot; absent if the result is lost. */
+  /** The snapshot is intact. `sizeBytes` is its uncompressed size, and is absent if the Job's result is lost. */
   | { readonly kind: "sound"; readonly sizeBytes?: number };
 
 export type RestoreProgress =
   | { readonly kind: "absent"; readonly source: FoundSnapshot }
   | RunningJob
   | HeldAttempt
-  /** It has succeeded, but its result is lost: it must be deleted and created again. */
+  /** The Job has succeeded, but its result is lost. The Job must be deleted and created again. */
   | { readonly kind: "lost" }
   /**
-   * `harmless`: the old data are certainly untouched. Otherwise they may have been replaced, and a new Job completes that.
-   * `lasting`: the user has to choose another source.
+   * If `harmless`, the old data is certainly untouched. Otherwise it may have been replaced, and a new Job completes the restore.
+   * If `lasting`, a retry cannot help, and the user has to choose another source.
    */
   | {
       readonly kind: "failed";
@@ -216,7 +221,7 @@ export interface RestoredCluster {
   readonly revision: number;
 }
 
-/** Whether the cluster can go back to any moment, and to which. */
+/** Whether a cluster's archive works, and which moments it can restore. */
 export interface ArchiveState {
   readonly condition: ClusterCondition<"ArchiveReady">;
   readonly status: ArchiveStatus;
@@ -224,8 +229,8 @@ export interface ArchiveState {
 
 export interface BackupPort {
   /**
-   * Progress of the check. `origin`: the snapshot's known location, which is not looked up again. `freeBytes`: asks for the
-   * space on the first member's volume.
+   * Returns the progress of the check. If `origin` gives the snapshot's location, it is not looked up again. `freeBytes` asks for
+   * the free space on the first member's volume.
    */
   checked(
     job: ObjectRef,
@@ -243,15 +248,15 @@ export interface BackupPort {
     origin: SnapshotLocation | null,
     now: number,
   ): Promise<RestoreProgress>;
-  /** Creates the Job that restores it. */
+  /** Creates the Job that restores a snapshot. */
   start(order: RestoreRequest): Promise<void>;
   relayed(job: ObjectRef, now: number): Promise<RelayProgress>;
   /** Creates the relay, or its missing parts. */
   relay(order: RelayRequest): Promise<void>;
   drop(job: ObjectRef): Promise<void>;
   /**
-   * Whether there is a backup as recent as the schedules promise. `backups`: all of the cluster; `now`: milliseconds since 1970.
-   * `awakeSince`: when the cluster last hibernated; 0 if it never has.
+   * Returns whether there is a backup as recent as the schedules promise. `backups` are all backups of the cluster. `awakeSince`
+   * is when the cluster last hibernated, or 0 if it never has. Times are in milliseconds since 1970.
    */
   health(
     cluster: ObjectRef,
@@ -259,7 +264,7 @@ export interface BackupPort {
     now: number,
     awakeSince: number,
   ): Promise<ClusterCondition<"BackupHealthy">>;
-  /** Null if the spec asks for no archive. `now`: milliseconds since 1970. */
+  /** Returns the state of the archive, or null if the spec asks for none. `now` is in milliseconds since 1970. */
   archive(cluster: QuorateCluster, now: number): Promise<ArchiveState | null>;
 }
 

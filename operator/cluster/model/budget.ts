@@ -9,13 +9,13 @@ import { type Budget, isReady, isTerminating } from "./kube-types.ts";
 import { votersOnDeletedClaims } from "./safe-copies.ts";
 
 /**
- * `stopping`: the voter that the next action stops or removes. Null if the voters are unknown, or if there is to be no budget:
- * the node of a single member could never be drained.
+ * Returns the budget's `minAvailable`. `stopping` is the voter that the next action stops or removes. Returns null if the voters
+ * are unknown, or if there should be no budget. A single member gets none, because its node could never be drained.
  */
 export function podsToKeep(view: ClusterView, stopping: MemberSlot | null = null): number | null {
   const { spec, journal, slots, voters } = view;
   if (spec.disruption.podDisruptionBudget !== "Auto") return null;
-  // A budget that cannot be met also protects pods that are not ready.
+  // Asks for more pods than exist, which forbids every eviction, even that of a pod that is not ready.
   if (votersOnDeletedClaims(view).length > 0) return slots.length + 1;
   // Planned voters count too, so that the budget is in place before a promotion raises the quorum.
   const members = Math.max(voters.length, spec.replicas, journal.size);
@@ -27,7 +27,7 @@ export function podsToKeep(view: ClusterView, stopping: MemberSlot | null = null
   return quorumOf(members) + lost.length;
 }
 
-/** Whether Kubernetes counts the pod as healthy, once it has seen its present state. */
+/** Whether Kubernetes counts the pod as healthy for the budget, once it has seen the pod's current state. */
 export function isCounted({ pod }: MemberSlot): boolean {
   return pod !== null && isReady(pod) && !isTerminating(pod);
 }

@@ -13,7 +13,7 @@ import { clusterNames } from "./names.ts";
 import { type Secret, isTerminating, unreadySince } from "./kube-types.ts";
 import type { ClusterView } from "./cluster-view.ts";
 
-/** The listener of a member. */
+/** One of a member's two listeners. */
 export type Side = "client" | "peer";
 
 /** A certificate that the operator writes into a Secret. */
@@ -26,7 +26,7 @@ export interface ManagedCertificate {
   readonly from: string | null;
   /** The Secret with another CA to trust beside the operator's; null if there is none. */
   readonly trusts: string | null;
-  /** A further Secret with that CA, for an issuer that does not return it; null if there is none. */
+  /** A further Secret with the CA of `trusts`, for an issuer that does not return its CA; null if there is none. */
   readonly caFrom: string | null;
   /** The listener that its holder connects to, or serves. */
   readonly side: Side;
@@ -86,7 +86,7 @@ export function managedCertificatesOf(
   ];
 }
 
-/** The names of the members' certificate for clients, without those that the spec adds. */
+/** Returns the names in the certificate that members show to clients, without the names that the spec adds. */
 function clientNames(
   { spec, observed }: Pick<ClusterView, "spec" | "observed">,
   services: readonly string[],
@@ -104,7 +104,7 @@ function clientNames(
   }
 }
 
-/** Names by which the operator knows a member: one of them must be in its certificate. */
+/** Returns the names that the operator accepts for a member. One of them must be in the member's certificate. */
 export function serverNamesOf(
   { name, namespace = "" }: ObjectMeta,
   spec: Pick<DefaultedClusterSpec, "tls"> | undefined,
@@ -147,15 +147,18 @@ export function secretNames(cluster: string, spec: DefaultedClusterSpec): readon
   return [authority, serverTls, peerTls, clientTls, operatorTls, operatorAuth, ...given];
 }
 
-/** A value, however the file was saved from which the Secret was made. For passwords see passwords.ts. */
+/**
+ * Returns a value of a Secret as text, whatever the encoding of the file that the Secret was made from. Returns null if the key
+ * is missing. For passwords, see passwords.ts.
+ */
 export function textOf(secret: Secret | undefined, key: string): string | null {
   const encoded = secret?.data?.[key];
   return encoded === undefined ? null : decodeLoosely(Buffer.from(encoded, "base64"));
 }
 
 /**
- * The trust bundle beside a certificate: the operator's CA, the one before or after it, and a supplied CA. It also keeps all
- * earlier ones until every member uses its new certificate.
+ * Returns the trust bundle (`ca.crt`) for a certificate: the operator's CA, its predecessor or successor, and a supplied CA. The
+ * bundle also keeps all its earlier CAs until every member uses its new certificate. Returns null if the operator has no CA yet.
  */
 export function bundleOf(observed: ObservedState, leaf: ManagedCertificate): string | null {
   const { secrets } = observed;
@@ -168,8 +171,8 @@ export function bundleOf(observed: ObservedState, leaf: ManagedCertificate): str
 }
 
 /**
- * The CAs of the certificate that a user or cert-manager supplies; null if none is known. If it comes from a public CA, clients
- * trust that, and members do not: they would accept everyone with a public certificate.
+ * Returns the CAs of the certificate that a user or cert-manager supplies, or null if none is known. A public CA is included for
+ * clients, but not for members, which would then accept anyone with a public certificate.
  */
 export function suppliedCa({ secrets }: ObservedState, leaf: ManagedCertificate): string | null {
   if (leaf.trusts === null) return null;
@@ -186,7 +189,10 @@ export function suppliedCa({ secrets }: ObservedState, leaf: ManagedCertificate)
   return known.length === 0 ? null : known.join("");
 }
 
-/** The public CA that signed a certificate; null if none did. `chain`: with the certificates between them, as in `tls.crt`. */
+/**
+ * Returns the public CA that signed a certificate, or null if none did. `chain` has the certificate and then its intermediate
+ * CAs, as in `tls.crt`.
+ */
 function publicSignerOf(chain: string, others: readonly string[]): string | null {
   const [certificate, ...between] = splitBundle(chain);
   return certificate === undefined ? null : publicCaOf(certificate, [...between, ...others]);
@@ -207,8 +213,9 @@ function reportedTls({ members }: ObservedState, side: Side): TlsInUse[] {
 }
 
 /**
- * Whether a member may use certificates that it does not report: it is cut off, or about to start with older files. After five
- * minutes unready it does not count: it reads the current files before it serves again.
+ * Whether some member does not report its certificates, and so may still use old ones: it is cut off, or about to start with
+ * older files. A member that has been unready for five minutes does not count, because it reads the current files before it
+ * serves again.
  */
 function isAnySilent({ pods, members, now }: ObservedState): boolean {
   return [...pods.values()].some((pod) => {
@@ -252,7 +259,10 @@ export interface Pair {
   readonly key: string;
 }
 
-/** The desired certificate and key; null if they must be signed. A supplied pair is used once every member trusts its CA. */
+/**
+ * Returns the certificate and key that the Secret should have, or null if a new certificate must be signed. A supplied pair
+ * replaces the current one only when every member trusts its CA.
+ */
 export function pairOf(observed: ObservedState, leaf: ManagedCertificate): Pair | null {
   const held = readPair(observed.secrets.get(leaf.secret));
   if (leaf.from === null) return isValid(observed, leaf) ? held : null;
@@ -299,13 +309,16 @@ function isValid(observed: ObservedState, leaf: ManagedCertificate): boolean {
   return now < renewalTime(parsed);
 }
 
-/** False if `pem` is not a certificate. */
+/** Whether the certificate in `pem` has signed `certificate`. False if `pem` is not a certificate. */
 export function isSignedBy(certificate: X509Certificate, pem: string | null): boolean {
   const signer = parse(pem ?? "");
   return signer !== null && certificate.verify(signer.publicKey);
 }
 
-/** The CA certificate, found in the trust bundles after its Secret was deleted; null if the CA has not signed anything yet. */
+/**
+ * Finds the CA's certificate in the trust bundles, after the CA's Secret was deleted. Returns null if the CA has not signed
+ * anything yet.
+ */
 export function lostCa({ cluster, secrets }: ObservedState): string | null {
   const { clientTls, operatorTls, serverTls, peerTls } = clusterNames(cluster.metadata.name);
   for (const name of [operatorTls, clientTls, serverTls, peerTls]) {
@@ -318,7 +331,7 @@ export function lostCa({ cluster, secrets }: ObservedState): string | null {
   return null;
 }
 
-/** Node prints IPv6 addresses without abbreviations. */
+/** Normalizes an IPv6 address for comparison, because Node prints those in certificates without abbreviations. */
 function canonicalName(name: string): string {
   return name.includes(":") ? new URL(`http://[${name}]`).hostname : name;
 }

@@ -3,7 +3,10 @@
  * stalled copy themselves, so this limit only has to catch copies that keep starting over.
  */
 
-/** A tenth of what a small cloud disk delivers: a copy shares the disk with clients, and a backup reads the data three times. */
+/**
+ * A tenth of what a small cloud disk delivers, because a copy shares the disk with clients, and a backup reads the data three
+ * times.
+ */
 const BYTES_PER_SECOND = 10_000_000;
 
 export function copySeconds(bytes: number): number {

@@ -9,7 +9,10 @@ export function isOwned(object: KubeObject, owner: KubeObject): boolean {
   return object.metadata.ownerReferences?.some((reference) => reference.uid === uid) ?? false;
 }
 
-/** Whether the operator made this object for a cluster of that name, and it has no owner now. `label` holds the name. */
+/**
+ * Whether the operator made this object for a cluster of the same name, and the object has no owner now. `label` is the label
+ * that holds the cluster's name.
+ */
 export function isOrphanOf(
   { metadata: { labels = {}, ownerReferences = [] } }: KubeObject,
   cluster: KubeObject,
@@ -22,7 +25,7 @@ export function isOrphanOf(
   );
 }
 
-/** Whether the cluster may write this object, which has a name that it needs. */
+/** Whether the cluster may write this existing object, which is so if the cluster owns it or can adopt it. */
 export function belongsTo(object: KubeObject, cluster: KubeObject, label?: string): boolean {
   return isOwned(object, cluster) || isOrphanOf(object, cluster, label);
 }
@@ -35,9 +38,9 @@ export function stamped<T extends KubeObject>(object: T): T {
 }
 
 /**
- * The digest tells whether the desired object has changed since it was applied. Fields are compared too, in case another client
- * changed them, but not the pod template: the API server may store it in another notation, and it would be applied again and
- * again.
+ * Whether `desired` has to be applied. The digest shows whether it has changed since it was last applied. The fields are compared
+ * too, in case another client has changed them. The pod template is not compared: the API server may store it in another
+ * notation, and it would then be applied again and again.
  */
 export function differs(desired: KubeObject, live: KubeObject): boolean {
   return !wasApplied(desired, live) || changedField(desired, live) !== null;
@@ -64,7 +67,7 @@ const UNCOMPARED: readonly string[] = [
 /** Lists of a Service to which Kubernetes adds the other IP family. */
 const COMPLETED = ["ipFamilies", "clusterIPs"] as const;
 
-/** The path of the first thing that `desired` says, and that does not hold of `live`; null if there is none. */
+/** Returns the path of the first value in `desired` that is different in `live`, or null if there is none. */
 function firstDifference(
   live: unknown,
   desired: unknown,
@@ -87,7 +90,10 @@ function firstDifference(
   return null;
 }
 
-/** A Service has no zero values. Kubernetes omits the field, or chooses a value, as for `clusterIP: ""` and `nodePort: 0`. */
+/**
+ * Whether a zero value in a Service's spec means "not set". Kubernetes omits such a field, or chooses a value for it, as for
+ * `clusterIP: ""` and `nodePort: 0`.
+ */
 function isUnset(desired: unknown, live: unknown): boolean {
   if (desired === false) return live === undefined;
   return desired === null || desired === "" || desired === 0;
@@ -99,7 +105,10 @@ interface Service extends KubeObject {
   };
 }
 
-/** With the second IP family that Kubernetes has given a dual-stack Service: it rejects every request that would take it away. */
+/**
+ * Returns `desired` with the second IP family that Kubernetes has given a dual-stack Service. Kubernetes rejects every request
+ * that would take that family away.
+ */
 export function withAssignedFamily(desired: Service, live: Service): KubeObject {
   const { spec } = desired;
   if (spec?.ipFamilyPolicy === undefined || spec.ipFamilyPolicy === "SingleStack") return desired;

@@ -21,7 +21,7 @@ import { REMEDIES } from "./remedies.ts";
 /** The longest accepted chain from a certificate to a trusted CA. */
 const CHAIN_MAX = 8;
 
-/** Why a supplied certificate is not used; null if there is none, or if all are valid. */
+/** Returns why a supplied certificate cannot be used. Returns null if all are valid, or if none is supplied. */
 export function refusedCertificate(view: ClusterView): string | null {
   if (!isWithTls(view)) return null;
   for (const leaf of managedCertificatesOf(view)) {
@@ -41,7 +41,7 @@ export function missingCertificate(view: ClusterView): string | null {
   return missing === undefined ? null : `the Secret ${missing.secret} does not exist yet`;
 }
 
-/** Problems by Secret, for each observed state: both the plan and the status ask for them. */
+/** Caches the problem of each Secret for one observed state, because both the plan and the status ask for it. */
 const problems = new WeakMap<ObservedState, Map<string, string | null>>();
 
 export function problemWith(view: ClusterView, leaf: ManagedCertificate): string | null {
@@ -54,7 +54,10 @@ export function problemWith(view: ClusterView, leaf: ManagedCertificate): string
   return found;
 }
 
-/** A certificate that members, clients or the operator would reject must not be copied. */
+/**
+ * Returns why members, clients, or the operator would reject a supplied certificate, or null. Such a certificate must not be
+ * copied.
+ */
 function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null {
   const { from, side } = leaf;
   if (from === null) return null;

@@ -4,16 +4,16 @@
 export interface FollowedCluster {
   readonly source: "etcd" | "quorate";
   readonly endpoints: readonly string[];
-  /** Name in its certificates; null: the host of each URL. */
+  /** The name in the followed cluster's certificates. If it is null, the host of each URL is used. */
   readonly serverName: string | null;
-  /** Null: members trust the certificate authorities of their image, and have no certificate. */
+  /** If this is null, members trust the CAs of their image, and show no client certificate. */
   readonly tls: {
     readonly secretName: string;
-    /** Whether the Secret has a client certificate beside the authorities. */
+    /** Whether the Secret has a client certificate in addition to the CAs. */
     readonly hasCertificate: boolean;
   } | null;
-  /** Null: the certificate is that of a root user, or there is no authentication. */
+  /** Null if the client certificate is that of a root user, or if there is no authentication. */
   readonly user: { readonly secretName: string; readonly name: string } | null;
-  /** Null: reads are answered however old the data are. */
+  /** Null if reads are answered however old the data is. */
   readonly maxStaleness: string | null;
 }

@@ -8,7 +8,7 @@ export function isFreeze({ alarm, memberId }: RaisedAlarm): boolean {
   return alarm === "CORRUPT" && isFreezeId(BigInt(`0x${memberId}`));
 }
 
-/** Each member tells it too, in case the cluster has no quorum and its alarms cannot be listed. */
+/** Whether the cluster is frozen. The members' own reports count too, because alarms cannot be listed without a quorum. */
 export function isFrozen({ alarms, members }: Pick<ObservedState, "alarms" | "members">): boolean {
   if (valueOf(alarms)?.some(isFreeze) === true) return true;
   const errors = [...members.values()].flatMap(({ state }) => valueOf(state)?.errors ?? []);

@@ -10,7 +10,10 @@ export interface Inherited {
   readonly annotations: Entries;
 }
 
-/** A later source precedes an earlier one. */
+/**
+ * Merges the labels and annotations of the sources, and adds an annotation that lists their keys. Later sources override earlier
+ * ones.
+ */
 export function inheritedFrom(...sources: readonly (AddedMetadata | undefined)[]): Inherited {
   const labels: Entries = Object.assign({}, ...sources.map((source) => source?.labels));
   const annotations: Entries = Object.assign({}, ...sources.map((source) => source?.annotations));
@@ -28,7 +31,10 @@ export interface MetadataChange {
   readonly annotations: Readonly<Record<string, string | null>>;
 }
 
-/** What an existing object lacks, or has from an earlier spec; null if nothing. */
+/**
+ * Returns the change that adds what an existing object lacks, and removes what it has from an earlier spec. Returns null if no
+ * change is needed.
+ */
 export function inheritanceChange(
   { labels = {}, annotations = {} }: ObjectMeta,
   wanted: Inherited,
@@ -59,7 +65,10 @@ interface Keys {
   readonly annotations: readonly string[];
 }
 
-/** The annotation lists itself, so that it goes with the last key. Users may have edited it. */
+/**
+ * Parses the annotation that lists the inherited keys, which users may have edited. The result includes the annotation's own key,
+ * so that it is removed along with the last inherited key.
+ */
 function keysIn(text: string | undefined): Keys {
   const itself = [INHERITED_ANNOTATION];
   if (text === undefined) return { labels: [], annotations: [] };

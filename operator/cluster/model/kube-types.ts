@@ -147,7 +147,10 @@ export function unreadySince(pod: Pod): number | null {
   return since === undefined ? null : Date.parse(since);
 }
 
-/** Whether Velero still copies files into the pod's volume. It gives up if the pod is deleted, and leaves a part of them. */
+/**
+ * Whether Velero is still copying files into the pod's volume. If the pod is deleted, Velero gives up and leaves the copy
+ * incomplete.
+ */
 export function isBeingRestored({ spec, status }: Pod): boolean {
   const isWaiter = ({ name }: { readonly name: string }): boolean => name === "restore-wait";
   return (
@@ -167,7 +170,7 @@ export function isTerminating(object: KubeObject): boolean {
 /** Time for the kubelet to report that a pod has stopped, after the pod's grace period. */
 const CONFIRMATION_MS = 60_000;
 
-/** Whether a deleted pod should be gone by now. Its node does not answer, or a finalizer keeps it. */
+/** Whether a deleted pod should be gone by now. If it is still there, its node does not answer, or a finalizer keeps it. */
 export function isOverdue({ metadata }: KubeObject, now: number): boolean {
   // The grace period is part of the timestamp.
   const { deletionTimestamp } = metadata;

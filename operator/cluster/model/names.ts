@@ -9,7 +9,7 @@ export const CLUSTER_LABEL = "quorate.io/cluster";
 export const REVISION_LABEL = "controller-revision-hash";
 /** On pods: a digest of their boot file. When it changes, the kubelet refreshes the volume at once. */
 export const BOOT_ANNOTATION = "quorate.io/boot";
-/** On a pod whose CPU and memory are being changed: the revision that it is to get. Until then it matches no template. */
+/** On a pod whose CPU and memory are being changed: the revision that it will get. Until then the pod matches no template. */
 export const RESIZING_ANNOTATION = "quorate.io/resizing-to";
 /** On applied objects: a digest of what was applied. */
 export const APPLIED_ANNOTATION = "quorate.io/applied";
@@ -18,8 +18,8 @@ export const APPLIED_ANNOTATION = "quorate.io/applied";
 export const INHERITED_ANNOTATION = "quorate.io/inherited";
 
 /**
- * On a claim that was made from a VolumeSnapshot, until its data belong to this cluster: name of the snapshot. No pod may start
- * with it before, since the member in it would join the cluster that it comes from.
+ * On a claim that was made from a VolumeSnapshot: the name of the snapshot. The annotation stays until the data belongs to this
+ * cluster. No pod may start with the claim before that, since its member would join the cluster that the snapshot comes from.
  */
 export const COPY_ANNOTATION = "quorate.io/copy-of";
 
@@ -76,8 +76,8 @@ export function claimName(cluster: string, ordinal: number): string {
 }
 
 /**
- * Deterministic, so that two operators cannot create two Jobs for one restore. Earlier releases take the success of "restore" to
- * mean that the data are replaced.
+ * Returns the name of a restore Job. It is deterministic, so that two operators cannot create two Jobs for one restore. The stage
+ * `Build` has a name of its own, because earlier releases conclude from a successful "restore" Job that the data is replaced.
  */
 export function restoreJobName(cluster: string, nonce: string, stage?: string): string {
   return `${cluster}-${stage === "Build" ? "build" : "restore"}-${digestOf(nonce).slice(0, 8)}`;
@@ -87,7 +87,7 @@ export function relayJobName(cluster: string, nonce: string): string {
   return `${cluster}-relay-${digestOf(nonce).slice(0, 8)}`;
 }
 
-/** The word that says what a Job of a restore does; null for other Jobs. */
+/** Returns "build", "relay", or "restore" for the name of such a Job, and null for other Jobs. */
 export function restoreJobPurpose(cluster: string, job: string): string | null {
   return new RegExp(`^${cluster}-(build|relay|restore)-[0-9a-f]{8}$`).exec(job)?.[1] ?? null;
 }

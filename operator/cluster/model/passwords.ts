@@ -10,13 +10,16 @@ import type { ObservedState } from "./observed-state.ts";
 import { textOf } from "./certificates.ts";
 import { clusterNames } from "./names.ts";
 
-/** Exactly one is null, unless the Secret has no password. */
+/** Either a password or the reason why it cannot be read. Both are null if the Secret has no password. */
 export interface GivenPassword {
   readonly password: string | null;
   readonly problem: string | null;
 }
 
-/** `inUse`: what was set before. Earlier releases set the value verbatim, and applications log in with that, so it stays. */
+/**
+ * Reads the password from a Secret. `inUse` has the passwords that were set before. If one of them came from this Secret, it is
+ * kept: earlier releases set the value verbatim, and applications log in with that.
+ */
 export function givenPassword(secret: Secret | undefined, inUse: readonly string[]): GivenPassword {
   const [kept] = savedAmong(secret, inUse);
   if (kept !== undefined) return { password: kept, problem: null };
@@ -28,12 +31,12 @@ export function givenPassword(secret: Secret | undefined, inUse: readonly string
   }
 }
 
-/** What any release may have set from this Secret, the most likely first. */
+/** Returns the passwords that any release may have derived from this Secret, the most likely first. */
 export function passwordsIn(secret: Secret | undefined): readonly string[] {
   return possiblePasswords(bytesOf(secret)).filter((each) => each !== "");
 }
 
-/** Those of `passwordsIn` that are saved. */
+/** Returns the passwords of `passwordsIn` that are also in `saved`. */
 export function savedAmong(
   secret: Secret | undefined,
   saved: readonly string[],
@@ -41,7 +44,7 @@ export function savedAmong(
   return passwordsIn(secret).filter((each) => saved.includes(each));
 }
 
-/** For Secrets that the operator wrote. */
+/** Returns the password exactly as it is stored. For Secrets that the operator wrote. */
 export function verbatimPassword(secret: Secret): string | null {
   return bytesOf(secret).toString() || null;
 }

@@ -12,8 +12,8 @@ interface Template {
 }
 
 /**
- * Whether the templates differ only in CPU and memory, and no process has to start again for them. Kubernetes can add and change
- * requests and limits, but remove none.
+ * Whether the templates differ only in CPU and memory, and no process has to restart for that difference. Kubernetes can add and
+ * change the requests and limits of a running pod, but cannot remove them.
  */
 export function isResizable(before: object, after: object): boolean {
   const [old, next] = [before as Template, after as Template];
@@ -34,7 +34,9 @@ function withoutResources(template: Template): object {
   return { ...template, spec: { ...template.spec, containers } };
 }
 
-/** Whether the process reads its limits only when it starts. */
+/**
+ * Whether the container must restart for the new limits, because its policy says so or its process reads them only at its start.
+ */
 function readsResources(
   { name, env, resizePolicy }: Container,
   from: Quantities = {},
@@ -47,7 +49,7 @@ function readsResources(
   return [heapBytes, budgetedBytes].some((size) => size(from["memory"]) !== size(to["memory"]));
 }
 
-/** The part of the limit by which a member sizes its caches and budgets at its start. */
+/** Returns the part of the memory limit from which a member computes the sizes of its caches and budgets when it starts. */
 function budgetedBytes(memoryLimit: string | number | undefined): number {
   return Math.min(memoryLimit === undefined ? Infinity : quantityOf(memoryLimit), 4 * 2 ** 30);
 }
@@ -71,7 +73,7 @@ export function resizedContainers(pod: Pod, template: object): readonly Containe
     const resources = wanted.get(container.name)?.resources;
     if (resources === undefined) return container;
     const { requests, limits } = container.resources ?? {};
-    // As for a new pod, a request that is not named is that of the limit. Others come from a LimitRange.
+    // As in a new pod, a request that the template leaves out equals the limit. The pod's other values come from a LimitRange.
     const next = {
       requests: { ...requests, ...resources.limits, ...resources.requests },
       limits: { ...limits, ...resources.limits },
@@ -102,7 +104,7 @@ function isSame(before: Quantities = {}, after: Quantities): boolean {
   });
 }
 
-/** For the subresource `resize`. Containers are one value in a merge patch, so it has all of them. */
+/** Builds the patch for the subresource `resize`. A merge patch replaces a list as a whole, so the patch has all containers. */
 export function resizePatch({
   uid,
   containers,
@@ -114,8 +116,8 @@ export function resizePatch({
 }
 
 /**
- * Whether the kubelet can resize this pod, as far as is known. From Kubernetes 1.34 on it reports which generation of the pod it
- * has seen.
+ * Whether the kubelet can resize this pod, as far as is known. That needs Kubernetes 1.34 or later, whose kubelet reports which
+ * generation of the pod it has seen.
  */
 export function mayResize({ status }: Pod, now: number): boolean {
   if (status?.observedGeneration === undefined) return false;

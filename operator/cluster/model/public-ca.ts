@@ -2,13 +2,13 @@
 import { X509Certificate } from "node:crypto";
 import { getCACertificates } from "node:tls";
 
-/** The last answers, since every reconcile asks for the same certificates. */
+/** Caches the results, since every reconcile asks about the same certificates. */
 const answers = new Map<string, string | null>();
 const ANSWERS_MAX = 1_000;
 
 /**
- * The certificate of the public CA (PEM) to which a certificate leads, by way of `others`; null if there is none. CAs that the
- * administrator added to the operator's own are not public.
+ * Returns the public CA (as PEM) to which a certificate leads, or null if there is none. `others` are possible intermediate CAs.
+ * CAs that the administrator has added to the operator's trusted ones do not count as public.
  */
 export function publicCaOf(certificate: string, others: readonly string[] = []): string | null {
   const question = [certificate, ...others].join("");

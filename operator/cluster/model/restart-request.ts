@@ -12,7 +12,10 @@ function requestIn(holder: { readonly metadata?: Partial<ObjectMeta> } | undefin
   return holder?.metadata?.annotations?.[RESTART_ANNOTATION] ?? null;
 }
 
-/** The last request; null if there was none. While the StatefulSet is being recreated, only its pods know it. */
+/**
+ * Returns the time of the last restart request, or null if there was none. While the StatefulSet is being recreated, only its
+ * pods have it.
+ */
 export function lastRestartRequest({ statefulSet, pods }: ObservedState): string | null {
   if (statefulSet !== null) return requestIn(statefulSet.spec.template);
   const times = [...pods.values()].flatMap((pod) => requestIn(pod) ?? []);

@@ -1,6 +1,7 @@
 /**
- * Actions of one cluster that did not work: Kubernetes refused them, they keep failing, or they are needed again right after they
- * were done. The plan goes on without them, and they are tried again when it has nothing else to do.
+ * Tracks the actions of one cluster that did not work: Kubernetes refused them, they keep failing, or they are needed again right
+ * after they were done. Such an action is set aside: the plan continues without it, and tries it again when there is nothing else
+ * to do.
  *
  * This is kept in memory only. An operator that has forgotten it finds out again with the next attempt.
  */
@@ -11,9 +12,9 @@ import { type Action, type Setback, type Wait, stalled, wait } from "./action.ts
 import type { ObservedState } from "./observed-state.ts";
 import { REMEDIES } from "./remedies.ts";
 
-/** An action that is not refused is set aside after so many attempts. */
+/** An action is set aside after this many attempts, or at once if Kubernetes refuses it. */
 const ATTEMPTS_MAX = 3;
-/** From then on, more attempts alone are not expected to help. */
+/** An action that has not worked for this long is reported as stalled, since more attempts alone are not expected to help. */
 const STALLED_AFTER_MS = 60_000;
 /** An action has worked if it is not needed for this long. Another controller may undo it within this time. */
 const LASTS_MS = 1_000;
@@ -26,9 +27,9 @@ interface Attempts {
   count: number;
   readonly firstAt: number;
   lastAt: number;
-  /** Of the last attempt; null if it succeeded. */
+  /** The failure of the last attempt; null if that attempt succeeded. */
   failure: Failure | null;
-  /** Null while the action is not set aside. */
+  /** Why the action is set aside; null while it is not. */
   wait: Wait | null;
   plannedAt: number;
 }
@@ -39,7 +40,7 @@ export interface Failure {
   readonly wait?: Wait;
 }
 
-/** The actions on single objects that this one consists of. Each may fail alone. */
+/** Splits an action into actions on single objects, since each of those can fail on its own. */
 export function partsOf(action: Action): readonly Action[] {
   if (action.kind === "apply") return action.objects.map((one) => ({ ...action, objects: [one] }));
   if (action.kind === "metadata")
@@ -49,7 +50,7 @@ export function partsOf(action: Action): readonly Action[] {
 
 export class Setbacks {
   readonly #attempts = new Map<string, Attempts>();
-  /** What the current plan has come to. */
+  /** The entries for the actions that the current plan has proposed. */
   readonly #planned = new Set<Attempts>();
   #subject = "";
 
@@ -62,8 +63,8 @@ export class Setbacks {
   }
 
   /**
-   * The action without the parts that are set aside. If none is left, why it has to wait. A wait that is passed is reported like
-   * them, since the plan goes on without it.
+   * Returns the action without the parts that are set aside. If no part is left, returns a wait that says why. If `action` is
+   * itself a wait, it is reported like an action that is set aside, since the plan continues without it.
    */
   admit(observed: ObservedState, action: Action): Action {
     if (action.kind === "settled") return action;
@@ -77,7 +78,10 @@ export class Setbacks {
     return action;
   }
 
-  /** Called after each plan. One that found nothing to do has come to everything that is still needed. */
+  /**
+   * Called after each plan, to forget actions that are no longer needed. `isIdle` means that the plan found nothing to do, so it
+   * has proposed every action that is still needed.
+   */
   end({ now }: ObservedState, isIdle: boolean): void {
     for (const [key, each] of this.#attempts) {
       if (this.#planned.has(each)) continue;
@@ -99,7 +103,7 @@ export class Setbacks {
   /** Records an attempt that ended at `now`. Returns whether the action is set aside. */
   record(observed: ObservedState, action: Action, failure: Failure | null, now: number): boolean {
     const attempts = this.#attemptsOf(observed, action);
-    // What has failed so far gets its chance to work.
+    // The first success after a failure restarts the count, so that the action gets a chance to take effect.
     const hasRecovered = failure === null && attempts.failure !== null;
     attempts.count = hasRecovered ? 1 : attempts.count + 1;
     attempts.lastAt = now;
@@ -118,7 +122,7 @@ export class Setbacks {
   #waitOf(observed: ObservedState, action: Action): Wait | null {
     const attempts = this.#attempts.get(keyOf(observed, action));
     if (attempts === undefined) return null;
-    // Several decisions may write the journal. The first one is the most important.
+    // Several decisions may write the journal, and so have the same key. The first of them is the most important.
     if (!this.#planned.has(attempts)) attempts.action = action;
     this.#planned.add(attempts);
     attempts.plannedAt = observed.now;
@@ -189,10 +193,13 @@ function describe(action: Action): string {
   }
 }
 
-/** The same for two attempts at the same change. It leaves out what moves on meanwhile, such as the revision of the store. */
+/**
+ * Returns a key that is the same for two attempts at the same change. It leaves out values that change between attempts, such as
+ * the revision of the store.
+ */
 function keyOf({ journal }: ObservedState, action: Action): string {
   switch (action.kind) {
-    // Each of these writes the journal when it succeeds, so the next one is another change.
+    // Each of these actions writes the journal when it succeeds, so a new version of the journal means a new change.
     case "journal":
     case "compact":
     case "defragment":

@@ -30,7 +30,10 @@ const NAMES: Names<keyof Journal> = {
 
 const PARTS = ["latched", "adopted", "boot", "recreates", "history"] as const;
 
-/** Keeps the order of the properties, and those that only a newer operator knows. */
+/**
+ * Renames properties between their names in the code and their stored names. Keeps the order of the properties, and keeps those
+ * that only a newer operator knows.
+ */
 function translated(
   value: unknown,
   names: Names | undefined,
@@ -88,7 +91,7 @@ export function parseJournal(text: string): Journal {
   }
 }
 
-/** An operator of another version may not have known all defaults. */
+/** Fills in the defaults of the stored specs, since an operator of another version may not have known all of them. */
 function withAllDefaults(journal: Journal): Journal {
   const { accepted, lastGood } = journal;
   return {

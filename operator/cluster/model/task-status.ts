@@ -1,4 +1,4 @@
-/** The status of a QuorateTask. */
+/** Builds and reads the status of a QuorateTask. */
 import type { Condition, QuorateTask, QuorateTaskStatus } from "../../api/gen/types.ts";
 import type { ConditionType } from "../../api/conditions.ts";
 import type { TaskProgress } from "./action.ts";

@@ -13,7 +13,7 @@ export const TRANSFER_NAME = "quorate-transfer";
 /** Set by Kubernetes on the pods of a Job. */
 export const JOB_NAME_LABEL = "batch.kubernetes.io/job-name";
 
-/** Whether the transfer has ended, and another container keeps the pod, its volumes and its Job. */
+/** Whether the transfer has ended while another container keeps the pod running, and with it the pod's volumes and its Job. */
 export function isHeld(pod: Pick<Pod, "apiVersion" | "kind" | "metadata" | "status">): boolean {
   const containers = pod.status?.containerStatuses ?? [];
   const hasEnded = ({ state }: (typeof containers)[number]): boolean =>
@@ -25,7 +25,7 @@ export function isHeld(pod: Pick<Pod, "apiVersion" | "kind" | "metadata" | "stat
   );
 }
 
-/** Kubernetes keeps a claim for as long as a pod object names it, even one that has ended. */
+/** Whether a pod that has ended blocks the deletion of a claim. Kubernetes keeps a claim for as long as any pod names it. */
 function keepsDeletedClaim(pod: Pod, claims: ReadonlyMap<string, Claim>): boolean {
   if (!hasStopped(pod)) return false;
   return (pod.spec?.volumes ?? []).some(({ persistentVolumeClaim }) => {
@@ -34,7 +34,10 @@ function keepsDeletedClaim(pod: Pod, claims: ReadonlyMap<string, Claim>): boolea
   });
 }
 
-/** Names of the Jobs that only another container keeps from ending, or that have ended and keep one of these claims. */
+/**
+ * Returns the names of the Jobs that only another container keeps from ending, and of finished Jobs that block the deletion of
+ * one of `claims`.
+ */
 export function heldJobs(
   pods: readonly Pod[],
   claims: ReadonlyMap<string, Claim>,
@@ -47,5 +50,5 @@ export function heldJobs(
   return [...new Set(held.flatMap(({ metadata }) => metadata.labels?.[JOB_NAME_LABEL] ?? []))];
 }
 
-/** Reason of a Job whose pod was deleted and does not go, mostly because its machine is off. */
+/** The reason for a Job whose pod was deleted but does not disappear, usually because its machine is off. */
 export const NODE_LOST = "NodeLost";

@@ -19,7 +19,7 @@ const BOTH = { http: true, https: true };
 const PLAINTEXT_ONLY = { http: true, https: false };
 const TLS_ONLY = { http: false, https: true };
 
-/** In the order of the way to TLS. The journal stores these names. */
+/** The transports, in the order in which a cluster moves to TLS. The journal stores these names. */
 const PROFILES = {
   Plaintext: { advertises: "http", clients: PLAINTEXT_ONLY, peers: PLAINTEXT_ONLY },
   MixedHttp: { advertises: "http", clients: BOTH, peers: BOTH },
@@ -28,7 +28,7 @@ const PROFILES = {
   Tls: { advertises: "https", clients: TLS_ONLY, peers: TLS_ONLY },
 } satisfies Record<string, TransportProfile>;
 
-/** What the pod template says: members that restart serve like this. */
+/** Which schemes a member serves. The pod template has a transport too, which members get when they restart. */
 export type Transport = keyof typeof PROFILES;
 
 export function advertisedBy(transport: Transport): Scheme {
@@ -43,7 +43,7 @@ export function servesPeers(transport: Transport, scheme: Scheme): boolean {
   return PROFILES[transport].peers[scheme];
 }
 
-/** A member without a certificate cannot dial TLS, since peers verify each other. */
+/** Whether a member can dial peers with this scheme. It needs a certificate for https, since peers verify each other. */
 export function dialsPeers(transport: Transport, scheme: Scheme): boolean {
   return scheme === "http" || hasCertificates(transport);
 }
@@ -56,7 +56,7 @@ export function isMixed(transport: Transport): boolean {
   return transport === "MixedHttp" || transport === "MixedHttps";
 }
 
-/** What the spec asks for, perhaps several steps away. */
+/** Returns the transport that the spec asks for, which may be several steps away. */
 export function wantedTransport(spec: {
   readonly unsafe: { readonly plaintext: boolean; readonly acceptPlaintext: boolean };
 }): Transport {
@@ -90,18 +90,19 @@ export function argumentsOf(pod: object | undefined, container: string): readonl
   return findContainer(pod, container)?.args ?? null;
 }
 
-/** A pod, a member, or both. */
+/** One ordinal of the cluster, which has a pod, an entry in the member list, or both. */
 export interface RunningMember {
   readonly name: string;
-  /** How the pod serves; null if there is no pod, so that the next one follows the template. */
+  /** The transport of the pod. Null if there is no pod; the next pod then gets the template's transport. */
   readonly runs: Transport | null;
   /** Scheme of its peer URL; null if it is not a member. */
   readonly url: Scheme | null;
 }
 
 /**
- * Whether the template may change to `next`. From then on any member may restart with it at any time. It must listen at its
- * current peer URL and dial all others, and all running members must be able to dial a new one.
+ * Whether the template may change to `next`. After the change, any member may restart with `next` at any time. So `next` must
+ * listen at every current peer URL and be able to dial it. The running members must also be able to dial the peer URL that a new
+ * member would get.
  */
 export function maySwitch(next: Transport, members: readonly RunningMember[]): boolean {
   const urls = members.flatMap(({ url }) => url ?? []);
@@ -160,8 +161,8 @@ export function nextTransportStep(
 }
 
 /**
- * The scheme with which a client reaches a member both now and after its restart. For clients that cannot look it up again, such
- * as backup Jobs.
+ * Returns the scheme with which a client reaches a member both now and after the member's restart. It is for clients that cannot
+ * look up the scheme again, such as backup Jobs.
  */
 export function clientScheme(runs: Transport | null, current: Transport): Scheme {
   const own = runs ?? current;
@@ -171,7 +172,10 @@ export function clientScheme(runs: Transport | null, current: Transport): Scheme
   return isFor("http") ? "http" : hasCertificates(own) ? "https" : "http";
 }
 
-/** The scheme with which clients reach every member, now and after restarts: the wanted one as soon as all members serve it. */
+/**
+ * Returns the scheme with which clients reach every member, now and after restarts. That is the wanted scheme as soon as all
+ * members serve it.
+ */
 export function commonScheme(
   wanted: Transport,
   current: Transport,

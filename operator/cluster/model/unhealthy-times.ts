@@ -1,6 +1,6 @@
 /**
- * For how long each member has been unhealthy. The pod cannot tell: it may be ready while the operator does not reach its member,
- * and unready while the member serves.
+ * Tracks how long each member has been unhealthy. The pod's readiness does not show that: a pod may be ready while the operator
+ * cannot reach its member, and unready while the member serves.
  *
  * This is kept in memory only. An operator that has forgotten it waits once more before it regards a member as down.
  */

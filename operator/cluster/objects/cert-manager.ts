@@ -12,8 +12,8 @@ function keyOf({ privateKey }: DefaultedCertManagerSpec): { algorithm: string; s
 }
 
 /**
- * A Certificate of cert-manager for each issuer that the spec names. cert-manager writes into a separate Secret, and the operator
- * copies it into the one that members mount.
+ * Builds a cert-manager Certificate for each issuer that the spec names. cert-manager writes into a separate Secret, which the
+ * operator copies into the one that members mount.
  */
 export function buildCertificates(view: ClusterView): AppliedObject[] {
   const { cluster } = view.observed;

@@ -20,7 +20,9 @@ export function followArguments(followed: FollowedCluster): string[] {
   ];
 }
 
-/** The volumes, with the paths at which the container has them. `followed`: absent if the cluster follows no other one. */
+/**
+ * Returns the volumes and mounts for the Secrets that following needs. `followed` is undefined if the cluster follows no other.
+ */
 export function followVolumes(followed: FollowedCluster | undefined): {
   readonly volumes: readonly object[];
   readonly mounts: readonly object[];

@@ -29,14 +29,17 @@ function placementOf(template: PodTemplateSpec | undefined): JsonObject {
   );
 }
 
-/** Only the node affinity counts: the affinity between pods would keep the Job away from running members. */
+/**
+ * Like `placementOf`, but keeps only the node affinity. The anti-affinity between pods would keep the Job away from running
+ * members.
+ */
 function nodePlacementOf(template: PodTemplateSpec | undefined): JsonObject {
   const { affinity, ...placement } = placementOf(template);
   const nodeAffinity = (affinity as JsonObject | undefined)?.["nodeAffinity"];
   return nodeAffinity === undefined ? placement : { ...placement, affinity: { nodeAffinity } };
 }
 
-/** For Jobs that read members or a store. `podTemplate`: that of the running members. */
+/** Returns the template for Jobs that read from members or from a store. `podTemplate` is that of the running members. */
 export function jobTemplateOf(
   cluster: QuorateCluster,
   podTemplate: PodTemplateSpec | undefined,
@@ -46,8 +49,8 @@ export function jobTemplateOf(
 }
 
 /**
- * For the Job that fills a member's volume. It runs where members may run, whatever `jobTemplate` says: the volume may be created
- * there, and the member has to reach it.
+ * Returns the template for the Job that fills a member's volume. This Job runs where members may run, whatever `jobTemplate`
+ * says. The volume may be created on the Job's node, and the member has to reach it.
  */
 export function volumeJobTemplateOf(
   cluster: QuorateCluster,
@@ -59,8 +62,8 @@ export function volumeJobTemplateOf(
 }
 
 /**
- * For a Job that proves that a claim can be mounted beside a member's volume. `reach` selects the nodes that can mount that
- * volume, and is empty if all can.
+ * Returns the template for a Job that checks that a claim can be mounted together with a member's volume. `reach` selects the
+ * nodes that can mount that volume, and is empty if all can.
  */
 export function nodeJobTemplateOf(
   cluster: QuorateCluster,
@@ -73,7 +76,9 @@ export function nodeJobTemplateOf(
   return { ...template, spec: { ...template.spec, affinity: affinityOf(intersect(own, reach)) } };
 }
 
-/** A node must match one of the terms, and all requirements in that term. */
+/**
+ * Returns terms for the nodes that match both `a` and `b`. A node matches a list if it meets all requirements of any one term.
+ */
 function intersect(a: readonly NodeTerm[], b: readonly NodeTerm[]): readonly NodeTerm[] {
   if (a.length === 0 || b.length === 0) return [...a, ...b];
   return a.flatMap((one) =>
@@ -100,7 +105,8 @@ function affinityOf(nodeSelectorTerms: readonly NodeTerm[]): JsonObject {
 
 function templateOf({ spec: cluster }: QuorateCluster, spec: JsonObject): JobTemplateSpec {
   const { inheritedMetadata, jobTemplate, image } = cluster;
-  // Jobs pull in the members' namespace. Those of a backup may still do so when the cluster is gone.
+  // Jobs pull images in the members' namespace, so they get its pull secrets. A backup keeps them for Jobs that outlive the
+  // cluster.
   const pullSecrets = image?.pullSecrets?.map(({ name }) => ({ name }));
   const labels = { ...inheritedMetadata?.labels, ...jobTemplate?.metadata?.labels };
   const annotations = { ...inheritedMetadata?.annotations, ...jobTemplate?.metadata?.annotations };

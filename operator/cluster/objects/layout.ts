@@ -1,6 +1,6 @@
 /**
- * Paths and ids in the pod. They belong to a layout revision: a newer operator keeps rendering old revisions, so that its upgrade
- * restarts no pod.
+ * Defines the paths and ids in a member's pod. They belong to a layout revision. A newer operator keeps rendering the old
+ * revisions, so that upgrading the operator restarts no pod.
  */
 
 /** In v2, the rules that spread members over nodes and zones leave out a surge member. */

@@ -1,4 +1,7 @@
-/** Services and routes for clients from outside: one for all members and, if they need a name each, one for each member. */
+/**
+ * Builds the Services and routes for clients outside Kubernetes. Each listener gets one for all members, and also one per member
+ * if it gives each member a host name.
+ */
 import { isIP } from "node:net";
 import { SERVICE, TLS_ROUTE } from "../../kube/resources.ts";
 import type {
@@ -20,11 +23,11 @@ const POD_NAME_LABEL = "statefulset.kubernetes.io/pod-name";
 interface Entrance {
   readonly service: string;
   readonly hosts: readonly string[];
-  /** Null: all members. */
+  /** The member that the Service selects; null for all members. */
   readonly ordinal: number | null;
 }
 
-/** `routes`: whether the API server knows TLSRoute. */
+/** Builds the Services and TLSRoutes of all listeners. `routes` says whether the API server knows TLSRoute. */
 export function buildListeners(
   cluster: QuorateCluster,
   { listeners = [] }: Pick<DefaultedClusterSpec, "listeners">,
@@ -56,7 +59,10 @@ export function routeProblems(
   });
 }
 
-/** The Gateway API takes neither IP addresses nor capitals. A route without a name would take all connections. */
+/**
+ * Returns the host names for a route, since the Gateway API accepts neither IP addresses nor capital letters. If none is left,
+ * there must be no route: it would take all connections.
+ */
 function routeNames(hosts: readonly string[]): string[] {
   return [...new Set(hosts.filter((host) => isIP(host) === 0).map((host) => host.toLowerCase()))];
 }
@@ -98,7 +104,7 @@ function buildService(
   return owned(cluster, SERVICE, service, { spec }, { ...listener, annotations });
 }
 
-/** The gateway reads the name that the client asks for, and passes the connection on as it is. */
+/** Builds a TLSRoute. The gateway reads the host name that the client asks for, and passes the connection on unchanged. */
 function buildRoute(
   cluster: QuorateCluster,
   { gateways = [] }: DefaultedListenerSpec,

@@ -1,4 +1,4 @@
-/** All objects that a cluster needs now. */
+/** Builds all objects that a cluster needs now. */
 import type { AppliedObject } from "../model/action.ts";
 import { liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
 import { templateSource } from "../model/journal.ts";

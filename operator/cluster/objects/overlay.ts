@@ -19,14 +19,14 @@ const LIST_KEYS: Readonly<Record<string, string>> = {
   ports: "name",
 };
 
-/** Fields of the pod's spec. */
+/** The fields of the pod's spec that a template cannot change. */
 const PROTECTED_SPEC: readonly string[] = ["hostname", "subdomain", "restartPolicy", "nodeName"];
 
-/** The container in which the operator's own program runs, and what a template cannot change of it. */
+/** The container in which the operator's own program runs, and its fields that a template cannot change. */
 export interface OwnContainer {
   readonly name: string;
   readonly fields: readonly string[];
-  /** Volumes that another controller adds, so that they are not in the operator's template. */
+  /** Volumes that another controller adds. They are not in the operator's template, but are protected like those that are. */
   readonly volumes: readonly string[];
 }
 
@@ -120,7 +120,7 @@ function withoutProtectedFields(
   };
 }
 
-/** `kept`: fields of the Service's spec that stay as they are. */
+/** Merges the user's spec of a Service into the operator's. The fields in `kept` cannot be changed. */
 export function overlayService(
   own: Fields,
   given: Fields | undefined,
@@ -139,7 +139,7 @@ export function overlayService(
   );
 }
 
-/** The operator's ports reach the members' own, under whatever number. */
+/** Removes `targetPort` if the port is one of the operator's. A user may change the number of such a port, but not its target. */
 function withoutTarget(port: Fields, own: ReadonlySet<unknown>): Fields {
   const { targetPort: _, ...rest } = port;
   return own.has(port["name"]) ? rest : port;

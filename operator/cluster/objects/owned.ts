@@ -19,7 +19,10 @@ export function ownerOf({ apiVersion: version, kind, metadata }: QuorateCluster)
   };
 }
 
-/** `own`: labels and annotations of this object alone. They precede those that all objects inherit. */
+/**
+ * Returns the metadata for an object of the cluster. `own` has labels and annotations for this object alone, which override the
+ * inherited ones.
+ */
 export function metadataOf(
   cluster: QuorateCluster,
   name: string,

@@ -7,7 +7,7 @@ import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import type { StatefulSet } from "../model/kube-types.ts";
 import { USER_ID } from "./layout.ts";
 
-/** For the Pod Security profile `restricted`, and OpenShift's `restricted-v2`. */
+/** Returns a security context that meets the Pod Security profile `restricted`, and OpenShift's `restricted-v2`. */
 export function podSecurity(assignsIds: boolean): object {
   return {
     runAsNonRoot: true,
@@ -23,7 +23,10 @@ interface Template {
   };
 }
 
-/** Whether existing members have the ids of the image: an administrator allowed it, and their disks belong to these ids. */
+/**
+ * Whether the existing members run with the ids of the image. If so, an administrator has allowed that, and their disks belong to
+ * these ids.
+ */
 export function hasImageIds(statefulSet: StatefulSet | null): boolean {
   const template: Template | undefined = statefulSet?.spec.template;
   const { runAsUser, fsGroup } = template?.spec?.securityContext ?? {};

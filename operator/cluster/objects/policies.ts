@@ -13,11 +13,11 @@ export function buildServiceAccount(cluster: QuorateCluster): AppliedObject {
 }
 
 /**
- * The selector matches the pods of all members, whatever their role, because Kubernetes keeps counting a pod that leaves a
- * selector. A learner is never ready, so it does not count.
+ * Builds the disruption budget. Its selector matches the pods of all members, whatever their role, because Kubernetes keeps
+ * counting a pod that leaves a selector. A learner is never ready, so it does not count.
  *
- * Pods that are not ready are protected too. Without a leader no member is ready, so with `AlwaysAllow` drains could evict all of
- * them at that moment, and delete the nodes with the last copies of the data.
+ * Pods that are not ready are protected too. Without a leader no member is ready. With `AlwaysAllow`, drains could evict all
+ * members at that moment, and delete the nodes with the last copies of the data.
  */
 export function buildBudget(cluster: QuorateCluster, minAvailable: number): AppliedObject {
   const { name } = cluster.metadata;
@@ -31,8 +31,9 @@ export function buildBudget(cluster: QuorateCluster, minAvailable: number): Appl
 }
 
 /**
- * Only members may reach the peer port. Any pod may reach the port of probes and metrics and, unless the spec lists those that
- * may, the client port. Members are clients too: one with a damaged disk asks the others for the data.
+ * Builds the network policy. Only members may reach the peer port. Any pod may reach the port of probes and metrics. Any pod may
+ * also reach the client port, unless the spec has `allowedClients`. Members always count as clients, because a member with a
+ * damaged disk asks the others for the data.
  */
 export function buildNetworkPolicy(
   cluster: QuorateCluster,

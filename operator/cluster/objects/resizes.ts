@@ -21,8 +21,8 @@ import { isAskedToRestart } from "../model/restart-request.ts";
 import { buildTemplate } from "./stateful-set.ts";
 
 /**
- * The revision whose pods differ from the newest template only in CPU and memory; null if there is none. A rollout remembers it,
- * since the last good template changes meanwhile.
+ * Returns the revision whose pods differ from the newest template only in CPU and memory, or null if there is none. A rollout
+ * stores this revision, since the last good template changes during the rollout.
  */
 export function resizableRevision({ journal, observed }: ClusterView): string | null {
   const { operation, lastGood, failed } = journal;
@@ -69,7 +69,7 @@ function templateOf({ observed, journal }: ClusterView): object {
   return buildTemplate({ cluster: observed.cluster, ...templateSource(journal) });
 }
 
-/** The change of this pod; null if it is done. */
+/** Returns the action that resizes this pod, or null if the pod has the new resources already. */
 export function resizeOf(view: ClusterView, { pod }: MemberSlot): Actions["resizePod"] | null {
   if (pod === null) return null;
   const containers = resizedContainers(pod, templateOf(view));

@@ -5,10 +5,13 @@ import { SURGE_LABEL, selectorOf } from "../model/names.ts";
 const HOST = "kubernetes.io/hostname";
 const ZONE = "topology.kubernetes.io/zone";
 
-/** A surge member leaves again. If it counted, a replacement would find its own place no better than that of another member. */
+/**
+ * Leaves out the surge member, an extra member that exists only while others are replaced. If it counted, the scheduler would
+ * find the replaced member's zone or node no better than that of another member.
+ */
 const WITHOUT_SURGE = { matchExpressions: [{ key: SURGE_LABEL, operator: "DoesNotExist" }] };
 
-/** The layout of an existing template or pod, as far as it makes a difference there. */
+/** Infers the layout revision of an existing template or pod. If the layouts make no difference to it, the result is "v1". */
 export function layoutOf(podOrTemplate: object): string {
   return JSON.stringify(Reflect.get(podOrTemplate, "spec") ?? {}).includes(SURGE_LABEL)
     ? "v2"

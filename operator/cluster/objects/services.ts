@@ -10,7 +10,7 @@ export function port(name: string, number: number): object {
   return { name, port: number, targetPort: name, protocol: "TCP" };
 }
 
-/** Members find each other while they start, so names exist before pods are ready. */
+/** Builds the headless Service. It publishes pods that are not ready, because members must find each other while they start. */
 export function buildPeerService(
   cluster: QuorateCluster,
   { peerService = {} }: Pick<DefaultedClusterSpec, "peerService"> = {},

@@ -1,6 +1,6 @@
 /**
- * The StatefulSet. Its template depends only on the spec and the pinned settings, never on the number of members, so that neither
- * scaling nor a newer operator restarts a pod.
+ * Builds the StatefulSet. Its template depends only on the spec and the settings pinned in the journal, never on the number of
+ * members. So neither scaling nor a newer operator restarts a pod.
  */
 import { STATEFUL_SET } from "../../kube/resources.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
@@ -43,13 +43,13 @@ export interface TemplateInput {
 
 export interface StatefulSetInput extends TemplateInput {
   readonly replicas: number;
-  /** From `kubectl rollout restart`. Without it the template would be another revision again. */
+  /** The time that `kubectl rollout restart` wrote into the template. Dropping it would create yet another revision. */
   readonly restartedAt?: string | null;
   /** Size in the existing claim template, which cannot be changed. */
   readonly claimSize: string | number;
-  /** VolumeAttributesClass in that template; absent: none. */
+  /** VolumeAttributesClass in the existing claim template; absent if it has none. */
   readonly attributesClass?: string | undefined;
-  /** Metadata in that template; absent: that of the spec. */
+  /** Metadata in the existing claim template. If it is absent, the metadata comes from the spec. */
   readonly claimMetadata?: ClaimMetadata;
 }
 
@@ -76,7 +76,10 @@ interface Rendered extends KubeObject {
   readonly spec?: { readonly template?: { readonly metadata?: Partial<ObjectMeta> } };
 }
 
-/** Added after the digest, which must not change when the cluster is scaled or restarted. */
+/**
+ * Adds the replicas and the restart time. They come after the digest, which must not change when the cluster is scaled or
+ * restarted.
+ */
 function withLiveFields(object: Rendered, { replicas, restartedAt }: StatefulSetInput): KubeObject {
   const { metadata, ...rest } = object.spec?.template ?? {};
   const restart = restartedAt == null ? {} : { [RESTART_ANNOTATION]: restartedAt };
@@ -199,7 +202,10 @@ function buildContainer(
   };
 }
 
-/** A runtime ignores the tag beside a digest. The tag stays, because it tells the version if the journal is lost. */
+/**
+ * Returns the members' image. A container runtime ignores a tag beside a digest, but the tag is kept because it shows the version
+ * if the journal is lost.
+ */
 export function imageOf({ image }: DefaultedClusterSpec, pinned: PinnedSettings): string {
   const tagged = `${image.repository ?? pinned.repository}:${pinned.version}`;
   return image.digest === undefined ? tagged : `${tagged}@${image.digest}`;

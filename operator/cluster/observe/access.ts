@@ -15,7 +15,8 @@ import {
 import { rootPasswords } from "../model/passwords.ts";
 
 /**
- * Pods are reached by IP address, since DNS entries appear late. The certificate is checked against names that all of them have.
+ * Returns the addresses and credentials for the members. Pods are reached by IP address, since DNS entries appear late. Their
+ * certificates are checked against names that all members share.
  */
 export function accessOf(
   cluster: QuorateCluster,
@@ -33,7 +34,7 @@ export function accessOf(
     const ip = object.status?.podIP;
     if (ip === undefined || ip === "") continue;
     const host = ip.includes(":") ? `[${ip}]` : ip;
-    // With TLS while the member serves it: without a certificate the operator cannot log in as root.
+    // Uses TLS whenever the member serves it, because without its certificate the operator cannot log in as root.
     const runs = transportOf(object, CONTAINER) ?? template;
     const scheme = hasCertificates(runs) ? "https" : "http";
     schemes.add(scheme);
@@ -55,7 +56,7 @@ export function accessOf(
   return { members, tls, rootPasswords: isNamed ? [] : rootPasswords(secrets, name, spec) };
 }
 
-/** What the pod template says; if there is none, what the spec asks for. */
+/** Returns the transport of the pod template or, if there is no template yet, the one that the spec asks for. */
 function templateOf(
   cluster: QuorateCluster,
   journal: StoredJournal | null,

@@ -8,7 +8,7 @@ import type { ConfigMap, Pod, Secret } from "../model/kube-types.ts";
 import { accessOf } from "./access.ts";
 import { readJournal } from "./observe.ts";
 
-/** Returns null if no member has an address, as while the cluster hibernates. */
+/** Returns a connection, or null if no member has an address, as while the cluster hibernates. */
 export async function connectAsRoot(
   kube: KubeApi,
   admins: AdminPool,

@@ -10,7 +10,7 @@ import { CLIENT_PORT, clusterNames } from "../model/names.ts";
 import { type Read, known, unknown } from "../model/observed-state.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-/** Null if the cluster follows no other one. Rejects with errors of the API server. */
+/** Returns how to reach the followed cluster, or null if the spec names none. Rejects with errors of the API server. */
 export async function findFollowed(
   kube: KubeApi,
   { metadata, spec }: Pick<QuorateCluster, "metadata" | "spec">,
@@ -30,7 +30,10 @@ export async function findFollowed(
   return known({ ...addressOf(found, endpoint), maxStaleness: stalenessOf(follow) });
 }
 
-/** Its own Service, and the certificate with which the operator is root there. */
+/**
+ * Returns how to reach another QuorateCluster: through its client Service, with the certificate that makes the operator root
+ * there.
+ */
 function addressOf(
   { metadata, spec }: QuorateCluster,
   endpoint: string,
@@ -88,7 +91,10 @@ function stalenessOf({ cluster }: FollowSpec): string | null {
   return /[1-9]/.test(maxStaleness) ? maxStaleness : null;
 }
 
-/** What a Secret lacks that the spec names; null if nothing. `secret` is null if there is none, undefined if none is named. */
+/**
+ * Returns what is wrong with a Secret that the spec names, or null if it has all `keys`. `secret` is null if it does not exist,
+ * and undefined if the spec names none.
+ */
 function lacks(
   secret: Secret | null | undefined,
   name: string | undefined,

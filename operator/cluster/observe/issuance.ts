@@ -40,7 +40,10 @@ function isReady(certificate: Conditioned): boolean {
   return conditionOf(certificate, "Ready", "True") !== undefined;
 }
 
-/** A failure is noted at the Certificate, and what is being waited for only at its newest CertificateRequest. */
+/**
+ * Returns cert-manager's message about a Certificate. Failures appear on the Certificate itself, but only its newest
+ * CertificateRequest says what it is waiting for.
+ */
 function messageOf(certificate: Conditioned, requests: readonly Conditioned[]): string | null {
   const { uid } = certificate.metadata;
   const newest = requests
@@ -61,7 +64,7 @@ function createdAt({ metadata }: KubeObject): number {
   return Date.parse(metadata.creationTimestamp ?? "");
 }
 
-/** Empty if they cannot be read: they only add to a message. */
+/** Lists the CertificateRequests. Returns none if they cannot be read, since they only add detail to a message. */
 async function readRequests(kube: KubeApi, namespace: string): Promise<readonly Conditioned[]> {
   try {
     return (await kube.list<Conditioned>(CERTIFICATE_REQUEST, { namespace })).items;

@@ -32,7 +32,7 @@ export async function readRejectedPods(
     const [, pod, error = ""] = CREATION.exec(note) ?? [];
     return { pod, error, at: at ?? "" };
   });
-  // Times are whole seconds. Within one, a success is taken to have come last.
+  // Sorts the newest first. Times are whole seconds, so within one second a success is assumed to have come last.
   attempts.sort((a, b) => b.at.localeCompare(a.at) || a.error.localeCompare(b.error));
   for (const name of missing) {
     const { error = "" } = attempts.find(({ pod }) => pod === name) ?? {};
@@ -41,7 +41,10 @@ export async function readRejectedPods(
   return rejected;
 }
 
-/** Events only explain. A role without the right to list them, or an outage of their store, must not hold up a repair. */
+/**
+ * Lists the events of the StatefulSet, or none if that fails. Events only add an explanation, so a missing permission or an
+ * outage of their store must not hold up a repair.
+ */
 async function eventsOf(kube: KubeApi, { metadata }: StatefulSet): Promise<readonly Event[]> {
   const { namespace = "", uid = "" } = metadata;
   try {

@@ -6,7 +6,10 @@ import type { ObservedState } from "../model/observed-state.ts";
 import { resizePatch } from "../model/pod-resources.ts";
 import { resizableSlots, resizeOf } from "../objects/resizes.ts";
 
-/** Older versions of Kubernetes do not have the subresource. A pod may have been replaced since it was read. */
+/**
+ * The errors that rule out a resize. Older versions of Kubernetes lack the subresource, and a pod may have been replaced since it
+ * was read.
+ */
 const REFUSALS: ReadonlySet<KubeErrorCode> = new Set([
   "forbidden",
   "invalid",

@@ -45,7 +45,7 @@ export async function readRestore(
     const job = at(restoreJobName(name, nonce, stage));
     return { ...read, restore: await port.progress(job, source, origin, now()) };
   }
-  // A member that is down or older does not tell. Then the Job that builds the data finds out.
+  // A member that is down, or of an older version, does not report its free space. The Job that builds the data then finds out.
   const freeBytes = (): Promise<number | null> =>
     admin.freeBytes(podName(name, 0)).catch(() => null);
   const job = at(checkJobName(name, nonce));

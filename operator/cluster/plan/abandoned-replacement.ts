@@ -1,7 +1,9 @@
 /**
- * Finishes a replacement that was abandoned after it had removed its member (operator-7). A join would wait forever, because a
- * pod that cannot start with the old disk never reports whose disk that is. Without a quorum nobody knows whether the member was
- * removed, so the journal records every abandoned replacement until the member list can be read.
+ * Finishes a replacement that was abandoned after it had removed its member (operator-7). A join cannot take over: it would wait
+ * forever, because a pod that cannot start with the old disk never reports whose disk that is.
+ *
+ * Without a quorum, it is unknown whether the member was removed. So the journal records every abandoned replacement until the
+ * member list can be read.
  */
 import type { Action } from "../model/action.ts";
 import { type ClusterView, type MemberSlot, slotOf } from "../model/cluster-view.ts";

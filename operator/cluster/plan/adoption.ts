@@ -16,8 +16,9 @@ import { specOf } from "../model/observed-state.ts";
 import { planCopyFencing } from "./namespace-copy.ts";
 
 /**
- * Asked before all other decisions, since every write gives the journal its owner. Generations and UIDs in it are those of the
- * earlier objects. An operation takes an object with another UID for the successor of one that it had to delete, and keeps it.
+ * Adopts the journal. This comes before all other decisions, since any write would give the journal an owner and so hide that it
+ * needs adoption. The generations and UIDs in the journal refer to the earlier objects. An operation that had to delete an object
+ * takes one with another UID for its successor, and keeps it.
  */
 export function planJournalAdoption(view: ClusterView): Action | null {
   const { cluster, configMaps, claims } = view.observed;

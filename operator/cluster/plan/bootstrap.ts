@@ -48,7 +48,7 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
   return begin(view, firstRestore(view.observed, source, view.journal.size), { size: 0 });
 }
 
-/** Null if all older claims are empty. */
+/** Decides what to do about the claims that are older than the cluster. Returns null if all of them are empty. */
 function planPriorClaims(
   view: ClusterView,
   operation: Operation<"Bootstrap">,
@@ -66,7 +66,7 @@ function planPriorClaims(
     ({ boot }) => boot === null || (boot.memberId === null && boot.phase !== "AwaitingTicket"),
   );
   if (holding.length === 0 && silent === undefined && copyOf === undefined) return null;
-  // A restore, too, must begin a later incarnation than that of the disks.
+  // Records the incarnation of the disks, because a restore, like a recovery, must begin a later one.
   const incarnation = incarnationReached(view);
   if (incarnation > view.journal.incarnation) return write(view, { incarnation });
   const recovery = planRecoveryTask(view) ?? (copyOf === undefined ? null : planCopyRecovery(view));
@@ -148,7 +148,7 @@ function planJournalRebuild(view: ClusterView, names: string): Action {
   return finish(view, "Done", `rebuilt the journal from the running members ${names}`, rebuilt);
 }
 
-/** The part of the journal that members know; null if they belong to different clusters. */
+/** Returns the part of the journal that the members know, or null if they belong to different clusters. */
 function rebuildFromMembers(view: ClusterView): Partial<Journal> | null {
   const members = view.slots.filter(({ member, boot }) => member !== null && boot !== null);
   const clusters = new Set(members.flatMap(({ boot }) => boot?.clusterId ?? []));

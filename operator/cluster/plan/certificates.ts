@@ -1,4 +1,4 @@
-/** Issues or copies the next certificate, after the CA that signs them. */
+/** Plans the issuing or copying of a cluster's certificates. The CA that signs them is created first. */
 import { type Action, stalled } from "../model/action.ts";
 import { isUpToDate, managedCertificatesOf, textOf } from "../model/certificates.ts";
 import { type ClusterView, isWithTls } from "../model/cluster-view.ts";
@@ -15,7 +15,7 @@ export function planCertificates(view: ClusterView): readonly Action[] {
     return [{ kind: "rotateCa", stage: "introduce" }];
   return managedCertificatesOf(view).flatMap((leaf): Action[] => {
     const wrong = problemWith(view, leaf);
-    // Members continue with the copy of an earlier one.
+    // The supplied certificate is unusable, so members continue with the copy of an earlier one.
     if (wrong !== null && observed.secrets.has(leaf.secret)) return [];
     // No member uses TLS yet, so a missing certificate must not delay other work.
     if (wrong !== null && journal.pinned.transport === "Plaintext") return [];

@@ -7,7 +7,7 @@ import { isOverdue, isTerminating } from "../model/kube-types.ts";
 /** Set while `storage.retention.onDelete` is `Delete`. */
 export const FINALIZER = "quorate.io/volumes";
 
-/** After this time the cluster no longer waits for a deleted claim, which something else keeps. */
+/** After this time, the cluster no longer waits for a deleted claim that something else keeps. */
 const CLAIM_MS = 600_000;
 
 /** Adds or removes the finalizer when the spec has changed. */
@@ -17,7 +17,10 @@ export function planFinalizer({ cluster }: ObservedState): Action | null {
   return wanted === isSet ? null : { kind: "finalizer", present: wanted };
 }
 
-/** `--cascade=orphan` asks that the members go on. Kubernetes removes its finalizer once the objects have lost their owner. */
+/**
+ * Whether the cluster was deleted with `--cascade=orphan`, which asks that the members keep running. Kubernetes removes the
+ * finalizer `orphan` once the objects have lost their owner, so the owners are checked too.
+ */
 function isOrphaning({ cluster, statefulSet, configMaps }: ObservedState): boolean {
   return (
     cluster.metadata.finalizers?.includes("orphan") === true ||
@@ -32,7 +35,8 @@ export function planDeletion(observed: ObservedState): Action {
   if (keep || isOrphaning(observed)) return { kind: "finalizer", present: false };
   if (statefulSet !== null && !isTerminating(statefulSet))
     return { kind: "deleteStatefulSet", uid: statefulSet.metadata.uid ?? "" };
-  // Pods on machines that are off may stay for ever. Kubernetes deletes their claims after them.
+  // Pods on machines that are off may stay forever, so they are not waited for. Kubernetes deletes their claims once they are
+  // gone.
   const left = [...pods.values()].filter((pod) => !isOverdue(pod, observed.now));
   if (left.length > 0 || (statefulSet !== null && pods.size === 0))
     return wait("AwaitPodsGone", `${left.length} pods have not stopped yet`);

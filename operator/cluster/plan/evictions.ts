@@ -1,6 +1,7 @@
 /**
  * Keeps the operator and a drain from both using the one failure that a cluster tolerates (operator-14). Before any action stops
- * a voter, the operator takes that failure out of the disruption budget. Afterward, the operator gives it back.
+ * a voter, the operator reserves that failure by raising the disruption budget's `minAvailable`. Afterward, the operator lowers
+ * it again.
  */
 import { type Action, wait } from "../model/action.ts";
 import { isCounted, liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
@@ -22,7 +23,8 @@ export function planWithinBudget(observed: ObservedState, admit: Admit): Action 
   const view = buildView(observed, journal.document);
   const budget = liveBudget(view);
   if (budget === null) return plan(observed, admit);
-  // A reservation would block drains for the whole pause, so it is given back. What a person has set meanwhile stays.
+  // In a paused cluster, a reservation is still given back, since it would block drains for the whole pause. But a budget that a
+  // person has edited meanwhile is left alone.
   if (
     cluster.spec.paused === true &&
     differs(buildBudget(cluster, podsKeptBy(budget)).object, budget)
@@ -55,7 +57,10 @@ function stopsVoter(view: ClusterView, action: Action, { name, member }: MemberS
   }
 }
 
-/** Null if the voter may stop. */
+/**
+ * Returns the action that raises the budget for this voter, or a wait for an eviction in progress. Returns null if the voter may
+ * stop.
+ */
 function planReservation(
   view: ClusterView,
   budget: Budget,
@@ -78,8 +83,8 @@ function planReservation(
 }
 
 /**
- * The plan relies on the pods that it has read, but an eviction shows in the budget's status first. There is no need to wait for
- * the status of a raised budget: until it is written, Kubernetes evicts no ready pod.
+ * Whether the budget's status shows an eviction that the observed pods do not show yet. There is no need to wait for the status
+ * of a budget that was just raised: until that status is written, Kubernetes evicts no ready pod.
  */
 function hasUnseenEviction(view: ClusterView, { metadata, status }: Budget): boolean {
   if (status === undefined) return false;

@@ -13,7 +13,10 @@ import {
   slotOf,
 } from "../model/cluster-view.ts";
 
-/** On the cluster: the fenced members, separated by commas. GitOps tools leave annotations alone that they do not know. */
+/**
+ * Annotation of the cluster: the fenced members, separated by commas. It is an annotation because GitOps tools leave unknown
+ * annotations alone.
+ */
 export const FENCE_ANNOTATION = "quorate.io/fenced-members";
 
 export function fencedMembers(annotations: Readonly<Record<string, string>> = {}): string[] {
@@ -21,7 +24,10 @@ export function fencedMembers(annotations: Readonly<Record<string, string>> = {}
   return [...new Set(names)].filter((name) => name !== "");
 }
 
-/** Asked between operations, since those restart and remove members themselves. */
+/**
+ * Fences the next member that the annotation names. Called only between operations, since those restart and remove members
+ * themselves.
+ */
 export function planFencing(view: ClusterView): Action | null {
   const name = openFences(view).find((each) => reasonNotToFence(view, each) === null);
   if (name === undefined) return null;
@@ -29,7 +35,7 @@ export function planFencing(view: ClusterView): Action | null {
   return write(view, { boot: withBootFile(view.journal, name, file) });
 }
 
-/** Asked always: an operation may wait for the member. */
+/** Lifts a fence that the annotation no longer names. Called during operations too, since one may be waiting for that member. */
 export function planUnfencing(view: ClusterView): Action | null {
   const { journal, observed } = view;
   const wanted = new Set(fencedMembers(observed.cluster.metadata.annotations));
@@ -41,7 +47,7 @@ export function planUnfencing(view: ClusterView): Action | null {
   return write(view, { boot: withBootFile(journal, name, { ticket, fence }) });
 }
 
-/** Which members are not fenced although a user wants it; null if none, or while an operation goes first. */
+/** Explains why requested fences cannot be set. Returns null if all can, or while an operation has to finish first. */
 export function fenceRefusal(view: ClusterView): string | null {
   if (view.journal.operation !== null || view.journal.size === 0) return null;
   const refused = openFences(view).flatMap((name) => {
@@ -51,7 +57,7 @@ export function fenceRefusal(view: ClusterView): string | null {
   return refused.length === 0 ? null : refused.join("; ");
 }
 
-/** Begins the part of a message about this member. */
+/** Returns the beginning of the message that this member cannot be fenced. */
 export function cannotFence(member: string): string {
   return `${member} cannot be fenced`;
 }

@@ -1,6 +1,7 @@
 /**
- * Seeds a following cluster with a snapshot of its source, at first and whenever it falls too far behind. The settings with which
- * members reach the source are pinned, so the members restart only if those settings change.
+ * Plans for a cluster that follows another one, its source. The cluster is seeded with a snapshot of the source at first, and
+ * again whenever it falls too far behind. The settings with which members reach the source are pinned in the journal, so the
+ * members restart only if those settings change.
  */
 import { type Backoff, backoffMs } from "../../../src/base/backoff.ts";
 import { isSameJson } from "../../base/json.ts";
@@ -22,9 +23,10 @@ export function planFollowedCluster(view: ClusterView): Action | null {
   const { journal, observed } = view;
   const { follow: before, ...rest } = journal.pinned;
   const { followed } = observed;
-  // If it cannot be found now, members keep what they have.
+  // If the source cannot be found now, the members keep their current settings.
   if (followed?.known === false || !mayAccept(view)) return null;
-  // Without it they could follow no more, and would not take writes either.
+  // If `spec.follow` is removed while members still follow, the settings stay. Without them, members could neither follow nor
+  // accept writes.
   if (followed === null && (before === undefined || mayFollow(observed))) return null;
   const follow = valueOf(followed ?? undefined);
   if (isSameJson(follow, before ?? null)) return null;
@@ -33,21 +35,22 @@ export function planFollowedCluster(view: ClusterView): Action | null {
   return write(view, { pinned, ...rolloutStateFor(view, source) });
 }
 
-/** Whether the members follow another cluster, or do not say that they do not. */
+/** Whether the members may be following another cluster. This is false only if they report that they are not. */
 function mayFollow({ following }: ClusterView["observed"]): boolean {
   return valueOf(following ?? undefined)?.phase !== "Off";
 }
 
 /**
- * The other cluster no longer has the history that this one needs next, and everything that this one has. Where the data differ a
- * person has to look at them, and to create the cluster again.
+ * Copies the data again if the source no longer has the history that this cluster needs next. That loses nothing, because the
+ * source has everything that this cluster has. If the data has diverged instead, a person has to examine it and create the
+ * cluster again.
  */
 export function planSeedAgain(view: ClusterView): Action | null {
   const { observed, journal, spec } = view;
   const report = valueOf(observed.following ?? undefined);
   if (report?.phase !== "Following" || !report.needsSeed || spec.repair.mode === "Manual")
     return null;
-  // Later each time, in case it always forgets its history before a snapshot has arrived here.
+  // Waits longer after each attempt, in case the source always discards its history before a snapshot has arrived here.
   const ages = journal.history
     .filter(({ type }) => type === "Restore")
     .map(({ finishedAt }) => observed.now - Date.parse(finishedAt))

@@ -31,7 +31,9 @@ export function buildOf({ spec, pinned }: TemplateSource): Build {
     : { image: imageOf(spec, pinned), version: pinned.version };
 }
 
-/** The releases that the image may hold, oldest first; none if this operator does not know its version. */
+/**
+ * Returns the releases that the image may hold, oldest first. Returns none if this operator does not know the image's version.
+ */
 export function releasesIn(
   { upgradedFrom }: Journal,
   { image, version }: Build,
@@ -42,7 +44,10 @@ export function releasesIn(
     : all;
 }
 
-/** Records which build of 0.1.0 the members run while they can still be asked. If they differ, the oldest counts. */
+/**
+ * Returns which of the several builds of 0.1.0 the members run, for the journal to record before they are upgraded. If they run
+ * different builds, the oldest counts.
+ */
 export function buildBeforeUpgrade({ journal, slots }: ClusterView): Pick<Journal, "upgradedFrom"> {
   const { image, version } = buildOf(templateSource(journal));
   if (version !== FIRST_VERSION) return {};
@@ -77,7 +82,10 @@ export function whyUnreadable(
   return null;
 }
 
-/** A release with only one store format has no flag to choose it. */
+/**
+ * Returns why `target` would reject the flag `--store-format` in its spec, or null. A release with only one store format lacks
+ * that flag.
+ */
 export function whyFlagRejected(journal: Journal, target: TemplateSource): string | null {
   const build = buildOf(target);
   const lacksFlag = releasesIn(journal, build).at(-1)?.reads.store === 1;

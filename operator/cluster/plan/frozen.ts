@@ -15,7 +15,7 @@ import { REMEDIES } from "../model/remedies.ts";
 
 const LOOK_MS = 5_000;
 
-/** Null if the cluster is not frozen, or if its operation goes on. */
+/** Returns the next action for a frozen cluster. Returns null if the cluster is not frozen, or if its operation may continue. */
 export function planFrozen(view: ClusterView): Action | null {
   const { operation } = view.journal;
   if (!isFrozen(view.observed)) return null;
@@ -33,7 +33,7 @@ export function planFrozen(view: ClusterView): Action | null {
   );
 }
 
-/** `rest`: what comes of it. */
+/** Builds the wait of a frozen cluster. `rest` ends the message, and says what follows from the freeze. */
 export function frozenWait(rest: string): Wait {
   const what = "another cluster has taken over, or is about to. This cluster takes no writes";
   return wait("Frozen", `${what}, and ${rest}`, LOOK_MS);
@@ -44,7 +44,7 @@ function mayFollow({ journal }: ClusterView): boolean {
   return journal.pinned.follow?.source === "quorate";
 }
 
-/** Once the members know where the other cluster is, this one follows it: the data need not be copied. */
+/** Makes this cluster follow the other one, after a rollout has told the members its address. The data need not be copied. */
 function planStandby(view: ClusterView): Action | null {
   if (!mayFollow(view)) return null;
   return planRolloutStart(view) ?? { kind: "beginFollowing" };

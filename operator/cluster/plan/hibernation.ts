@@ -6,7 +6,7 @@ import { begin, finish } from "../model/step.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
 import { describePod } from "./pod-diagnosis.ts";
 
-/** Asked first, since a hibernating cluster has no quorum and needs none. */
+/** Begins to hibernate or to wake. Called before decisions that need a quorum, since a hibernating cluster has none. */
 export function planHibernationStart(view: ClusterView): Action | null {
   const { spec, journal } = view;
   if (spec.replicas === 0) {
@@ -28,7 +28,7 @@ export function planHibernationStart(view: ClusterView): Action | null {
 
 export function planHibernateStep(view: ClusterView): Action {
   const { pods, now } = view.observed;
-  // One on a machine that is off may stay for ever, and must not keep the others from waking.
+  // A pod on a machine that is off may stay forever, and must not keep the other members from waking.
   const left = [...pods.values()].filter((pod) => !isOverdue(pod, now));
   if (left.length > 0) return wait("AwaitPodsGone", `${left.length} pods have not stopped yet`);
   return finish(view, "Done", "all pods have stopped, and all volumes are kept");

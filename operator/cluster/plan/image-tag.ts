@@ -5,8 +5,9 @@ import type { Journal, TemplateSource } from "../model/journal.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 
 /**
- * The image tag for `spec.version`; undefined if the spec has none. The operator's own version means its own build, since the
- * repository may have no other. A cluster keeps that build under the next operator, or its members would restart.
+ * Returns the image tag for `spec.version`, or undefined if the spec has none. The operator's own version stands for the
+ * operator's own build, since the repository may have no other. A cluster keeps that build after the operator is upgraded,
+ * because its members would otherwise restart.
  */
 export function wantedTag(
   { version, image }: DefaultedClusterSpec,
@@ -15,7 +16,8 @@ export function wantedTag(
 ): string | undefined {
   if (version === undefined) return undefined;
   const repository = image.repository ?? journal?.pinned.repository ?? defaults.repository;
-  // Only an edit from the whole tag to the bare version asks for another build. Any other version in that spec was refused.
+  // An earlier tag is kept if it has the wanted version, unless the user has edited the spec from that whole tag to the bare
+  // version, which asks for another build. If the earlier spec names some other version, that version was rejected.
   const isSame = ({ spec, pinned }: TemplateSource): boolean =>
     (spec.version !== pinned.version || spec.version === version) &&
     versionInTag(pinned.version) === version &&

@@ -28,13 +28,16 @@ export function planInheritedMetadata({ observed }: ClusterView): Action | null 
   return changes.length === 0 ? null : { kind: "metadata", changes };
 }
 
-/** The claim template of an existing StatefulSet may lack the protection from pruning. A value that a user has set stays. */
+/**
+ * Returns the metadata for a claim. It includes the protection from pruning, which the claim template of an existing StatefulSet
+ * may lack. Values that a user has set for those annotations stay.
+ */
 function forClaim(spec: QuorateCluster["spec"], { metadata }: Claim): Inherited {
   const { labels, annotations } = inheritedFrom(spec.inheritedMetadata, spec.storage);
   return { labels, annotations: { ...without(NOT_PRUNED, metadata.annotations), ...annotations } };
 }
 
-/** What the pod template does not set itself. */
+/** Returns the inherited labels and annotations that the pod template does not set itself. */
 function forPods({ inheritedMetadata, podTemplate }: QuorateCluster["spec"]): AddedMetadata {
   const { labels, annotations } = inheritedMetadata ?? {};
   const own = podTemplate?.metadata;

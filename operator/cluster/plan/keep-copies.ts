@@ -1,4 +1,7 @@
-/** Enforces operator-13 on the steps of all operations, and reports the claims of voters that are being deleted. */
+/**
+ * Keeps the steps of all operations from reducing the number of safe copies of the data (operator-13). Also reports the claims of
+ * voters that are being deleted.
+ */
 import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, stalled, wait } from "../model/action.ts";
 import { type ClusterView, mayServe, quorumOf, slotOf } from "../model/cluster-view.ts";
@@ -16,8 +19,9 @@ import { REMEDIES } from "../model/remedies.ts";
 import { interrupt } from "./operations.ts";
 
 /**
- * Only operations remove members, and a disk is deleted only after its member (operator-5). One whose next step would take away a
- * copy that is needed is abandoned, since its wait would hold up the join that makes another one.
+ * Returns `step`, unless it would take away a copy that is needed. The operation is then abandoned, since waiting would hold up
+ * the join that makes another copy. Checking operations is enough: only they remove members, and a disk is deleted only after its
+ * member (operator-5).
  */
 export function keepingCopies(view: ClusterView, operation: Operation, step: Action): Action {
   const objection = objectionTo(view, operation, step);
@@ -38,12 +42,15 @@ function objectionTo(view: ClusterView, operation: Operation, step: Action): str
   if (slot === undefined) return null;
   if (operation.type !== "ReplaceMember") return unsafeWithout(view, slot);
   if (operation.reason === "Diverged") return null;
-  // A member that is down may be the reason why no other one can be replaced.
+  // A member that is down may be removed anyway, since it may be the reason why no other member can be replaced.
   const unsafe = mayServe(view, slot) ? unsafeWithout(view, slot) : null;
   return unsafe ?? awaitReplacement(view, slot)?.message ?? null;
 }
 
-/** Adds a pod if a voter cannot be replaced without one. Otherwise holds up rollouts and scaling until all are replaced. */
+/**
+ * Plans for voters whose claims are being deleted. Adds a pod if such a voter cannot be replaced without one. Otherwise holds up
+ * rollouts and scaling until all of them are replaced.
+ */
 export function planDeletedClaims(view: ClusterView): Action | null {
   const waiting = deletedClaimsWait(view);
   if (waiting === null) return null;
@@ -52,7 +59,10 @@ export function planDeletedClaims(view: ClusterView): Action | null {
   return isFull && size < neededMembers(view) ? write(view, { size: size + 1 }) : waiting;
 }
 
-/** Null if no claim of a voter is being deleted. Stalled if the safe ones are no quorum, or if only a user replaces them. */
+/**
+ * Returns the wait that reports voters whose claims are being deleted, or null if there are none. The wait counts as stalled if
+ * the other voters are no quorum, or if replacements are manual.
+ */
 export function deletedClaimsWait(view: ClusterView): Wait | null {
   const deleted = votersOnDeletedClaims(view);
   if (deleted.length === 0) return null;

@@ -44,7 +44,10 @@ function planKeptSecret(
   return { kind: "metadata", changes: [{ resource: SECRET, name, uid, change }] };
 }
 
-/** Metadata of a Secret that the data need. A restore of the namespace leaves it without owners, when tools would prune it. */
+/**
+ * Returns the owners and annotations of a Secret that must live as long as the data. A restore of the namespace leaves the Secret
+ * without owners, and the annotations keep GitOps tools from pruning it then.
+ */
 export function keptMetadata(
   { cluster, claims }: ObservedState,
   annotations: Readonly<Record<string, string>> = {},

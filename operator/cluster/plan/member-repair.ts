@@ -30,7 +30,9 @@ export function planMemberRepair(view: ClusterView): Action | null {
   return planReplacementStart(view) ?? planPodRecreationStart(view) ?? planOtherHistory(view);
 }
 
-/** A replacement would delete writes that no other member has, so the administrator must ask for it. */
+/**
+ * Reports a member that has writes which the others lack. A replacement would delete them, so the administrator must ask for it.
+ */
 function planOtherHistory({ slots }: ClusterView): Action | null {
   const slot = slots.find((each) => each.member !== null && hasOtherHistory(each));
   if (slot === undefined) return null;
@@ -41,7 +43,7 @@ function planOtherHistory({ slots }: ClusterView): Action | null {
   );
 }
 
-/** Replaces the first member that has lost its data, if the cluster can do without it. Those that still serve come last. */
+/** Replaces the first member that has lost its data, if the cluster can do without it. Members that still serve come last. */
 export function planReplacementStart(view: ClusterView): Action | null {
   if (view.memberList === null) return null;
   for (const slot of view.slots.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy))) {
@@ -64,7 +66,10 @@ export function planReplacementStart(view: ClusterView): Action | null {
   return null;
 }
 
-/** For a member that still works, this first adds a surge member. The caller asks again once that one votes. */
+/**
+ * Begins to replace a member. If that member still works, this first adds a surge member, which is a temporary extra member. The
+ * caller calls again once the surge member votes.
+ */
 export function beginReplacement(
   view: ClusterView,
   slot: MemberSlot,
@@ -91,8 +96,8 @@ export function beginReplacement(
 }
 
 /**
- * The first member that has lost its data. An operation that waits for it to become healthy must end, since only a replacement
- * helps.
+ * Returns the first member that has lost its data. An operation that waits for that member to become healthy must end, since only
+ * a replacement helps.
  */
 export function lostMember(view: ClusterView): MemberSlot | null {
   return view.slots.find((slot) => needsReplacement(view, slot) !== null) ?? null;
@@ -156,7 +161,7 @@ function planPodRecreationStart(view: ClusterView): Action | null {
   return null;
 }
 
-/** Forgets the recreated pods of a member that has been healthy for `repair.notReadyAfter`. */
+/** Resets the count of recreated pods for a member that is healthy, once `repair.notReadyAfter` has passed since the last one. */
 export function planRecreateCountReset(view: ClusterView): Action | null {
   const { observed, journal, spec } = view;
   const afterMs = durationMs(spec.repair.notReadyAfter);

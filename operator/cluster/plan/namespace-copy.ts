@@ -17,13 +17,13 @@ import { REMEDIES } from "../model/remedies.ts";
 
 const ADVERTISED = "--initial-advertise-peer-urls=";
 
-/** Fences all members if the cluster is a copy, and lets `Bootstrap` look at their disks. Null if it is none. */
+/** If the cluster is a copy, fences all members and begins `Bootstrap`, which examines their disks. Otherwise returns null. */
 export function planCopyFencing(view: ClusterView): Action | null {
   const { journal, observed, slots, spec } = view;
   const copyOf = originalOfJournal(view) ?? originalOfDisks(view);
   if (copyOf === null) return null;
   const { operation } = journal;
-  // Such a cluster has no data yet, and its claim may be the unfinished copy of a VolumeSnapshot.
+  // A new cluster that is still being restored has no data yet, and its claim may be the unfinished copy of a VolumeSnapshot.
   if (operation?.type === "Restore" && !operation.inPlace && operation.restored === null)
     return null;
   const claims = slots.filter(({ claim }) => claim !== null);
@@ -41,7 +41,10 @@ export function planCopyFencing(view: ClusterView): Action | null {
   );
 }
 
-/** A journal of an earlier release has no namespace, but pods that were copied with it have one in their command line. */
+/**
+ * Returns the namespace that the journal was copied from, or null. A journal of an earlier release records no namespace, but the
+ * pods that were copied with it have one in their command line.
+ */
 function originalOfJournal({ journal, observed }: ClusterView): string | null {
   const { cluster, pods, statefulSet } = observed;
   const recorded =
@@ -56,7 +59,10 @@ function advertisedNamespace(pod: object | undefined): string | null {
   return parsePodUrl(flag?.slice(ADVERTISED.length) ?? "")?.namespace ?? null;
 }
 
-/** Volumes may be copied without the journal. One stray disk among those of another cluster must not fence that cluster. */
+/**
+ * Returns the namespace that the disks were copied from, or null. Volumes may be copied without the journal. All disks must be
+ * copies, so that one stray disk does not fence a whole cluster.
+ */
 function originalOfDisks(view: ClusterView): string | null {
   const { journal, slots } = view;
   const { operation, clusterId } = journal;
@@ -70,14 +76,17 @@ function originalOfDisks(view: ClusterView): string | null {
   return isCertain ? (originals[0] ?? null) : null;
 }
 
-/** A member without peers cannot tell that it is a copy. It runs, and the member list has its old URL. */
+/**
+ * Returns the namespace that one member's disk was copied from, or null. A member without peers cannot tell that it is a copy, so
+ * it runs, but the member list still has its old URL.
+ */
 function originalOf({ observed, memberList }: ClusterView, { boot }: MemberSlot): string | null {
   const listed = memberList?.find(({ id }) => id === boot?.memberId)?.peerUrls[0];
   const namespace = boot?.copyOf ?? parsePodUrl(listed ?? "")?.namespace ?? null;
   return namespace === observed.cluster.metadata.namespace ? null : namespace;
 }
 
-/** Pods that were copied too advertise the original's URLs. */
+/** Deletes a pod that was copied along with the cluster, because it advertises the original's URLs. */
 export function planCopiedPodDeletion(view: ClusterView): Action | null {
   for (const slot of view.slots) {
     const { pod } = slot;
@@ -91,8 +100,8 @@ export function planCopiedPodDeletion(view: ClusterView): Action | null {
 }
 
 /**
- * Continues with the newest disk if that loses nothing: every member has reported its disk, and a majority has a log of the
- * same cluster. Then the newest log has every write that was acknowledged before the first of them was copied.
+ * Continues with the newest disk if that loses nothing: every member has reported its disk, and a majority has a log of the same
+ * cluster. The newest log then has every write that was acknowledged before the first disk was copied.
  */
 export function planCopyRecovery(view: ClusterView): Action | null {
   const { slots, spec } = view;
@@ -109,7 +118,7 @@ export function planCopyRecovery(view: ClusterView): Action | null {
   return isLossless ? beginQuorumRecovery(view, survivor, null) : null;
 }
 
-/** An empty cluster would hide that the volumes were not copied. */
+/** Reports a copy whose volumes are empty. Starting an empty cluster would hide that the volumes were not copied. */
 export function emptyCopy({ observed }: ClusterView, copyOf: string): Action {
   const { journal } = clusterNames(observed.cluster.metadata.name);
   return stalled(

@@ -11,8 +11,8 @@ import { REMEDIES } from "../model/remedies.ts";
 import { isOnSilentNode } from "./pod-diagnosis.ts";
 
 /**
- * operator-12: forces the deletion of a pod whose ordinal has no member in the list. Its process may still run where nothing
- * reaches it, but has no vote any more.
+ * Forces the deletion of a pod whose ordinal has no member in the list (operator-12). The pod's process may still be running on
+ * an unreachable node, but it no longer has a vote.
  */
 export function planForcedDeletion(view: ClusterView): Action | null {
   const { memberList, observed, journal } = view;
@@ -27,19 +27,19 @@ export function planForcedDeletion(view: ClusterView): Action | null {
   return null;
 }
 
-/** What a person has to do about pods that were deleted and do not go; null if nothing, or not yet. */
+/** Returns what a person has to do about deleted pods that do not go away. Returns null if nothing is needed yet. */
 export function overduePodsMessage(view: ClusterView): string | null {
   const told = view.slots.flatMap((slot) => {
     const { pod, member } = slot;
     if (pod === null || !isLongOverdue(view, pod)) return [];
     if (isKept(pod, view.observed.now)) return [describeFinalizers(pod)];
-    // Without a member its deletion is forced.
+    // If the pod has no member, the operator forces its deletion, so no person has to act.
     return member === null && view.memberList !== null ? [] : [describeNode(view, slot, pod)];
   });
   return told.length === 0 ? null : told.join("; ");
 }
 
-/** The nodes that do not answer, while they may still come back by themselves; null if there are none. */
+/** Returns a message about nodes that do not answer but may still come back by themselves, or null if there are none. */
 export function silentNodesMessage(view: ClusterView): string | null {
   const told = view.slots.flatMap((slot) => {
     const { pod, isHealthy } = slot;

@@ -66,7 +66,7 @@ export function planOwnedObjects(view: ClusterView): readonly Action[] {
   ];
 }
 
-/** Asked after `planPodObjects`, since pods need those objects. */
+/** Applies the StatefulSet. Called after `planPodObjects`, since pods need those objects. */
 export function planStatefulSet(view: ClusterView): readonly Action[] {
   return applied(view, [desiredStatefulSet(view)]);
 }
@@ -122,7 +122,10 @@ export function planStatefulSetReplicas({ observed, journal }: ClusterView): Act
   return { kind: "scale", replicas: journal.size, resourceVersion };
 }
 
-/** The role is a label of the metrics. The digest of the boot file makes the kubelet refresh the volume at once. */
+/**
+ * Updates the labels and annotations of the pods. The role becomes a label of the metrics. A new digest of the boot file makes
+ * the kubelet refresh the volume at once.
+ */
 export function planPodLabels(view: ClusterView): readonly Action[] {
   return view.slots.flatMap((slot): Action[] => {
     const { pod, member, name } = slot;
@@ -144,8 +147,8 @@ export function planPodLabels(view: ClusterView): readonly Action[] {
 }
 
 /**
- * Deletes an outdated pod in which nothing runs, since the new template may repair it. A pod that its peers refuse is deleted
- * too, unless a rollout waits for another pod.
+ * Deletes an outdated pod in which nothing runs, since the new template may repair it. An outdated pod whose peers reject its
+ * member is deleted too, unless a rollout is waiting for another pod.
  */
 export function planStuckPodDeletion(view: ClusterView): Action | null {
   const { operation } = view.journal;

@@ -22,7 +22,7 @@ const HEALTHY_MS = 3_000;
 
 export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePeers">): Action {
   if (view.memberList === null) return awaitMemberList();
-  // The member list shows later which URLs have changed.
+  // Abandoning loses nothing, because the member list shows later which URLs have changed.
   if (planMemberRepair(view)?.kind === "journal")
     return finish(view, "Abandoned", "a member must be repaired first");
   const { current, scheme } = operation;
@@ -68,7 +68,10 @@ function move(
   );
 }
 
-/** A member that others cannot reach loses its leader after an election timeout, and is unhealthy then. */
+/**
+ * Waits until all members are seen healthy twice with the new URL. The second look is needed because a member that others cannot
+ * reach becomes unhealthy only after an election timeout, when it loses its leader.
+ */
 function verify(view: ClusterView, operation: Operation<"MovePeers">, slot: MemberSlot): Action {
   const waiting = awaitHealthy(view, null);
   if (waiting !== null)

@@ -11,7 +11,7 @@ import {
 
 /** Why a member that a user has fenced is not healthy. */
 export const FENCED = "a user has fenced it";
-/** Characters of a container's last output. */
+/** The most characters of a container's last output that a message quotes. */
 const OUTPUT_LENGTH_MAX = 600;
 
 export function describePod(view: ClusterView, slot: MemberSlot): string {
@@ -32,7 +32,7 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   const waiting = container?.state?.waiting;
   const before = container?.lastState?.terminated;
   if (waiting !== undefined) {
-    // For a container that keeps failing the kubelet only says how long it waits, so its last output is better.
+    // For a container that keeps failing, the kubelet says only how long it will wait. The last output is more useful.
     const why = lastOutput(before?.message) || lastOutput(waiting.message);
     return `its container is waiting: ${waiting.reason ?? "no reason given"}${why}`;
   }
@@ -93,8 +93,9 @@ export function unscheduledOf({ status }: Pod): Condition | undefined {
 const BINDING_MS = 20_000;
 
 /**
- * Whether nothing will provide the pod's volume. The operator may not read StorageClasses. But the scheduler waits for a claim
- * only if its class binds at once or is missing, and Kubernetes notes the provisioner of an existing class on the claim.
+ * Whether the pod's claim has no StorageClass that will provide a volume. The operator may not be allowed to read StorageClasses,
+ * so it infers this. The scheduler waits for a claim only if its class binds at once or is missing, and for a class that exists,
+ * Kubernetes notes the provisioner on the claim.
  */
 export function lacksStorageClass({ observed }: ClusterView, { pod, claim }: MemberSlot): boolean {
   if (pod === null || claim === null || claim.status?.phase !== "Pending") return false;
@@ -127,7 +128,7 @@ export function cannotStart({ pod, boot }: MemberSlot): boolean {
   return START_FAILURES.has(containerOf(pod)?.state?.waiting?.reason ?? "");
 }
 
-/** Whether waiting will probably not help. */
+/** Whether the member has a fault that waiting will probably not end. */
 export function isFaulty(slot: MemberSlot): boolean {
   const { pod, boot } = slot;
   if (boot !== null) return boot.refusal !== undefined;
@@ -151,13 +152,13 @@ function isEndedByNode({ status }: Pod, { exitCode, reason = "" }: ContainerEnd)
   return status?.phase === "Failed" || KILLED_EXITS.has(exitCode) || LOST_CONTAINER.has(reason);
 }
 
-/** Whether the pod's node does not report to Kubernetes, so that nobody knows how the member is. */
+/** Whether the pod's node has stopped reporting to Kubernetes, so that the member's state is unknown. */
 export function isOnSilentNode({ observed }: ClusterView, { pod, boot }: MemberSlot): boolean {
   const node = pod?.spec?.nodeName;
   if (node === undefined) return false;
   if (observed.readyNodes.size > 0) return !observed.readyNodes.has(node);
-  // Without the right to read nodes, the pod tells. A kubelet gives a reason if ready containers make no ready pod, whereas the
-  // node controller changes nothing but the status of Ready.
+  // Without the right to read nodes, the pod's conditions have to show it. For a silent node, the node controller sets Ready to
+  // False and changes nothing else. A kubelet would give a reason if the containers are ready and the pod is not.
   const of = (type: string): Condition | undefined =>
     pod?.status?.conditions?.find((each) => each.type === type);
   const isMarked =
@@ -173,7 +174,7 @@ export function deleteDown(pod: Pod): Action {
   return { kind: "deletePod", name, uid, resourceVersion };
 }
 
-/** How its container ended last; null if it never has. */
+/** Returns how the member's container last ended, or null if it never has. */
 export function endOf(pod: Pod): ContainerEnd | null {
   const container = containerOf(pod);
   return container?.state?.terminated ?? container?.lastState?.terminated ?? null;
@@ -184,13 +185,13 @@ type ContainerEnd = NonNullable<ContainerState["terminated"]>;
 /** What Node.js prints when the heap is full. The end of a long stack trace may be all that is left. */
 const HEAP_FULL = /JavaScript heap out of memory|FatalProcessOutOfMemory|ERR_WORKER_OUT_OF_MEMORY/;
 
-/** Whether its container last ended for lack of memory, at the hands of the kernel or of Node.js. */
+/** Whether the member's container last ended for lack of memory, whether the kernel or Node.js ended it. */
 export function isOomKilled(pod: Pod): boolean {
   const end = endOf(pod);
   return end?.reason === "OOMKilled" || HEAP_FULL.test(end?.message ?? "");
 }
 
-/** For so long a member that runs again is still said to have run out of memory. */
+/** A member that runs again is still reported as having run out of memory for this long. */
 const OUT_OF_MEMORY_MS = 3_600_000;
 
 export function ranOutOfMemory({ observed }: ClusterView, { pod }: MemberSlot): boolean {
@@ -199,7 +200,7 @@ export function ranOutOfMemory({ observed }: ClusterView, { pod }: MemberSlot): 
   return containerOf(pod)?.state?.running === undefined || ago < OUT_OF_MEMORY_MS;
 }
 
-/** Whether it has not recovered from that yet. Afterwards, a member that is unhealthy is so for another cause. */
+/** Whether the member ran out of memory and has not recovered yet. Once it has recovered, any later problem has another cause. */
 export function lacksMemory(view: ClusterView, slot: MemberSlot): boolean {
   return slot.pod !== null && ranOutOfMemory(view, slot) && !hasComeBack(slot.pod);
 }
@@ -212,7 +213,10 @@ function hasComeBack(pod: Pod): boolean {
   );
 }
 
-/** The kubelet restarts a container at once the first time, and may note only afterwards that the pod is not ready. */
+/**
+ * How late the kubelet may mark a pod as unready. After a first crash it restarts the container at once, and may update the pod
+ * only afterward.
+ */
 const LAG_MS = 10_000;
 
 const DAMAGE = /\bcorrupt|checksum|\bdamaged\b/i;
@@ -224,14 +228,18 @@ const FORGOTTEN = /^(?:quorate: |\{"level":"error").*has already been bootstrapp
  */
 const USAGE_EXIT = 2;
 
-/** Exit codes above it mean that a signal ended the process. */
+/** Exit codes above this one mean that a signal ended the process. */
 const SIGNALED_EXIT = 128;
-/** Log lines of a process that went on. The first line of a long message lacks its beginning, and so its level. */
+/**
+ * Matches log lines that did not end the process. That includes a line whose beginning, and so its level, was cut off because the
+ * termination message was too long.
+ */
 const PASSING_LINE = /"level":"(?:debug|info|warn)"|^[^{]*"msg":/;
 
 /**
- * Whether the member ended because its data are damaged or outdated. The message holds the last lines of its log. A member that
- * is killed while it verifies checksums logs that word too, and one that rejects a peer logs that peer's error.
+ * Whether the member ended because its data is damaged or outdated. `message` holds the last lines of its log, of which only
+ * errors count. Other lines can mislead: a member that is killed while it verifies checksums has logged that word, and one that
+ * rejects a peer has logged that peer's error.
  */
 export function saysDamage({ exitCode, message = "" }: ContainerEnd): boolean {
   if (exitCode === 0 || exitCode > SIGNALED_EXIT) return false;
@@ -240,7 +248,10 @@ export function saysDamage({ exitCode, message = "" }: ContainerEnd): boolean {
   return message.split("\n").some((line) => DAMAGE.test(line) && !PASSING_LINE.test(line));
 }
 
-/** Whether a majority has continued from older copies of its disks, without writes that the member has. Earlier releases exit. */
+/**
+ * Whether the member has writes that the majority lacks, because the majority has continued from older copies of its disks.
+ * Earlier releases exit in that case, so the container's last output is checked too.
+ */
 export function hasOtherHistory({ pod, boot }: MemberSlot): boolean {
   const end = pod === null || boot !== null ? null : endOf(pod);
   return (boot?.reason ?? end?.message)?.includes("the only copy of acknowledged writes") === true;

@@ -3,11 +3,12 @@ import { describePod } from "./pod-diagnosis.ts";
 import { isQuotaRaised } from "./space-repair.ts";
 import { type ClusterView, isFencedByUser, isOutdated } from "../model/cluster-view.ts";
 
-/** Later decisions need a cluster in which every member is healthy and no alarm is raised. Returns a wait if it is not. */
+/** Returns a wait unless every member is healthy and no alarm is raised. The later decisions of the plan need such a cluster. */
 export function planPreconditions(view: ClusterView): Action | null {
   const { observed } = view;
   const absent = view.slots.filter(({ member, isHealthy }) => member !== null && !isHealthy);
-  // A rollout may repair an outdated member, so it does not count. After a failed rollout none will come, and it does.
+  // An outdated member does not count, since a rollout may repair it. It does count after a failed rollout, since no other will
+  // come.
   const hasFailed = view.journal.failed !== null;
   const [first] = absent.filter(
     (slot) => hasFailed || !isOutdated(view, slot) || isFencedByUser(view.journal, slot.name),

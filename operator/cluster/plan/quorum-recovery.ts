@@ -29,8 +29,8 @@ export function expectsQuorum({ journal: { clusterId, operation }, slots }: Clus
 }
 
 /**
- * The voters with empty disks, if the others are too few for a quorum; otherwise none. There is no member list without a quorum,
- * so the fences and the pods' labels tell which members vote.
+ * Returns the voters with empty disks if the other voters are too few for a quorum, and otherwise none. There is no member list
+ * without a quorum, so the fences and the pods' labels show which members vote.
  */
 export function emptiedMajority({ journal, slots, memberList }: ClusterView): MemberSlot[] {
   if (memberList !== null || hasTrait(journal.operation, "replacesData")) return [];
@@ -62,13 +62,13 @@ export function bestSurvivor({ journal, slots }: ClusterView): MemberSlot | null
   return best;
 }
 
-/** The newest incarnation. Disks know it better than a journal that was created after them. */
+/** Returns the newest incarnation. The disks count too, because a journal that was created after them may have an older one. */
 export function incarnationReached({ journal, slots }: ClusterView): number {
   const known = slots.flatMap(({ name, boot }) => [boot, journal.boot[name]?.fence]);
   return Math.max(journal.incarnation, ...known.map((each) => each?.incarnation ?? 1));
 }
 
-/** Fences that keep all present disks out. */
+/** Returns the changes to the journal that raise the incarnation, so that the fences keep all current disks out. */
 export function fencesOfNextIncarnation(
   view: ClusterView,
 ): Pick<Journal, "incarnation" | "boot" | "clusterId"> {
@@ -78,7 +78,10 @@ export function fencesOfNextIncarnation(
   return { incarnation, boot, clusterId: null };
 }
 
-/** Fences all members, and gives the survivor its ticket. `task`: UID of the QuorateTask; null if nothing can be lost. */
+/**
+ * Fences all members, and gives the survivor its ticket. `task` is the UID of the QuorateTask, or null if the operator recovers
+ * on its own because nothing can be lost.
+ */
 export function beginQuorumRecovery(
   view: ClusterView,
   survivor: MemberSlot,
@@ -109,7 +112,7 @@ export function beginQuorumRecovery(
   );
 }
 
-/** The command for the newest disk, as the end of a message. */
+/** Returns the command that recovers from the newest disk, for the end of a message. */
 export function recoveryCommand(view: ClusterView): string {
   const { name, namespace = "" } = view.observed.cluster.metadata;
   const survivor = bestSurvivor(view)?.name ?? "MEMBER";
@@ -153,7 +156,8 @@ function planSurvivorStart(
   survivor: MemberSlot,
 ): Action {
   const { name, pod, boot } = survivor;
-  // A member that its peers have refused keeps ending, and the kubelet may wait for minutes before it starts it again.
+  // Deletes the pod of a survivor that is down. A member that its peers have rejected keeps exiting, and the kubelet may wait for
+  // minutes before the next start.
   const isOld =
     Date.parse(pod?.metadata.creationTimestamp ?? "") + 1_000 <= Date.parse(operation.startedAt);
   const mayDelete = isOld && !isOnDeletedClaim(view, survivor);
@@ -167,7 +171,7 @@ function planSurvivorStart(
     : wait("AwaitSurvivor", `${name} has not recovered as a single member yet: ${why}`);
 }
 
-/** Deletes the acknowledged claims. It does not wait for pods, since their node may be dead. */
+/** Deletes the claims whose loss the administrator has acknowledged. It does not wait for pods, since their node may be dead. */
 function deleteOtherDisks(view: ClusterView, operation: Operation<"RecoverQuorum">): Action | null {
   for (const { name, claim, pod, member } of view.slots) {
     if (name === operation.member || member !== null || claim === null) continue;

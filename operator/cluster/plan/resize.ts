@@ -6,7 +6,7 @@ import { RESIZING_ANNOTATION, REVISION_LABEL } from "../model/names.ts";
 import { resizableSlots, resizeOf } from "../objects/resizes.ts";
 import { describePod } from "./pod-diagnosis.ts";
 
-/** The next step without a restart; null if the remaining pods must restart. */
+/** Returns the next step of a resize without restarts, or null if the remaining pods must restart. */
 export function planResize(view: ClusterView): Action | null {
   const [slot] = resizableSlots(view);
   if (slot?.pod == null) return null;
@@ -22,14 +22,15 @@ export function planResize(view: ClusterView): Action | null {
   const change = resizeOf(view, slot);
   const revision = updateRevision(view) ?? "";
   const label = { kind: "labelPod", name, uid: pod.metadata.uid ?? "" } as const;
-  // If the spec is set back meanwhile, the pod's revision alone would say that it matches.
+  // Marks the pod before it changes. If the spec were reverted meanwhile, the old revision label alone would say that the pod
+  // matches.
   if (change !== null && pod.metadata.annotations?.[RESIZING_ANNOTATION] !== revision)
     return { ...label, labels: {}, annotations: { [RESIZING_ANNOTATION]: revision } };
   if (change !== null) return change;
   const pending = pendingResize(pod);
   if (pending !== null)
     return wait("AwaitResize", `CPU and memory of ${name} are being changed: ${pending}`);
-  // The pod is now as the newest template asks.
+  // The pod now matches the newest template.
   const labels = { [REVISION_LABEL]: revision };
   return { ...label, labels, annotations: { [RESIZING_ANNOTATION]: null } };
 }

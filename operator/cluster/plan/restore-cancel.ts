@@ -19,7 +19,7 @@ export function firstMemberOf({ observed }: ClusterView): string {
   return podName(observed.cluster.metadata.name, 0);
 }
 
-/** A task that a tool has deleted and created again at once still stands for the operation. */
+/** Whether the restore's task was deleted. A task that a tool has deleted and at once created again counts as the same task. */
 export function isCanceled(view: ClusterView, { task }: Operation<"Restore">): boolean {
   const uids = view.observed.tasks
     .filter((each) => !isTerminating(each))
@@ -27,7 +27,10 @@ export function isCanceled(view: ClusterView, { task }: Operation<"Restore">): b
   return task !== null && !uids.includes(task);
 }
 
-/** Whether the cluster was hibernating, or had no quorum, before the restore began. Then stopped members cost nothing. */
+/**
+ * Whether the cluster was hibernating, or had no quorum, before the restore began. Keeping its members stopped then costs
+ * nothing.
+ */
 export function wasDown({ observed }: ClusterView, { startedAt }: Operation<"Restore">): boolean {
   const available = findCondition(observed.cluster.status?.conditions, "Available");
   // The times of conditions are rounded down to seconds.
@@ -37,7 +40,10 @@ export function wasDown({ observed }: ClusterView, { startedAt }: Operation<"Res
   );
 }
 
-/** Why a restore could not finish, or not be canceled, if the members stopped now; null if it could. */
+/**
+ * Returns why the members must not stop now: the restore could then not finish, or not be canceled. Returns null if they may
+ * stop.
+ */
 export function reasonNotToStop(view: ClusterView): string | null {
   const [deleted] = votersOnDeletedClaims(view);
   if (deleted !== undefined)
@@ -56,7 +62,10 @@ export function reasonNotToStop(view: ClusterView): string | null {
     : null;
 }
 
-/** The caller knows that no Job has replaced the data or can still do so, or else it fences the first member in `boot`. */
+/**
+ * Fails the restore, and starts the members again with their old data. The caller must know that no Job has replaced the data or
+ * can still do so. Otherwise it must pass a `boot` that fences the first member.
+ */
 export function startAgain(
   view: ClusterView,
   { size }: Operation<"Restore">,
@@ -69,7 +78,7 @@ export function startAgain(
   });
 }
 
-/** Ends a restore that keeps the members stopped while no Job works. Null if it goes on waiting. */
+/** Ends a restore that keeps the members stopped while no Job works. Returns null if the restore should keep waiting. */
 export function planRestoreTimeout(
   view: ClusterView,
   operation: Operation,
@@ -81,7 +90,7 @@ export function planRestoreTimeout(
   if (restore === null || restore.kind === "succeeded") return null;
   // Members may use their whole grace period.
   if ([...pods.values()].some((pod) => isTerminating(pod) && !isOverdue(pod, now))) return null;
-  // The times of a Job come from other clocks. Only the step is timed by the operator's own.
+  // The step must have lasted that long too, because only its time comes from the operator's own clock. A Job's times do not.
   if (stepMs(view, operation) < IDLE_MS_MAX) return null;
   if (restore.kind === "running" && (restore.idleMs ?? 0) < IDLE_MS_MAX) return null;
   const why = `the restore made no progress for three minutes: ${message}`;

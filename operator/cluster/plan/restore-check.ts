@@ -20,7 +20,10 @@ import { planDetour } from "./restore-relay.ts";
 
 /** How long to wait for a snapshot that may still appear, while the members run. */
 const SOURCE_MS = 600_000;
-/** Enough for a pod to restart. Other obstacles may need a repair, which cannot begin during the restore. */
+/**
+ * How long the restore waits for an obstacle to stopping the members, which is enough for a pod to restart. Other obstacles may
+ * need a repair, which cannot begin during the restore.
+ */
 const OBSTACLE_MS = 60_000;
 
 export function stopMembers(view: ClusterView, operation: Operation<"Restore">): Action {
@@ -82,7 +85,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
   }
 }
 
-/** Fails a check whose step has taken minutes and whose next action does not work, since no repair can begin during a restore. */
+/** Fails a check that has been stalled for minutes. Waiting longer would block repairs, which cannot begin during a restore. */
 export function planStuckCheck(
   view: ClusterView,
   operation: Operation,
@@ -92,11 +95,15 @@ export function planStuckCheck(
   if (!stalled || stepMs(view, operation) < IDLE_MS_MAX) return null;
   const { verdict } = operation;
   if (verdict === null) return recordResult(view, operation, message);
-  // The Job cannot be deleted. If it has succeeded, Kubernetes removes it after its TTL, and the restore continues.
+  // The check has a result, but its Job cannot be deleted. After a success, Kubernetes removes the Job when its TTL ends, and the
+  // restore continues.
   return verdict.refusal === null ? null : applyResult(view, operation, verdict);
 }
 
-/** A check that mounts a claim runs where the first member's volume can be mounted, because the restore needs both. */
+/**
+ * Creates the Job of the check. If it mounts a claim, it runs where the first member's volume can be mounted too, because the
+ * restore needs both.
+ */
 function planCheckJob(
   view: ClusterView,
   operation: Operation<"Restore">,
@@ -113,7 +120,9 @@ function planCheckJob(
   return awaitObstacle(view, operation) ?? next;
 }
 
-/** Null if the members may stop. */
+/**
+ * Waits for an obstacle to stopping the members, and fails the check if the obstacle lasts. Returns null if the members may stop.
+ */
 function awaitObstacle(view: ClusterView, operation: Operation<"Restore">): Action | null {
   const obstacle = wasDown(view, operation) ? null : reasonNotToStop(view);
   if (obstacle === null) return null;
@@ -122,7 +131,7 @@ function awaitObstacle(view: ClusterView, operation: Operation<"Restore">): Acti
     : recordResult(view, operation, obstacle);
 }
 
-/** The result is recorded before its Job is deleted. */
+/** Records the result of the check in the journal, which must happen before its Job is deleted. */
 function recordResult(
   view: ClusterView,
   operation: Operation<"Restore">,

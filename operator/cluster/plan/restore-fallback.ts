@@ -13,13 +13,16 @@ import { restoreImagesOf } from "../objects/restore-images.ts";
 /** The kubelet repeats a failed pull after ten seconds. */
 const PULL_MS = 20_000;
 
-/** Null unless the operator's image may be what the restore waits for. */
+/**
+ * Switches to the members' image, and deletes the Jobs that are stuck. Returns null unless the restore may be waiting for the
+ * operator's image.
+ */
 export function planImageFallback(
   view: ClusterView,
   operation: Operation,
   { reason }: Wait,
 ): Action | null {
-  // Only the program that has built the data is known to have the command that replaces them.
+  // The stage `Replace` keeps its image, because only the program that built the data is known to have the command `replace`.
   if (operation.type !== "Restore" || operation.stage === "Replace") return null;
   const { image, programImage } = restoreImagesOf(view.observed, view.journal);
   if (image === programImage) return null;

@@ -38,7 +38,8 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   const { stage, step, nonce } = operation;
   const { name } = observed.cluster.metadata;
   const claim = observed.claims.get(claimName(name, 0));
-  // One Job does both stages if an earlier release has taken over in between, or if the built data went with their claim.
+  // Falls back to one Job for both stages if an earlier release has taken over in between, or if the built data was lost with its
+  // claim.
   const isTakenOver = stage === "Build" && observed.jobs.includes(restoreJobName(name, nonce));
   const isLost = stage === "Replace" && claim === undefined && observed.restore?.kind === "absent";
   if (isTakenOver || isLost) return proceed(view, operation, { step, stage: undefined });
@@ -53,7 +54,7 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   if (restore.kind === "absent" && stage === "Replace") return { kind: "restoreJob", origin: null };
   if (restore.kind === "absent")
     return planFromSource(view, operation, claim, runningSource(view, operation) ?? restore.source);
-  // A Job without its claim has nothing to report. Its source says how the claim is made again.
+  // A Job whose claim is gone is deleted. The next reconcile then looks up the source, and creates the claim again.
   if (claim === undefined) return { kind: "deleteRestoreJob" };
   switch (restore.kind) {
     case "lost":
@@ -85,23 +86,25 @@ function planFailedJob(
   { reason, message, harmless, lasting }: Extract<RestoreProgress, { readonly kind: "failed" }>,
 ): Action {
   const { stage, step, inPlace, isRelayed = false } = operation;
-  // The program of an earlier release does both stages in one Job. Its pod has just shown that it can start.
+  // The program of an earlier release has no stages, so one Job does both. The failed Job has just shown that its pod can start.
   if (stage === "Build" && /unknown (flag|option) '?--build-only/i.test(message))
     return proceed(view, operation, { step, stage: undefined });
   if (stage === "Build") return startAgain(view, operation, message);
-  // Its pod may still write to the volume, so no other one may start.
+  // The Job's pod may still write to the volume, so no other pod may start.
   if (reason === NODE_LOST)
     return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
   if ((inPlace ? harmless : lasting) && !isCorrected(view, operation))
     return fail(view, operation, reason, message);
-  // The network may forbid the relay, and a node that can mount both volumes may have been added since.
+  // Tries without the relay again. The network may block the relay, and there may now be a node that can mount both volumes.
   if (isRelayed && reason === "StoreUnreachable")
     return proceed(view, operation, { step, isRelayed: false });
   // A new Job completes what the old one may have started, or finds that the store answers again.
   return { kind: "deleteRestoreJob" };
 }
 
-/** The cluster that this one follows, with the present settings of the spec; null if the source is another one. */
+/**
+ * Returns the followed cluster as the source, with the spec's current settings. Returns null if the restore has another source.
+ */
 function runningSource(
   { observed: { followed } }: ClusterView,
   { source }: Operation<"Restore">,
@@ -144,8 +147,8 @@ function planFromSource(
 }
 
 /**
- * Makes the claim from the VolumeSnapshot, and then its data the new cluster's. A claim without that mark is from before the
- * restore and empty, or its Job was lost: it is made again.
+ * Creates the claim from the VolumeSnapshot, and then the Job that turns the copied data into the new cluster's. A claim without
+ * the copy annotation is deleted and created again: it is an empty one from before the restore, or its Job was lost.
  */
 function planCopiedClaim(
   view: ClusterView,
@@ -161,7 +164,10 @@ function planCopiedClaim(
     : { kind: "deleteClaim", name, uid, vacated: null };
 }
 
-/** From here on the data on the claim belong to this cluster, so pods may use it. Null if there is nothing to do. */
+/**
+ * Removes the copy annotation, because the claim's data now belongs to this cluster and pods may use it. Returns null if there is
+ * no annotation.
+ */
 function planCopyEnd({ metadata }: Claim): Action | null {
   if (metadata.annotations?.[COPY_ANNOTATION] === undefined) return null;
   const change = { labels: {}, annotations: { [COPY_ANNOTATION]: null } };
@@ -173,8 +179,8 @@ function planCopyEnd({ metadata }: Claim): Action | null {
 }
 
 /**
- * Whether old members may still take writes, or use the disk of the first one. Fewer than a quorum of them may remain on machines
- * that are off.
+ * Whether old members may still accept writes, or use the first member's disk. Pods on machines that are off may remain, as long
+ * as they are fewer than a quorum.
  */
 function mayStillServe(view: ClusterView, { size }: Operation<"Restore">): boolean {
   const { pods, now } = view.observed;
@@ -182,7 +188,9 @@ function mayStillServe(view: ClusterView, { size }: Operation<"Restore">): boole
   return isStopping || pods.has(firstMemberOf(view)) || pods.size >= quorumOf(size);
 }
 
-/** Running clusters start again with their old data. A new cluster has none. */
+/**
+ * Handles a restore that has failed. An existing cluster starts again with its old data. A new cluster has none, so it stalls.
+ */
 function fail(
   view: ClusterView,
   operation: Operation<"Restore">,
@@ -197,7 +205,7 @@ function fail(
   return stalled(reason, `${message}. ${remedy}`);
 }
 
-/** From here on the fences keep out members with older data. */
+/** Records the restored cluster in the journal. From then on, the fences keep out members with older data. */
 function raiseFences(
   view: ClusterView,
   operation: Operation<"Restore">,
@@ -224,8 +232,8 @@ export function incarnationOf(journal: Journal, { inPlace }: Operation<"Restore"
 }
 
 /**
- * For a restore in place the journal records where the snapshot is, before any Job reads it. So the verified file is the one that
- * is restored, and a Job can be created again even if the QuorateBackup is deleted.
+ * Returns the action that creates the Job `kind`. For a restore in place, it first records in the journal where the snapshot is.
+ * So the file that was verified is the one that is restored, and a Job can be created again even if the QuorateBackup is deleted.
  */
 export function withOrigin(
   view: ClusterView,
@@ -240,7 +248,7 @@ export function withOrigin(
     : proceed(view, operation, { step: operation.step, origin });
 }
 
-/** The pod of the Job would keep the first member's volume. The result was recorded before. */
+/** Deletes a finished Job whose pod would keep the first member's volume. A restore records the Job's result before that. */
 export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const { operation } = journal;
   const [job] = observed.heldJobs;

@@ -1,7 +1,7 @@
 /**
- * Decides whether a restore reads its backup claim through a relay. The claim may be in another zone, or on another node, than
- * the first member's volume. Only the scheduler can tell, so a Job first tries to mount the claim, and the relay is used if that
- * fails.
+ * Decides whether a restore reads its backup claim through a relay, which is a Job that serves the claim's files to other nodes.
+ * The claim may be in another zone, or on another node, than the first member's volume. Only the scheduler can tell, so a Job
+ * first tries to mount the claim, and the relay is used if that fails.
  */
 import { type Action, stalled, wait } from "../model/action.ts";
 import type { RunningJob, SnapshotLocation } from "../model/backup-port.ts";
@@ -12,11 +12,16 @@ import { proceed, stepMs } from "../model/step.ts";
 import { restoreImagesOf } from "../objects/restore-images.ts";
 import { startAgain } from "./restore-cancel.ts";
 
-/** A pod is also unschedulable for a moment while its new claim is being bound. */
+/**
+ * How long a Job may be unable to mount the claim. A pod is also unschedulable for a moment while its new claim is being bound.
+ */
 const PLACEMENT_MS = 10_000;
 const RETRY_MS = 300_000;
 
-/** Replaces a Job that cannot mount the backups where it has to run. Null for any other Job. */
+/**
+ * Switches to the relay if a Job cannot mount the backup claim where it has to run, and then deletes that Job. Returns null for
+ * any other Job.
+ */
 export function planDetour(
   view: ClusterView,
   operation: Operation<"Restore">,
@@ -29,7 +34,7 @@ export function planDetour(
     : proceed(view, operation, { step: operation.step, isRelayed: true });
 }
 
-/** Starts the relay before a Job that reads from it. Null if it runs, or if none is needed. */
+/** Starts the relay before a Job that reads from it. Returns null if the relay is running, or if none is needed. */
 export function planRelay(
   view: ClusterView,
   operation: Operation<"Restore">,
@@ -47,8 +52,9 @@ export function planRelay(
 }
 
 /**
- * Ends a restore that can still be canceled: each new attempt would restart the time limit for stopped members. Any other one
- * starts over from time to time, since the operator's image or a suitable node may have become available.
+ * Handles an image that is too old for the relay. A restore that can still be canceled ends, because each new attempt would
+ * restart the time limit for stopped members. Any other restore starts over from time to time, since the operator's image or a
+ * suitable node may have become available.
  */
 function planWithoutRelay(view: ClusterView, operation: Operation<"Restore">): Action {
   const { observed, journal } = view;

@@ -34,12 +34,12 @@ import { majorMinorOf } from "./version-skew.ts";
 import { digestOf } from "../../base/digest.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-/** On the cluster: another value starts a failed rollout again. */
+/** Annotation of the cluster. A new value starts a failed rollout again. */
 export const RETRY_ANNOTATION = "quorate.io/retry-roll";
 
 /**
- * Ends the rollout and goes back to the last good template; null if a majority could not run with that. `slot` is where it
- * failed, `why` a whole sentence.
+ * Ends the rollout and goes back to the last good template. Returns null if a majority could not run with that template. `slot`
+ * is the member at which the rollout failed, and `why` is a whole sentence.
  */
 export function planTemplateRollback(
   view: ClusterView,
@@ -52,9 +52,9 @@ export function planTemplateRollback(
   if (lastGood === null || revision === null || lastGood.revision === revision) return null;
   const end = slot.pod === null ? null : endOf(slot.pod);
   const template = templateDigest(view, wantedSource(journal));
-  // Only TLS settings have changed, and they stay.
+  // Only TLS settings have changed, and those are never rolled back.
   if (template === templateDigest(view, rollbackSource(journal, lastGood))) return null;
-  // The data on its disk are damaged, not the template.
+  // The member has failed because its data is damaged, which is not the template's fault.
   if (end !== null && slot.boot === null && saysDamage(end)) return null;
   // If the member list cannot be read, every planned pod counts.
   const isCounted = ({ member, ordinal }: MemberSlot): boolean =>
@@ -99,7 +99,10 @@ export function planRolloutRetry(view: ClusterView): Action | null {
   return write(view, { failed: null });
 }
 
-/** Recreates the pod that failed, if it runs but is not healthy. `planStuckPodDeletion` does it where nothing runs. */
+/**
+ * Recreates the pod that failed, if its member runs but is not healthy. `planStuckPodDeletion` handles pods in which nothing
+ * runs.
+ */
 export function planFailedPodRollback(view: ClusterView): Action | null {
   const { failed } = view.journal;
   if (failed === null || failed.podUid === null) return null;
@@ -119,7 +122,7 @@ export function keepsFailedTemplate(view: ClusterView, slot: MemberSlot): boolea
   return revisionOf(slot.pod) !== lastGood.revision && !canGoBack(view, slot);
 }
 
-/** When a majority is healthy with the current template, the next rollout may go back to it. */
+/** Records the current template as the last good one once a majority is healthy with it. A later rollout can go back to it. */
 export function planLastGoodTemplate(view: ClusterView): Action | null {
   const { lastGood, failed } = view.journal;
   const revision = updateRevision(view);
@@ -141,7 +144,10 @@ export function rolloutStateFor(
   return { lastGood: lastGoodNow(view), failed: isSame ? failed : null };
 }
 
-/** The pinned settings before the failed rollout, once no pod has its template any more; null if the current ones apply. */
+/**
+ * Returns the pinned settings from before the failed rollout, once no pod has the failed template any more. Returns null if the
+ * current settings apply.
+ */
 export function pinnedBefore({ journal, slots }: ClusterView): Journal["pinned"] | null {
   const { failed, lastGood, pinned } = journal;
   if (failed === null || lastGood === null || lastGood.upgradedDisks.length > 0) return null;
@@ -172,7 +178,7 @@ export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
 
 /**
  * Whether the last good version can read this member's disk. Known releases keep their formats during an upgrade, and report it
- * if they were told otherwise. An unknown newer minor version may have written anything.
+ * if a flag has made them change. A newer minor version that this operator does not know may have written anything.
  */
 function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
   const { name, pod, boot } = slot;

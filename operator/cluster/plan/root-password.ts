@@ -13,8 +13,8 @@ import type { ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
 /**
- * Saves the password at any time, also during an operation: the members may require it already, and the user's Secret may change
- * soon. After a restore, that Secret may be the only place that has it.
+ * Saves the supplied password in the operator's Secret, even during an operation. The members may already require it, and the
+ * user's Secret may change soon. After a restore, the user's Secret may be the only place that has it.
  */
 export function planPasswordRecord(view: ClusterView): Action | null {
   const given = suppliedPassword(view);
@@ -29,7 +29,7 @@ export function planRootPassword(view: ClusterView): Action | null {
   // A cluster that follows another one has the users of that one.
   if (given === null || isFollowing(view.observed)) return null;
   const { secret, password, saved } = given;
-  // The plan comes here without `planPasswordRecord` if Kubernetes refuses that.
+  // The password must be saved before it is set. It is unsaved here if Kubernetes has refused the write of `planPasswordRecord`.
   if (!saved.includes(password)) return null;
   if (savedAmong(secret, saved).length > 1) return { kind: "choosePassword" };
   const mark = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
@@ -38,7 +38,7 @@ export function planRootPassword(view: ClusterView): Action | null {
   return saved.length === 1 ? null : { kind: "savePasswords", passwords: [password] };
 }
 
-/** Sets the password while an operation waits, since it may wait for long. */
+/** Sets the password while an operation waits, since the wait may be long. */
 export function planPasswordMeanwhile(view: ClusterView, operation: Operation): Action | null {
   return hasTrait(operation, "replacesData") ? null : planRootPassword(view);
 }

@@ -1,4 +1,7 @@
-/** Removes the surge member when the replacements are done, or when it would hold them up. */
+/**
+ * Removes the surge member, which is an extra member that exists while healthy members are replaced. It leaves when the
+ * replacements are done, or when it would hold them up.
+ */
 import type { Action } from "../model/action.ts";
 import { type ClusterView, type MemberSlot, healthyVoters } from "../model/cluster-view.ts";
 import type { Surge } from "../model/journal.ts";
@@ -16,7 +19,7 @@ const START_MS = 180_000;
 export function planSurgeEnd(view: ClusterView): Action | null {
   const { surge, size } = view.journal;
   if (surge === undefined || view.memberList === null) return null;
-  // It stays as an ordinary member.
+  // The cluster was scaled out, so the surge member stays as an ordinary member.
   if (view.spec.replicas > surge.ordinal) return write(view, { surge: undefined });
   const slot = view.slots.find(({ ordinal }) => ordinal === surge.ordinal && ordinal < size);
   if (!surge.isOver) {
@@ -26,7 +29,7 @@ export function planSurgeEnd(view: ClusterView): Action | null {
   }
   const areAllHealthy = healthyVoters(view) === view.voters.length;
   if (slot !== undefined) return slot.member === null || areAllHealthy ? planScaling(view) : null;
-  // The record keeps these replacements from beginning another surge.
+  // The journal keeps the finished surge, so that the remaining replacements do not begin another one.
   if (hasReplacementsLeft(view)) return null;
   const displaced = view.slots.find(({ member }) => member?.id === surge.displaced);
   if (displaced === undefined || view.spec.replicas !== surge.ordinal)
@@ -42,11 +45,14 @@ function isUseful(view: ClusterView, { since }: Surge, slot: MemberSlot): boolea
   }
   const isInTime =
     unscheduledMs(view, slot) < SCHEDULING_MS && view.observed.now - Date.parse(since) < START_MS;
-  // A learner has the deadline of its join.
+  // `isInTime` does not apply to a learner, whose join has a deadline of its own.
   return hasReplacementsLeft(view) && (slot.member !== null || isInTime);
 }
 
-/** A move begins with a surge member of its own, so the tasks behind a waiting move do not keep this one. */
+/**
+ * Whether replacements still need the surge member. Tasks that are queued behind a `moveVolumes` task do not count, because a
+ * move begins with a surge member of its own.
+ */
 function hasReplacementsLeft(view: ClusterView): boolean {
   const next = openTasks(view).find(
     ({ spec }) => (spec.replaceMember ?? spec.moveVolumes) !== undefined,

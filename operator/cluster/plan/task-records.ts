@@ -1,7 +1,7 @@
 /**
- * A task that destroys data runs once for each request. Velero and GitOps tools create it again with another UID and without a
- * status, so it is known by its name and action. Any one of three traces keeps such a replay from running: the record in the
- * journal, the copy of that record on the volume claims, and an annotation on the task.
+ * Ensures that a task that destroys data runs only once for each request. Velero and GitOps tools create such a task again with
+ * another UID and without a status, so it is recognized by its name and action. Any one of three traces keeps such a replay from
+ * running: the record in the journal, the copy of that record on the volume claims, and an annotation on the task.
  */
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -23,16 +23,16 @@ const RECORDS_ANNOTATION = "quorate.io/tasks";
 /** On a task: its name, its UID and the UID of its cluster when it was accepted. */
 const ACCEPTED_ANNOTATION = "quorate.io/accepted";
 
-/** Records of tasks that do not exist any more. */
+/** The most records that are kept of tasks that no longer exist. */
 const RECORDS_MAX = 100;
 /** Tools that restore or apply a namespace create its tasks within this time after its cluster. */
 const ARRIVAL_MS = 60_000;
-/** A restore that arrives this soon after its cluster is no reaction to a report, even if there is one. */
+/** A restore that is created this soon after its cluster cannot be a person's reaction to the cluster's status. */
 const REACTION_MS = 2_000;
 /** Conditions to which an administrator may react with a task. */
 const REPORTS: ReadonlySet<string> = new Set(["Ready", "Stalled", "QuorumLost"]);
 
-/** Null for a task that may be repeated without harm. */
+/** Returns the key of a task's record, or null for a task that may be repeated without harm. */
 function keyOf({ metadata, spec }: QuorateTask): string | null {
   const action = spec.restore ?? spec.recoverQuorum ?? spec.replaceMember;
   return action === undefined ? null : `${metadata.name}/${digestOf(action)}`;
@@ -43,20 +43,23 @@ export function recordOf({ journal }: ClusterView, task: QuorateTask): TaskRecor
   return key === null ? undefined : journal.tasks?.[key];
 }
 
-/** Whether an operation may begin for a task that has none in the journal. */
+/** Whether a task may begin. Only for tasks that have no operation in the journal yet. */
 export function mayBegin(view: ClusterView, task: QuorateTask): boolean {
   if (keyOf(task) === null) return true;
   return recordOf(view, task) !== undefined && notRepeated(view, task) === null;
 }
 
-/** The end of a task that must not run; null if it may. For a task that has no operation in the journal. */
+/**
+ * Returns the final status for a task that must not run, or null if it may run. Only for tasks that have no operation in the
+ * journal.
+ */
 export function notRepeated(view: ClusterView, task: QuorateTask): TaskProgress | null {
   if (keyOf(task) === null) return null;
   const record = recordOf(view, task);
   const why = record === undefined ? suspicionOf(view, task) : earlierRunOf(record, task);
   if (why === null) return null;
   return {
-    // Even if the first one has completed: whoever waits for this one relies on its effect now.
+    // Fails even if the earlier task has completed, because a client that waits for this task expects its effect now.
     phase: "Failed",
     reason: "NotRepeated",
     message: `the task was not run: ${why}. ${REMEDIES.renameTask()}, or ${REMEDIES.allowRepeat(REPEAT_ANNOTATION)}`,
@@ -92,7 +95,9 @@ function suspicionOf(view: ClusterView, task: QuorateTask): string | null {
     : null;
 }
 
-/** Whether the task is older than anything that the operator has reported about this QuorateCluster. */
+/**
+ * Whether the task was created together with its cluster: soon after it, and before the operator had reported anything about it.
+ */
 function cameWithCluster(
   { observed, journal }: ClusterView,
   { metadata, spec }: QuorateTask,
@@ -157,7 +162,10 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
   return Object.fromEntries(records);
 }
 
-/** Whether a task has begun is only in the journal. So a record from a claim has no UID, and lets no task run. */
+/**
+ * Returns the records on a claim. Only the journal knows whether a task has begun, so these records have no UID, and let no task
+ * run.
+ */
 function recordsOn({ metadata }: KubeObject): (readonly [string, TaskRecord])[] {
   const stored = parseObject(metadata.annotations?.[RECORDS_ANNOTATION]) ?? {};
   return Object.entries(stored).flatMap(([key, value]) => {

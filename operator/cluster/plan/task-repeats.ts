@@ -1,6 +1,6 @@
 /**
- * Decides whether a task with a known name is a new request from a person or a script, or a tool that replays its manifest. When
- * in doubt, the task counts as a replay.
+ * Decides whether a task with a known name is a new request from a person or a script, or a replay of its manifest by a tool.
+ * When in doubt, the task counts as a replay.
  */
 import { withTaskDefaults } from "../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -14,9 +14,15 @@ export const REPEAT_ANNOTATION = "quorate.io/allow-repeat";
 const CREATING: ReadonlySet<string> = new Set(["kubectl-create", "kubectl-replace"]);
 /** Field managers of `kubectl apply`, which pipelines also use to bring back whatever is missing. */
 const APPLYING: ReadonlySet<string> = new Set(["kubectl-client-side-apply", "kubectl"]);
-/** Keys by which Argo CD and Flux track their objects. A tool that runs kubectl has kubectl's field manager. */
+/**
+ * Keys by which Argo CD and Flux track their objects. The field manager is not enough, because a tool that runs kubectl gets
+ * kubectl's.
+ */
 const TRACKING = /argocd\.argoproj\.io\/|fluxcd\.io\/|^app\.kubernetes\.io\/instance$/;
-/** After this time, the deletion of a task may have been a cleanup that has nothing to do with the next apply. */
+/**
+ * `kubectl apply` counts as a new request only this soon after the earlier task. Later, that task may have been deleted by an
+ * unrelated cleanup.
+ */
 const APPLY_WITHIN_MS = 3_600_000;
 
 export function allowsRepeat({ metadata }: QuorateTask): boolean {

@@ -24,8 +24,9 @@ export function transportStepOf(view: ClusterView): TransportStep {
 }
 
 /**
- * Does not require healthy members: when the spec changes back, a member that cannot start with TLS needs the old template. A
- * changed template alone restarts no pod.
+ * Takes the next step, which changes either the template or the peer URLs. Changing the template does not require healthy
+ * members: when the spec is reverted, a member that cannot start with TLS needs the old template. A changed template alone
+ * restarts no pod.
  */
 export function planTlsMigrationStart(view: ClusterView): Action | null {
   const { observed, journal } = view;
@@ -40,7 +41,7 @@ export function planTlsMigrationStart(view: ClusterView): Action | null {
     return write(view, { pinned: { ...journal.pinned, transport: step.to } });
   }
   const absent = view.slots.filter(({ member, isHealthy }) => member !== null && !isHealthy);
-  // A single member may be unhealthy because of the URL that is to be changed.
+  // One member may be unhealthy if it still has its old URL, since that URL may be the cause.
   const [first] = absent;
   if (absent.length > 1 || (first !== undefined && first.peerUrl.startsWith(`${step.scheme}:`)))
     return null;
@@ -53,7 +54,7 @@ export function planTlsMigrationStart(view: ClusterView): Action | null {
   });
 }
 
-/** Asked last: nothing else is left to do, and the move is not complete. */
+/** Reports why the move is not complete. Called last, when the plan has nothing else to do. */
 export function planTlsMigrationWait(view: ClusterView): Action | null {
   const step = transportStepOf(view);
   const { transport: current } = view.journal.pinned;

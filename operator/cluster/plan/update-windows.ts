@@ -11,8 +11,8 @@ interface LocalTime {
 }
 
 /**
- * Without windows rollouts are always allowed. A window that does not end after its start continues on the next day. With an
- * unknown time zone no window opens, and the status says so.
+ * Whether a rollout is allowed at `now`, as it always is without windows. A window whose end is not after its start continues
+ * into the next day. With an unknown time zone no window opens, and the status says so.
  */
 export function isWindowOpen(windows: readonly string[], timeZone: string, now: number): boolean {
   if (windows.length === 0) return true;

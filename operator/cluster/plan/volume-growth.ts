@@ -1,6 +1,6 @@
 /**
- * Changes the size and the attributes of volumes in place, also while members are unhealthy, since a full disk may be the reason.
- * The quota of the databases follows what the volumes have.
+ * Changes the size and the attributes of volumes in place. This also happens while members are unhealthy, since a full disk may
+ * be the cause. The database quota follows the size that the volumes actually have.
  */
 import { quantityOf } from "../../api/quantity.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -21,8 +21,8 @@ const WAIT_MS = 10_000;
 const IN_USE = `See the claim's events for details. ${REMEDIES.restartForVolumes()}`;
 
 /**
- * Changes the next claim that differs from the newest spec. Also asked while an operation waits, since it may wait because of a
- * full disk.
+ * Changes the next claim that differs from the newest spec. Also called while an operation waits, since a full disk may be the
+ * cause of the wait.
  */
 export function planClaimChange(view: ClusterView): Action | null {
   return changesOf(view).find((change) => refusalOf(view, change) === null) ?? null;
@@ -45,7 +45,7 @@ export function isTemplateOutdated(view: ClusterView): boolean {
   if (before === undefined) return false;
   if (quantityOf(before) !== quantityOf(size)) return true;
   if (template?.storageClassName !== storageClassName) return true;
-  // An API server that does not know the field drops it from claims and from the template.
+  // The template gets a new class only after the claims have it, because an API server that does not know the field drops it.
   return (
     volumeAttributesClassName !== undefined &&
     template?.volumeAttributesClassName !== volumeAttributesClassName &&
@@ -82,7 +82,10 @@ export function planQuota(view: ClusterView): Action | null {
   return write(view, { pinned, ...rolloutStateFor(view, { spec, pinned }) });
 }
 
-/** Delays a rollout for the quota of growing volumes, so that members restart once. An unhealthy one may need it now. */
+/**
+ * Delays a rollout while volumes grow, so that it includes the larger quota and members restart only once. There is no delay if a
+ * member is unhealthy, since it may need the rollout now.
+ */
 export function awaitLargerQuota(view: ClusterView): Action | null {
   const { journal, observed, slots } = view;
   const growth = journal.history.findLast(({ type }) => type === "GrowVolumes");
@@ -91,7 +94,7 @@ export function awaitLargerQuota(view: ClusterView): Action | null {
   return isRecent && slots.every(({ isHealthy }) => isHealthy) ? planVolumeWait(view) : null;
 }
 
-/** Asked last: everything else matches the spec, and volumes are still being changed. */
+/** Waits for volumes that are still being changed. Called last, when everything else matches the spec. */
 export function planVolumeWait(view: ClusterView): Action | null {
   const change = pendingChange(view);
   if (change === null) return null;

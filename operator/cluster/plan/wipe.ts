@@ -3,7 +3,7 @@ import { type Action, wait } from "../model/action.ts";
 import { isTerminating } from "../model/kube-types.ts";
 import type { MemberSlot } from "../model/cluster-view.ts";
 
-/** The caller has checked that the member list has no member at this ordinal. */
+/** Returns the next step of the deletion. The caller has checked that the member list has no member at this ordinal. */
 export function wipe({ name, claim, pod, peerUrl }: MemberSlot): Action {
   if (claim !== null && !isTerminating(claim)) {
     const { name: claimName, uid = "" } = claim.metadata;

@@ -18,7 +18,7 @@ export interface FollowingState {
 const BEHIND_MS = 60_000;
 const PROGRESS = { time: "asOf", seconds: "lagSeconds", counter: "revision" } as const;
 
-/** Null if the cluster has nothing to do with another one. */
+/** Returns the condition Following and `status.follow`, or null if the cluster follows no other one. */
 export function followingState(view: ClusterView, action: Action): FollowingState | null {
   const { observed, journal } = view;
   const { following, cluster, now } = observed;
@@ -51,7 +51,10 @@ export function followingState(view: ClusterView, action: Action): FollowingStat
   };
 }
 
-/** A new state, of which the copy and its end are no faults. */
+/**
+ * Builds the event for a new state of following. `Seeding` and `Done` are Normal events, although the condition is False for
+ * them.
+ */
 export function followingEvents(
   before: QuorateClusterStatus | undefined,
   after: QuorateClusterStatus,

@@ -6,7 +6,7 @@ import { REMEDIES } from "../model/remedies.ts";
 import { ranOutOfMemory } from "../plan/pod-diagnosis.ts";
 import { outOfMemoryMessage } from "./problems.ts";
 
-/** Share of the memory that is left for keys at which the warning begins. */
+/** The warning begins when the keys take this share of the memory that is available for them. */
 const NEAR = 0.8;
 
 export function buildMemoryPressure(view: ClusterView | null): ClusterCondition<"MemoryPressure"> {
@@ -23,7 +23,10 @@ export function buildMemoryPressure(view: ClusterView | null): ClusterCondition<
   };
 }
 
-/** Without the size of the keys, which changes with every write. */
+/**
+ * Returns the warning about members whose keys nearly fill their memory, or null. It leaves out the size of the keys, which
+ * changes with every write.
+ */
 function keysMessage({ slots }: ClusterView): string | null {
   const near = slots.filter(({ boot }) => {
     const { keysBytes = 0, keysBytesMax = null } = boot?.memory ?? {};

@@ -8,7 +8,7 @@ export interface StatusEvent {
   readonly message: string;
 }
 
-/** `subject`: begins the message. No event if the new state is unknown. */
+/** Returns the event for a changed reason of `condition`, or none if its status is Unknown. The message begins with `subject`. */
 export function newState(
   before: QuorateClusterStatus | undefined,
   after: QuorateClusterStatus,

@@ -3,14 +3,16 @@ import { isSameJson } from "../../base/json.ts";
 
 const SECONDS = 60;
 
-/** Fields that change while nothing happens: a time, an age in seconds, and a number that only counts. */
+/** Names the fields of a status that change even while nothing notable happens: a time, an age in seconds, and a counter. */
 export interface Progress<T> {
   readonly time: keyof T;
   readonly seconds: keyof T;
   readonly counter: keyof T;
 }
 
-/** Whether only time has passed since `before`, and less than a minute. */
+/**
+ * Whether `next` differs from `before` only in the `Progress` fields, and by less than a minute. The old status can then stay.
+ */
 export function isStill<T extends object>(
   before: T | undefined,
   next: T,
