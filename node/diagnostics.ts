@@ -6,7 +6,7 @@ import type { Profiles } from "./http/profiles.ts";
 import type { Member } from "./member/member.ts";
 import type { CallSpans } from "./stats/call-spans.ts";
 
-/** Each is null if it is off. */
+/** The tracing and the profiling of a member. Each field is null if its feature is off. */
 export interface Diagnostics {
   readonly spans: CallSpans | null;
   readonly profiles: Profiles | null;

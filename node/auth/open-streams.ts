@@ -1,7 +1,7 @@
 /** Tracks the open streams that must check their user's permissions again when users, roles, or permissions change. */
 
 export interface RecheckedStream {
-  /** Ends what the user is no longer allowed to read. */
+  /** Checks the user's permissions again, and ends whatever the user is no longer allowed to read. */
   recheck(): void;
 }
 
@@ -16,7 +16,7 @@ export class OpenStreams {
     this.#open.delete(stream);
   }
 
-  /** Called in the turn that applies the change, before any later entry is applied. */
+  /** Rechecks every open stream. Called right after a change of permissions is applied, before any later log entry is applied. */
   recheck(): void {
     for (const stream of Array.from(this.#open)) stream.recheck();
   }

@@ -10,10 +10,10 @@ import type { PasswordAnswer, PasswordTask } from "./password-worker.ts";
 
 /** Limits how much of the machine a burst of logins may use. */
 const THREADS = 2;
-/** With more requests waiting, about 30 s of work, further ones are rejected. */
+/** Further requests are rejected while this many are waiting. That is about 30 s of work. */
 const WAITING_MAX = 1_000;
 const IDLE_MS = 10_000;
-/** bcrypt ignores further bytes. */
+/** bcrypt ignores the bytes of a password beyond this length. */
 const PASSWORD_BYTES_MAX = 72;
 
 interface Waiting {
@@ -33,14 +33,15 @@ export class Passwords {
   readonly #threads = new Set<Thread>();
   readonly #waiting: Waiting[] = [];
 
-  /** `cost` is that of bcrypt: each step doubles the time. */
+  /** `cost` is bcrypt's cost factor. Each increase by one doubles the time that a hash takes. */
   constructor(cost: number) {
     this.#cost = cost;
   }
 
   /**
-   * Rejects with etcd's error if the password is too long, or if too many requests wait. Returns `current` if that is a hash of
-   * the same password with the same cost, because another hash would end the user's streams.
+   * Returns a hash of the password. If `current` already is a hash of this password with the same cost, returns `current`,
+   * because a new hash would end the user's streams. Rejects with etcd's error if the password is too long, or if too many
+   * requests wait.
    */
   async hash(password: string, current: string | null = null): Promise<string> {
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX) {
@@ -52,8 +53,8 @@ export class Passwords {
   }
 
   /**
-   * Without a hash, this takes as long as with one and returns false, so that the time does not reveal which users
-   * exist.
+   * Returns whether the password matches the hash. If `hash` is null, returns false, but takes as long as a real comparison, so
+   * that the response time does not reveal which users exist.
    */
   async matches(password: string, hash: string | null): Promise<boolean> {
     if (hash === null) {

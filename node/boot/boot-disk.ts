@@ -1,4 +1,4 @@
-/** Reads what the boot decision needs from the data directory, without changing anything. */
+/** Reads the facts from the data directory that decide.ts needs to decide whether a member may start. Changes nothing. */
 import { readFileSync } from "node:fs";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { DataDir, Identity } from "../storage/data-dir.ts";
@@ -10,10 +10,11 @@ import { type Surroundings, findOriginal } from "./copied-disk.ts";
 import type { BootDisk } from "./decide.ts";
 import { readForceRequest } from "./force-request.ts";
 
-/** Throws "configuration" or "corruption" if the directory cannot be read. */
+/** Returns the state of the data directory. Throws "configuration" or "corruption" if the directory cannot be read. */
 export function readBootDisk(dataDir: DataDir, pod: Omit<Surroundings, "peers">): BootDisk {
   dataDir.checkFormat();
-  // A forced cluster that was begun is finished, whatever the boot file says now. It has no peers.
+  // Once the member has begun to force a new cluster, it finishes that, whatever the boot file says now. So the identity in the
+  // new cluster counts, and the member has no peers.
   const forced = dataDir.hasMember ? readForceRequest(dataDir) : null;
   const peers = dataDir.hasMember && forced === null ? readPeers(dataDir) : [];
   return {
@@ -24,7 +25,7 @@ export function readBootDisk(dataDir: DataDir, pod: Omit<Surroundings, "peers">)
   };
 }
 
-/** Empty if the file cannot be read. */
+/** Returns the text of /etc/hosts, or an empty string if the file cannot be read. */
 export function readHosts(): string {
   try {
     return readFileSync("/etc/hosts", "utf8");
@@ -43,7 +44,7 @@ function foreignReason(dataDir: DataDir): string | null {
   }
 }
 
-/** The end of a stopped member's log; null values if the log is damaged. */
+/** Returns the last index and term in a stopped member's log. Both are null if the log is damaged. */
 export function readProgress(dataDir: DataDir, identity: Identity): Progress {
   try {
     const { map } = recoverReadOnly(new ReadOnlyDevice(dataDir.wal), identity);

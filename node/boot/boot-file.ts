@@ -1,6 +1,7 @@
 /**
- * Reads and checks `<boot-dir>/<name>.json`, the file with which an operator controls a member. It may be replaced at
- * any time, also through a symbolic link to one of its parent directories.
+ * Reads and checks the boot file `<boot-dir>/<name>.json`, with which an operator controls a member. The file's ticket permits
+ * the member to create or join a cluster, and its fence says with which data the member may run. The file may be replaced at any
+ * time, also through a symbolic link to one of its parent directories.
  */
 import { join } from "node:path";
 import type { BootFence, BootFile, BootMode, BootTicket } from "../../src/api/boot.ts";
@@ -9,11 +10,11 @@ import { decodeText } from "../../src/base/text.ts";
 import { rereadUserBytes } from "../../src/base/user-file.ts";
 import { parseInitialCluster } from "../config/initial-cluster.ts";
 
-/** Does not allow a member on an empty disk, and stops none on a disk with data. */
+/** With this boot file, a member with an empty disk waits, and a member with data runs. */
 export const EMPTY_BOOT_FILE: BootFile = { ticket: null, fence: null };
 
 const MODES: readonly BootMode[] = ["bootstrap", "join", "forceNew"];
-/** The nonce becomes part of a directory name. */
+/** The allowed characters are few, because the nonce becomes part of a directory name. */
 const NONCE = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const ID = /^[0-9a-f]{1,16}$/;
 
@@ -21,7 +22,7 @@ export function bootFilePath(directory: string, name: string): string {
   return join(directory, `${name}.json`);
 }
 
-/** An absent file counts as an empty one. Rejects with "configuration", naming file and field. */
+/** Reads and parses the boot file. An absent file counts as an empty one. Rejects with "configuration", naming file and field. */
 export async function readBootFile(path: string): Promise<BootFile> {
   try {
     return parseBootFile(path, decodeText(path, await rereadUserBytes(path)));
@@ -31,7 +32,10 @@ export async function readBootFile(path: string): Promise<BootFile> {
   }
 }
 
-/** Throws "configuration", naming file and field. Ignores unknown fields, which a later release may have added. */
+/**
+ * Parses the text of a boot file. Ignores unknown fields, which a later release may have added. Throws "configuration", naming
+ * file and field.
+ */
 export function parseBootFile(path: string, text: string): BootFile {
   let document: unknown;
   try {
@@ -74,7 +78,7 @@ function toFence(fields: Fields): BootFence {
   };
 }
 
-/** One object of the document. Its errors name the file and the field. */
+/** Reads the fields of one JSON object in the boot file. Errors name the file and the field. */
 class Fields {
   readonly #path: string;
   readonly #prefix: string;
@@ -98,12 +102,12 @@ class Fields {
     throw new QuorateError("configuration", `${this.nameOf(field)} ${what}`);
   }
 
-  /** Undefined if the field is absent. */
+  /** Returns the field's value, or undefined if the field is absent. */
   value(field: string): unknown {
     return this.#values[field];
   }
 
-  /** Null if the field is null or absent. */
+  /** Returns the object that is nested in the field, or null if the field is null or absent. */
   part(field: string): Fields | null {
     const value = this.value(field) ?? null;
     return value === null ? null : new Fields(this.#path, field, value);

@@ -1,6 +1,7 @@
 /**
- * Starts a member under an operator, and stops it if the boot file says so. The file is read once a second, before and
- * while the member runs. Its rules are in `operator/DESIGN.md`.
+ * Starts and stops a member as the operator's boot file says. The file has a ticket, which permits the member to create or join a
+ * cluster, and a fence, which says with which data the member may run. The file is read once a second, before and while the
+ * member runs. Its rules are in `operator/DESIGN.md`.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -21,7 +22,9 @@ import { ForceNewError, type ForceOptions } from "./force-new.ts";
 import type { ProbeServer } from "../http/probe-server.ts";
 
 const POLL_MS = 1_000;
-/** Pause after a failed attempt, since the cause may last and each attempt reads all data. */
+/**
+ * The pause after a failed attempt to force a new cluster. It is long, since the cause may last and each attempt reads all data.
+ */
 const FORCE_RETRY_MS = 15_000;
 
 export interface BootOptions {
@@ -32,11 +35,11 @@ export interface BootOptions {
   readonly dial: PeerDialer;
   readonly status: BootStatus;
   readonly probes: ProbeServer;
-  /** The process should end, and its supervisor should restart it. */
+  /** Called when the process should end, so that its supervisor restarts it. */
   readonly onEnd: (reason: string) => void;
 }
 
-/** How to open the member. Both are null for a member that already has data. */
+/** How to open the member. Both fields are null for the ordinary start of a member that already has data. */
 export interface BootStart {
   readonly bootstrap: Bootstrap | null;
   readonly force: ForceOptions | null;
@@ -51,7 +54,7 @@ export class Boot {
   #polling = false;
   /** Stops the running member. */
   #stop: ((graceful: boolean) => Promise<void>) | null = null;
-  /** Set once a member has run, so that its disk, which may be slow, is not read each second. */
+  /** The state of the disk. It is cached once a member has run, so that a disk that may be slow is not read every second. */
   #disk: BootDisk | null = null;
   /** Nonce of the ticket by which this process forces a new cluster. */
   #forcing: string | null = null;
@@ -65,7 +68,10 @@ export class Boot {
     this.#dataDir = new DataDir(config.dataDir, config.walDir);
   }
 
-  /** Waits, without a limit, until the boot file allows a member on this disk, and opens it. Rejects as `open` does. */
+  /**
+   * Waits, without a time limit, until the boot file allows a member on this disk, and then calls `open`. Tries again after
+   * errors that may pass, and rejects with any other error of `open`.
+   */
   async open<T>(open: (start: BootStart) => Promise<T>): Promise<T> {
     for (;;) {
       const start = await this.#next();
@@ -86,7 +92,10 @@ export class Boot {
     }
   }
 
-  /** The member runs. `stop` is called when the boot file no longer allows that; `graceful` first transfers leadership. */
+  /**
+   * Records that the member is running. `stop` is called when the boot file no longer allows the member to run. With `graceful`,
+   * `stop` first transfers leadership.
+   */
   run(member: LiveMember, stop: (graceful: boolean) => Promise<void>): void {
     this.#options.status.copyOf = null;
     this.#options.status.run(member);
@@ -94,7 +103,7 @@ export class Boot {
     this.#disk = { identity: member.identity, removed: this.#dataDir.isRemoved, foreign: null };
   }
 
-  /** The cluster has removed this member, so no member may start on this disk again. */
+  /** Records on the disk that the cluster has removed this member, so that no member starts on this disk again. */
   onRemoved(reason: string): void {
     this.#dataDir.markRemoved(reason);
     if (this.#disk !== null) this.#disk = { ...this.#disk, removed: true };
@@ -110,7 +119,7 @@ export class Boot {
     this.#timer ??= setInterval(() => void this.#poll(), POLL_MS);
   }
 
-  /** Reads the file and the disk once, and decides. Null if the member may not start yet. */
+  /** Reads the boot file and the disk once. Returns how to open the member, or null if the member may not start yet. */
   async #next(): Promise<BootStart | null> {
     const { status, logger } = this.#options;
     const decision = await this.#decide();
@@ -149,7 +158,7 @@ export class Boot {
     return { bootstrap: outcome.bootstrap, force: null };
   }
 
-  /** An invalid file does not let a member start. */
+  /** Reads the boot file and decides what the member may do. If the file is invalid, the member may not start. */
   async #decide(): Promise<BootDecision> {
     const { config, status } = this.#options;
     const pod = { advertised: config.advertisePeerUrls[0] ?? "", hosts: this.#hosts };
@@ -171,7 +180,7 @@ export class Boot {
     return { kind: disk.identity === null ? "await" : "fenced", reason: fault };
   }
 
-  /** Runs while the member starts, while it runs, and after it was stopped. */
+  /** Reads the boot file and acts on it. Runs while the member starts, while it runs, and after it was stopped. */
   async #poll(): Promise<void> {
     if (this.#polling) return;
     this.#polling = true;
@@ -206,7 +215,7 @@ export class Boot {
         break;
       default: {
         const isUnderWay = decision.kind === "forceNew" && decision.ticket.nonce === this.#forcing;
-        // An open call cannot be canceled. After a restart, the process decides by the new file at once.
+        // The member is being opened, which cannot be canceled. So the process restarts, and then follows the new file at once.
         const ends = decision.kind === "fenced" || decision.kind === "forceNew";
         if (ends && !isUnderWay) this.#restart();
       }
@@ -230,7 +239,7 @@ export class Boot {
     onEnd("the boot file has changed");
   }
 
-  /** Throws `error` again unless a later attempt may succeed. */
+  /** Handles a failed attempt to open the member. Rethrows `error` unless a later attempt may succeed. */
   #onFailure(error: unknown): void {
     const known = QuorateError.from(error);
     if (error instanceof ForceNewError) {

@@ -1,6 +1,6 @@
 /**
- * Determines the identity of a new member: it belongs to a new cluster, or joins a running one. Later starts read it
- * from disk.
+ * Determines the identity of a new member, which either belongs to a new cluster or joins a running one. Later starts read the
+ * identity from disk.
  */
 import { storedMember } from "../../src/api/gen/command.ts";
 import type { DescribeResponse } from "../../src/api/gen/peer.ts";
@@ -20,7 +20,7 @@ import { compareLists, comparePlaces } from "../discovery/same-place.ts";
 
 export interface Bootstrap {
   readonly identity: Identity;
-  /** All members of a new cluster. Null for a member that joins: it receives them with a snapshot. */
+  /** All members of a new cluster. Null for a member that joins, because it receives the list of members with a snapshot. */
   readonly members: readonly Member[] | null;
   /** The members that a joining member contacts until it has a snapshot. Empty for a new cluster. */
   readonly peers: readonly Member[];
@@ -29,7 +29,7 @@ export interface Bootstrap {
 const ASK_DEADLINE_MS = 2_000;
 const JOIN_ATTEMPTS = 30;
 const RETRY_MS = 1_000;
-/** As in etcd. The name of a container or a pod may appear in DNS only after its start. */
+/** How long to wait for a name to resolve, as in etcd. A container or a pod may appear in DNS only after it has started. */
 const RESOLVE_MS_MAX = 30_000;
 /** The incarnation of a cluster that was never restored from a backup. */
 const FIRST_INCARNATION = 1n;
@@ -46,15 +46,16 @@ export async function bootstrap(
   return bootstrapNew(config);
 }
 
-/** Loaded only if needed, since discovery brings a client of its own. */
+/** Completes the configuration by discovery. The module is loaded only here, because it imports the client library. */
 async function discovered(config: Config, discovery: Discovery, logger: Logger): Promise<Config> {
   const { discover } = await import("../discovery/discover.ts");
   return await discover(config, discovery, logger);
 }
 
 /**
- * All members of a new cluster compute the same result from the same flags. A cluster with restored data has another
- * incarnation, so that its ids differ from those that the flags alone would give. `checkAdvertised` comes first.
+ * Computes the identity of a member of a new cluster. All members compute the same ids from the same flags. A cluster with
+ * restored data passes another `incarnation`, so that its ids differ from those that the flags alone would give. The caller must
+ * call `checkAdvertised` first.
  */
 export function bootstrapNew(config: Config, incarnation: bigint = FIRST_INCARNATION): Bootstrap {
   const own = initialUrls(config);
@@ -62,7 +63,8 @@ export function bootstrapNew(config: Config, incarnation: bigint = FIRST_INCARNA
     incarnation === FIRST_INCARNATION
       ? config.initialClusterToken
       : `${config.initialClusterToken}#${incarnation.toString(16)}`;
-  // A member publishes its client URLs once it has started, and also its name, which SRV records do not contain.
+  // A member publishes its client URLs and its name once it has started. SRV records contain no names, so with DNS discovery the
+  // names are empty until then.
   const nameless = config.discovery?.kind === "dns";
   const members = Array.from(config.initialCluster, ([name, peerUrls]) =>
     storedMember({ id: memberId(peerUrls, token, null), name: nameless ? "" : name, peerUrls }),
@@ -90,8 +92,8 @@ function initialUrls(config: Config): readonly string[] {
 }
 
 /**
- * Rejects with "configuration" unless --initial-cluster has this member where it advertises itself. With a logger, it waits for
- * names that do not resolve yet.
+ * Checks that --initial-cluster lists this member with the peer URLs that it advertises. Rejects with "configuration" otherwise.
+ * If `logger` is not null, waits for names that do not resolve yet.
  */
 export async function checkAdvertised(config: Config, logger: Logger | null): Promise<void> {
   const [own, advertised] = [initialUrls(config), config.advertisePeerUrls];
@@ -115,9 +117,7 @@ export async function checkAdvertised(config: Config, logger: Logger | null): Pr
 /** How the running cluster describes the member that wants to join. */
 export type MembershipLookup =
   | { readonly kind: "found"; readonly bootstrap: Bootstrap; readonly started: boolean }
-  /**
-   * No member answers yet, or none knows this member (then `answered` is true). `reason` lists the result for each URL.
-   */
+  /** No member lists this member. `answered` is false if no member has answered at all. `reason` has the result for each URL. */
   | { readonly kind: "missing"; readonly answered: boolean; readonly reason: string };
 
 /** Finds the entry of this member, by its peer URLs, in the member list of the running cluster. */
@@ -140,8 +140,8 @@ export async function bootstrapExisting(
 }
 
 /**
- * Finds the peers of a member that has joined, but was stopped before it received a snapshot. `known` are the peer URLs
- * from the time when it joined. Under an operator, it waits without a limit.
+ * Finds the peers of a member that has joined, but was stopped before it received a snapshot. `known` are the URLs that its peers
+ * had when it joined. Under an operator, this function retries without a limit.
  */
 export async function findPeers(
   config: Config,
@@ -159,7 +159,7 @@ interface Search {
   readonly urls: readonly string[];
   /** Peer URLs of this member. */
   readonly own: ReadonlySet<string>;
-  /** Ignores members of other clusters; null accepts any cluster. */
+  /** The cluster to look for. Members of other clusters are ignored. Null accepts any cluster. */
   readonly clusterId: bigint | null;
 }
 
@@ -194,8 +194,9 @@ async function awaitMembership(
 }
 
 /**
- * Asks each member once, in turn, until one lists a member with these URLs that has not started. One that lags may still list the
- * member that this one replaces.
+ * Looks up this member in the running cluster. Asks the members at `urls` one after another, until one of them lists a member
+ * that has the peer URLs `own` and has not started yet. A match that has started does not end the search, because a lagging
+ * member may still list the old member that this one replaces.
  */
 export async function findMembership(
   { urls, own, clusterId: wanted }: Search,
@@ -233,8 +234,9 @@ export async function findMembership(
 }
 
 /**
- * The member with one of the URLs `own`, or else the only one whose name or address leads there. Members at the URLs `others` are
- * not looked up: DNS may still give them the address that this member has taken over.
+ * Returns the member that has one of the URLs `own`. If there is none, resolves the members' host names, and returns the only
+ * member whose URL leads to the same address as one of `own`. The names of the members at the URLs `others` are not resolved,
+ * because DNS may still give them the address that this member has taken over.
  */
 async function findSelf(
   members: DescribeResponse["members"],
@@ -253,7 +255,7 @@ async function findSelf(
   return found.length === 1 ? found[0] : undefined;
 }
 
-/** Each URL with each of the others. All get one scheme, because the cluster may be moving to TLS or back. */
+/** Pairs each of `urls` with each of `others`. All URLs get the scheme http, because the cluster may be moving to TLS or back. */
 function pairsOf(urls: readonly string[], others: readonly string[]): [string, string][] {
   const plain = (url: string): string => `http://${withoutScheme(url)}`;
   return urls.flatMap((url) => others.map((other): [string, string] => [plain(url), plain(other)]));

@@ -8,13 +8,13 @@ import { parsePodUrl } from "../../src/api/boot.ts";
 export interface Surroundings {
   /** The peer URL in the command line, which is copied with the pod. */
   readonly advertised: string;
-  /** The URLs of the other members on the disk. */
+  /** The peer URLs of the other members, as recorded on the disk. */
   readonly peers: readonly string[];
   /** The text of /etc/hosts, where the kubelet writes the pod's true name. */
   readonly hosts: string;
 }
 
-/** The namespace of the original; null if nothing shows that this is a copy. */
+/** Returns the namespace from which the pod or the volume was copied, or null if nothing shows that it is a copy. */
 export function findOriginal({ advertised, peers, hosts }: Surroundings): string | null {
   const own = parsePodUrl(advertised);
   if (own === null) return null;

@@ -7,7 +7,7 @@ import { diskSizeOf } from "../storage/free-space.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 import { syncDirectory } from "../../src/process/sync-directory.ts";
 
-/** Only the process that creates one of these files writes to it, so a hard link is as good as a copy. */
+/** Files that never change once the process that created them has ended. For these, a hard link is as good as a copy. */
 const WRITTEN_ONCE = /\.(?:ldb|sst|values)$/;
 /** LevelDB files that a copy does not need: the lock belongs to one directory, and the `.log` files are never read. */
 const NOT_COPIED = /^(?:LOCK|LOG(?:\.old)?|\d+\.log)$/;
@@ -97,7 +97,7 @@ async function copyItems(items: readonly Item[], target: string): Promise<void> 
   for (const folder of folders) await syncDirectory(folder);
 }
 
-/** False if the file system cannot create the link. */
+/** Creates a hard link. Returns false if the file system cannot create it. */
 async function tryLink(from: string, to: string): Promise<boolean> {
   try {
     await link(from, to);

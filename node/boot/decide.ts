@@ -1,4 +1,8 @@
-/** Decides from the boot file and the disk what a member may do. Pure. */
+/**
+ * Decides from the boot file and the disk what a member may do. The file's ticket permits the member to create, join, or force a
+ * cluster. The file's fence says with which data the member may run. A member with other data is fenced, and serves nothing. An
+ * incarnation is a number that the operator raises each time that it recovers the cluster. Pure.
+ */
 import type { BootFence, BootFile, BootTicket } from "../../src/api/boot.ts";
 import { unreachable } from "../../src/base/assert.ts";
 import type { Identity } from "../storage/data-dir.ts";
@@ -9,16 +13,16 @@ export interface BootDisk {
   readonly identity: Identity | null;
   /** The member was removed from the cluster. */
   readonly removed: boolean;
-  /** Why no member may be created on the disk: it holds foreign files. Null if it is empty. */
+  /** The reason why no member may be created on the disk, such as files of another program. Null if there is no such reason. */
   readonly foreign: string | null;
   /** The namespace from which the disk or its pod were copied; null or absent if they were not. */
   readonly copyOf?: string | null;
 }
 
 export type BootDecision =
-  /** Phase `AwaitingTicket`. */
+  /** Wait for a usable ticket, in the phase `AwaitingTicket`. */
   | { readonly kind: "await"; readonly reason: string }
-  /** `byUser`: the member is in order, and may stop in its own time. */
+  /** Serve nothing. `byUser` means that a user has asked for this. The member's data is valid then, so it may stop gracefully. */
   | { readonly kind: "fenced"; readonly reason: string; readonly byUser?: true }
   /** Start as the member that the disk belongs to. */
   | { readonly kind: "start" }
@@ -71,9 +75,9 @@ function decideEmpty({ ticket, fence }: BootFile, foreign: string | null): BootD
 }
 
 /**
- * A ticket that this disk has used is ignored. Of unused tickets, only `forceNew` allows anything here, and only with a
- * higher incarnation than the disk's: a stale file may name a nonce that the disk no longer remembers, but never a
- * higher incarnation.
+ * Decides for a disk that has data. A ticket that this disk has already used is ignored. An unused ticket permits something only
+ * if it is a `forceNew` ticket with a higher incarnation than the disk's. The nonce alone would not prove that the ticket is new:
+ * the disk remembers only the last nonce, so a stale file may have an older one. A stale file never has a higher incarnation.
  */
 function decideWithData({ ticket, fence }: BootFile, own: Identity): BootDecision {
   const unused = ticket !== null && ticket.nonce !== own.usedNonce ? ticket : null;
@@ -84,7 +88,8 @@ function decideWithData({ ticket, fence }: BootFile, own: Identity): BootDecisio
       incarnationError(fence?.incarnation ?? 1, unused.incarnation);
     return reason === null ? { kind: "forceNew", ticket: unused } : { kind: "fenced", reason };
   }
-  // The ticket that this disk has used gave it a new cluster id, which the fence in the same file cannot contain yet.
+  // If this disk has used the file's `forceNew` ticket, it has a new cluster id. The fence in the same file cannot have that id
+  // yet, so its cluster id is not checked.
   const forced = ticket !== null && unused === null && ticket.mode === "forceNew";
   const reasons = [
     unused === null ? null : fenceError({ ...unused, memberId: null }, own),
@@ -94,7 +99,9 @@ function decideWithData({ ticket, fence }: BootFile, own: Identity): BootDecisio
   return reason === null ? { kind: "start" } : { kind: "fenced", reason };
 }
 
-/** A fence with a lower incarnation than the disk's is out of date. */
+/**
+ * Returns why the fence excludes this disk, or null. A fence with a lower incarnation than the disk's is stale, and is ignored.
+ */
 function fenceError(fence: BootFence, own: Identity): string | null {
   if (fence.incarnation < own.fenceIncarnation) return null;
   return (

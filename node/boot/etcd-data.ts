@@ -1,8 +1,9 @@
 /**
- * Finds the data that an etcd with the same settings has left, and keeps etcd away from data that Quorate has taken over.
+ * Finds the data that an etcd with the same settings has left, and keeps etcd away from data that Quorate has taken over. Taking
+ * over etcd's data directory in place is called an adoption.
  *
  * ```
- * <data-dir>/member/snap/    etcd's database `db`, and its snapshots. After an adoption a file, on which etcd fails
+ * <data-dir>/member/snap/    etcd's database `db`, and its snapshots. After an adoption, `snap` is a file, which makes etcd fail
  * <data-dir>/member/wal/     etcd's WAL, unless --wal-dir puts it elsewhere. Quorate's files there have other names
  * ```
  */
@@ -17,7 +18,10 @@ import { DataDir } from "../storage/data-dir.ts";
 
 /** Release 743dfa22 told users to restore etcd's data into a directory of this name, inside etcd's. */
 const MIGRATED = "quorate";
-/** etcd opens every WAL file up to the last one, and fails if that is a directory. Quorate passes over directories there. */
+/**
+ * The fence is a directory in etcd's WAL directory that is named like the last possible WAL file. etcd opens every WAL file, so
+ * it fails to start while the fence exists. Quorate ignores directories there.
+ */
 const FENCE = "ffffffffffffffff-ffffffffffffffff.wal";
 /** A directory that exists while a member holds etcd's lock. */
 export const ETCD_LOCK = "ETCD-LOCK";
@@ -31,8 +35,8 @@ export function databaseOf(dataDir: DataDir): string {
 }
 
 /**
- * Whether the directory is etcd's, or its adoption was begun. Throws "configuration" if a start would hide data: etcd's behind an
- * empty store or behind Quorate's, or Quorate's behind etcd's.
+ * Returns whether the directory holds etcd's data, or an interrupted adoption. Throws "configuration" if starting would hide
+ * data: if clients would see an empty store or Quorate's data although etcd's exists, or etcd's data although Quorate's exists.
  */
 export function needsAdoption(dataDir: DataDir): boolean {
   const { root, member, wal } = dataDir;
@@ -40,12 +44,12 @@ export function needsAdoption(dataDir: DataDir): boolean {
   const kept = dataDir.readText("ADOPTING")?.trim();
   if (kept !== undefined) {
     if (hasWal || existsSync(join(member, kept))) return true;
-    // A new attempt would delete the log there, which may be that of another member.
+    // A new attempt would delete the log in the WAL directory, and that log may belong to another member.
     throw refusal(
       `the adoption of ${root} was interrupted, and ${wal} has no WAL: set --wal-dir as it was for etcd`,
     );
   }
-  if (dataDir.readText("REVERTING") !== null) return false; // opening the member says what to do
+  if (dataDir.readText("REVERTING") !== null) return false; // opening the member reports what to do
   if (dataDir.hasMember || dataDir.readText("RUNS") !== null || dataDir.hasLog) {
     refuseTwoStores(dataDir);
     return false;
@@ -65,7 +69,9 @@ export function needsAdoption(dataDir: DataDir): boolean {
   );
 }
 
-/** For a directory with Quorate's data. Throws "configuration" if etcd's were copied into it, or if an etcd has served there. */
+/**
+ * Checks a directory that has Quorate's data. Throws "configuration" if etcd's data was copied into it, or etcd has served there.
+ */
 export function refuseTwoStores(dataDir: DataDir): void {
   const { member, wal } = dataDir;
   // An etcd that fails on Quorate's directory leaves an empty database, but no WAL.
@@ -80,8 +86,9 @@ export function twoStores(dataDir: DataDir): QuorateError {
 }
 
 /**
- * For a new member. `variable` is the value of ETCD_DATA_DIR, which a flag or a configuration file may have overridden. Throws
- * "configuration" if clients would find an empty store although the user has not asked for another directory.
+ * Checks, before a new member is created, whether etcd's data is in a directory other than the member's. If so, throws
+ * "configuration" when no setting names the member's directory, because clients would unexpectedly find an empty store. Otherwise
+ * only warns. `variable` is the value of ETCD_DATA_DIR, which a flag or a configuration file may have overridden.
  */
 export function checkOtherDirectories(config: Config, variable: string, logger: Logger): void {
   const { dataDir, name, isDataDirGiven } = config;
@@ -97,7 +104,7 @@ export function checkOtherDirectories(config: Config, variable: string, logger: 
   logger.warn(fields, "starting without etcd's data, since --data-dir names another directory");
 }
 
-/** Makes etcd fail to start on this WAL, in one step, without a change to its files. */
+/** Creates the fence, so that etcd fails to start on this WAL. This takes one step, and changes none of etcd's files. */
 export function raiseFence(wal: string): void {
   mkdirSync(join(wal, FENCE), { recursive: true, mode: 0o700 });
   syncDirectoryNow(wal);
@@ -108,12 +115,13 @@ export function removeFence(wal: string): void {
   syncDirectoryNow(wal);
 }
 
-/** For a member that serves from DIR/quorate: keeps etcd from serving the older data in DIR. Never throws. */
+/** If the member serves from DIR/quorate, keeps etcd from serving the older data in DIR. Never throws. */
 export async function fenceMigrated(
   { dataDir, walDir, follow }: Config,
   logger: Logger,
 ): Promise<void> {
-  // In a live migration, that etcd is still in use until the switch, which freezes it.
+  // In a live migration, this member follows that etcd, which must keep running. The switch that ends the migration makes etcd
+  // reject writes.
   if (follow.endpoints.length > 0) return;
   const outer = (path: string | null): string | null =>
     path !== null && basename(resolve(path)) === MIGRATED ? dirname(resolve(path)) : null;
@@ -123,7 +131,8 @@ export async function fenceMigrated(
   if (!existsSync(databaseOf(etcd)) || !hasEtcdWal(etcd.wal)) return;
   const fence = join(etcd.wal, FENCE);
   try {
-    // An etcd that runs is still in use, as during a rehearsal. It must not fail at its next restart.
+    // Taking etcd's lock fails if etcd is running, as during a rehearsal of the migration. Such an etcd gets no fence, because it
+    // is still in use and must not fail at its next restart.
     const { lockWal } = await import("../etcd-database/stopped-etcd.ts");
     await using held = new AsyncDisposableStack();
     await lockWal({ wal: etcd.wal, lock: join(dataDir, ETCD_LOCK) }, held);
@@ -151,7 +160,7 @@ export async function fenceMigrated(
   }
 }
 
-/** A name that neither the member's directory nor that of the WAL has yet. */
+/** Returns the first name `prefix.N` that exists neither in the member's directory nor in the WAL directory. */
 export function freeName({ member, wal }: DataDir, prefix: string): string {
   for (let number = 1; ; number++) {
     const name = `${prefix}.${number}`;
@@ -159,7 +168,9 @@ export function freeName({ member, wal }: DataDir, prefix: string): string {
   }
 }
 
-/** Only its owner can look into a data directory. For other users, the directory itself has to count. */
+/**
+ * Returns whether the directory may hold a member. Only its owner can look into a data directory, so an unreadable one counts.
+ */
 function mayHaveMember(directory: string): boolean {
   try {
     return statSync(join(directory, "member")).isDirectory();

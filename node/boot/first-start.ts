@@ -1,4 +1,4 @@
-/** Checks the first start of a member that has no operator, and removes the files that this start has created if it fails. */
+/** Checks the first start of a member that has no operator. If that start fails, removes the files that it has created. */
 import { existsSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import type { HostUrl } from "../../src/base/urls.ts";
@@ -17,10 +17,13 @@ export class FirstStart {
   readonly #dataDir: DataDir;
   /** The directories that only this member writes to, and that do not exist yet. */
   readonly #own: readonly string[];
-  /** Their parents that do not exist yet, deepest first. Other members may use them too. */
+  /** The parents of those directories that do not exist yet, deepest first. Other members may use them too. */
   readonly #parents: readonly string[];
 
-  /** Null if the member has data, or an operator decides about its disk. Call it before anything is created. */
+  /**
+   * Notes which directories do not exist yet, so call it before anything is created. Returns null if this is no such first start,
+   * because the member has data or runs under an operator.
+   */
   static of(config: Config): FirstStart | null {
     const dataDir = new DataDir(config.dataDir, config.walDir);
     return config.bootDir !== null || dataDir.hasMember ? null : new FirstStart(config, dataDir);
@@ -36,8 +39,8 @@ export class FirstStart {
   }
 
   /**
-   * Rejects with "configuration" if the member cannot listen on its URLs. It listens for clients only once it runs. By then it
-   * may have voted, and its data must stay.
+   * Tries to listen on all of the member's URLs, and rejects with "configuration" if that fails. Without this check, a bad client
+   * URL would show only once the member runs. By then the member may have voted, so its data could no longer be deleted.
    */
   async checkAddresses(tls: MemberTls): Promise<void> {
     const { listenPeerUrls, listenClientUrls, listenClientHttpUrls } = this.#config;
@@ -49,7 +52,7 @@ export class FirstStart {
       onError: () => {},
     });
     try {
-      // A Unix socket may be in the data directory, which does not exist yet.
+      // Unix sockets are not checked, because they may be in the data directory, which does not exist yet.
       const check = (flag: string, urls: readonly HostUrl[], side: Credentials): Promise<void> =>
         listenAll(
           server,
@@ -72,7 +75,7 @@ export class FirstStart {
     const dataDir = this.#dataDir;
     try {
       if (this.#own.some((path) => existsSync(path))) {
-        // etcd and a restore do not take this lock, but their files show.
+        // etcd and a restore do not take the lock below, so look for their files first.
         dataDir.checkForeign();
         const lock = await takeLock(dataDir);
         try {
@@ -82,7 +85,7 @@ export class FirstStart {
           await lock.close();
         }
       }
-      // A log in --wal-dir stays: it may be that of another member.
+      // Only empty directories are removed. A log in --wal-dir stays, because it may belong to another member.
       for (const path of this.#parents) if (existsSync(path)) rmdirSync(path);
     } catch {
       // The error of the start matters more, and the next start can use what is left.
@@ -90,7 +93,7 @@ export class FirstStart {
   }
 }
 
-/** The path and its parents, as far as they do not exist. */
+/** Returns the path and its parents, up to the first one that exists, which is left out. */
 function absentPaths(path: string): string[] {
   return existsSync(path) || dirname(path) === path ? [] : [path, ...absentPaths(dirname(path))];
 }

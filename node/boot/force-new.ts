@@ -1,19 +1,19 @@
 /**
- * Forces a new cluster with one member from the data on its disk, for a cluster that has lost its quorum for good. The
- * new cluster has another id, so that members of the old one can never reach it.
+ * Forces a new cluster with one member from the data on its disk, for a cluster that has lost its quorum for good. The new
+ * cluster has another id, so that members of the old one can never reach it.
  *
  * 1. Copy the member's directory.
  *
- * 2. Fill a new store beside the one in use: the same data, and every entry of the log. Entries after the commit index
- * are included, since they may have been committed and acknowledged. A last entry, which is in no log, makes this
- * member the only one, as a voter, and marks all others as removed. They may have used further revisions, so it also raises the
- * revision, as the promotion of a standby does.
+ * 2. Fill a new store beside the one in use, with the same data and every entry of the log. Entries after the commit index are
+ * included, since they may have been committed and acknowledged. Then apply one more entry, which is in no log. That entry makes
+ * this member the only voter, and marks all other members as removed. It also raises the revision, as the promotion of a standby
+ * does, because the other members may have used further revisions.
  *
- * 3. Write `FORCE`. Until then nothing has changed, and an interrupted attempt starts from the beginning. From then on
+ * 3. Write the file `FORCE`. Until then nothing has changed, and an interrupted attempt starts from the beginning. From then on
  * each start completes step 4.
  *
- * 4. Switch to the new store, create a log that continues after it, replace the identity, and delete `FORCE`. Each part
- * can be repeated.
+ * 4. Switch to the new store, create a log that continues after it, replace the identity, and delete `FORCE`. Each part can be
+ * repeated.
  */
 import { existsSync, readdirSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -36,9 +36,11 @@ import { copyAside, copyStore } from "./copy-aside.ts";
 import { type ForceRequest, readForceRequest, writeForceRequest } from "./force-request.ts";
 
 export interface ForceOptions {
-  /** Nonce of the boot ticket; null for the flag --force-new-cluster, which is still set at later starts. */
+  /**
+   * The nonce of the boot ticket. Null if the flag --force-new-cluster asks for the new cluster; later starts may still have it.
+   */
   readonly nonce: string | null;
-  /** Null for one more than before. */
+  /** The recovery epoch of the new cluster. Null means one more than the current epoch. */
   readonly fenceIncarnation: number | null;
 }
 
@@ -59,7 +61,10 @@ export interface ForceParts {
 /** No new cluster can be made from the data on this disk. Nothing was changed. */
 export class ForceNewError extends QuorateError {}
 
-/** Starts or completes a forced cluster. Rejects with `ForceNewError` if nothing was changed. */
+/**
+ * Forces a new cluster if `options` asks for it, or completes an attempt that was interrupted. Rejects with `ForceNewError` if it
+ * fails before anything has changed.
+ */
 export async function forceNew(parts: ForceParts, options: ForceOptions | null): Promise<void> {
   let request = readForceRequest(parts.dataDir);
   if (request === null && options !== null && !isLeftOver(parts, options)) {
@@ -75,8 +80,9 @@ export async function forceNew(parts: ForceParts, options: ForceOptions | null):
 }
 
 /**
- * The flag is often left in place after its use, or copied to a new member. It must not take the member out of a healthy cluster
- * at the next restart. So it has an effect only if the start before did not have it.
+ * Records in the file `FORCED` whether this start has the flag --force-new-cluster. The flag takes effect only if the previous
+ * start did not have it. Users often leave the flag in place, or copy it to a new member, and it must not take the member out of
+ * a healthy cluster at the next restart.
  */
 export function noteFlag(dataDir: DataDir, options: ForceOptions | null): void {
   const isSet = options?.nonce === null;
@@ -105,7 +111,10 @@ function isLeftOver({ dataDir, logger }: ForceParts, options: ForceOptions): boo
   return true;
 }
 
-/** Such a release has left no note, but its copy is named after the cluster id from which it derived this one. */
+/**
+ * Returns whether an earlier release has forced this cluster. Such a release wrote no `FORCED` file. But it named its copy of the
+ * data after the old cluster id, and derived the present cluster id from the old one.
+ */
 function wasForcedByEarlierRelease(dataDir: DataDir, { clusterId }: Identity): boolean {
   if (dataDir.readText("RUNS") !== null) return false;
   return readdirSync(dataDir.root).some((name) => {
@@ -114,7 +123,7 @@ function wasForcedByEarlierRelease(dataDir: DataDir, { clusterId }: Identity): b
   });
 }
 
-/** Steps 1 to 3. */
+/** Carries out steps 1 to 3, and returns the request that it has written to `FORCE`. */
 async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceRequest> {
   const { dataDir, logger, onStage } = parts;
   const before = dataDir.readIdentity();
@@ -134,7 +143,7 @@ async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceR
   await copyStore(dataDir.storePath(), path);
   const identity: Identity = {
     ...before,
-    // Two members of one cluster that are both forced have different histories.
+    // If two members of one cluster are both forced, their histories differ, so they must get different cluster ids.
     clusterId: forcedClusterId(before.clusterId, options.nonce ?? before.memberId.toString(16)),
     fenceIncarnation: options.fenceIncarnation ?? before.fenceIncarnation + 1,
     usedNonce: options.nonce ?? before.usedNonce,
@@ -166,7 +175,8 @@ async function fill(
         machine.membership().voters.some((id) => id !== memberId);
       const hadOtherVoters = hasOtherVoters();
       await replayWholeLog(machine, wal, null);
-      // A standby has the revisions of the cluster that it follows, and fetches the missing ones again.
+      // A standby does not raise its revision. It uses the revisions of the cluster that it follows, and fetches missing ones
+      // again.
       if ((hadOtherVoters || hasOtherVoters()) && !machine.following.isActive)
         machine.store.raise(BUMP_REVISION);
       const index = (machine.appliedIndex + 1) as Index;
@@ -198,7 +208,7 @@ async function fill(
   }
 }
 
-/** Step 4. */
+/** Carries out step 4: switches to the new store, log, and identity. */
 async function finish(parts: ForceParts, request: ForceRequest): Promise<void> {
   const { dataDir, logger, onStage } = parts;
   const { identity, index, term } = request;

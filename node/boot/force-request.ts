@@ -16,7 +16,7 @@ export interface ForceRequest {
   readonly term: Term;
 }
 
-/** Null if there is no request. Throws "corruption" if the file is invalid. */
+/** Returns the request in the file `FORCE`, or null if there is no such file. Throws "corruption" if the file is invalid. */
 export function readForceRequest(dataDir: DataDir): ForceRequest | null {
   const text = dataDir.readText("FORCE");
   if (text === null) return null;

@@ -8,6 +8,6 @@ export function moveFiles(from: string, to: string, isMoved: (name: string) => b
   const names = existsSync(from) ? readdirSync(from).filter(isMoved) : [];
   if (names.length > 0) makeDirectoryNow(to);
   for (const name of names) renameSync(join(from, name), join(to, name));
-  // Also if nothing was left to move: the attempt before may have ended here.
+  // Sync even if nothing was left to move, because an earlier attempt may have crashed between its moves and its syncs.
   for (const directory of [to, from]) if (existsSync(directory)) syncDirectoryNow(directory);
 }

@@ -48,8 +48,8 @@ import { TimedBackend } from "../storage/timed-backend.ts";
 export const BOOTSTRAP_INDEX = 1;
 export const BOOTSTRAP_TERM = 1;
 /**
- * How long applied writes are collected before they are written to the store. Each write to it wakes another thread, which costs
- * most while there are few of them.
+ * How long applied writes are collected before they are written to the store as one batch. Each batch wakes another thread, and
+ * that cost matters most when batches are small.
  */
 const BATCH_WAIT_MS = 500;
 const LOCK_RETRY_MS = 200;
@@ -63,7 +63,7 @@ export interface Opened {
   readonly machine: StateMachine;
   readonly hardState: HardState;
   readonly requestIds: RequestIds;
-  /** The members to contact while the store does not contain any yet. Their snapshot will. */
+  /** The members to contact while the store lists no members yet. The list arrives with the first snapshot. */
   readonly peers: readonly Member[];
   /** Opens another store with this member's data. */
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
@@ -88,17 +88,17 @@ export interface OpenOptions {
   readonly force: ForceOptions | null;
   /** Called before steps that take long. */
   readonly onStage: (stage: string) => void;
-  /** A command opens the data, which does not count as a start without --force-new-cluster. */
+  /** Set if a command opens the data. That must not be recorded as a start of the member without --force-new-cluster. */
   readonly isCommand?: true;
-  /** For commands, which cannot wait for disk space as a running member does. */
+  /** Called when the log has no disk space. Commands set this, because they cannot wait for space as a running member does. */
   readonly onLogFull?: () => void;
-  /** The disk or the data failed, so the process must end. */
+  /** Called when the disk or the data has failed, so that the process must end. */
   readonly onFatal: (error: unknown) => void;
 }
 
 /**
- * Rejects with "configuration", "corruption" or a `DiskError`. Everything is closed then, and the next start finds the
- * same data.
+ * Locks the data directory, and opens or creates the member in it. Rejects with "configuration", "corruption" or a `DiskError`.
+ * Everything is closed then, and the next start finds the same data.
  */
 export async function openMember(options: OpenOptions): Promise<Opened> {
   const { config, logger } = options;
@@ -106,8 +106,8 @@ export async function openMember(options: OpenOptions): Promise<Opened> {
   try {
     refuseUnfinishedRestore(dataDir);
     if (!dataDir.hasMember) dataDir.checkForeign();
-    // Checked before directories are created, since a missing log may mean that its disk is not mounted. A forced
-    // cluster reports that itself.
+    // The log is checked before directories are created, since a missing log may mean that its disk is not mounted. When a new
+    // cluster is forced, force-new.ts reports a missing log itself.
     else if (options.force === null) assertLogExists(dataDir);
     dataDir.prepare(logger);
     dataDir.checkFormat();
@@ -126,11 +126,11 @@ export async function openMember(options: OpenOptions): Promise<Opened> {
 }
 
 /**
- * Locks the directory for this process. Rejects with "configuration" if another process uses it, else with a
- * `DiskError`.
+ * Locks the directory for this process. Rejects with "configuration" if another process uses the directory, and with a
+ * `DiskError` after any other failure.
  */
 export async function takeLock(dataDir: DataDir): Promise<{ close(): Promise<void> }> {
-  await dataDir.space.measure(); // On a full disk, even the lock needs some of the reserve.
+  await dataDir.space.measure(); // On a full disk, even the lock needs some of the reserved space.
   try {
     return await lockDirectory(dataDir.lockPath);
   } catch (error) {
@@ -146,8 +146,9 @@ export async function takeLock(dataDir: DataDir): Promise<{ close(): Promise<voi
 }
 
 /**
- * Waits, without a limit, until no other process uses the directory. On Kubernetes the container of a deleted pod may still run
- * when the next pod starts. If that ended with an error, the operator would take it for a fault of the pod's template.
+ * Waits, without a time limit, until no other process uses the directory, and then locks it. On Kubernetes, the container of a
+ * deleted pod may still run when the next pod starts. If the new container exited with an error instead of waiting, the operator
+ * would blame the pod's template.
  */
 async function awaitLock(
   dataDir: DataDir,
@@ -175,7 +176,10 @@ interface Attempt {
   readonly options: OpenOptions;
   readonly dataDir: DataDir;
   readonly lastRun: LastRun;
-  /** Closes all after a failure: the log's thread would keep the process alive, and its lock would fail the next attempt. */
+  /**
+   * Closes everything after a failure. An open log would keep the process alive with its thread, and would fail the next attempt
+   * with its lock.
+   */
   readonly undo: AsyncDisposableStack;
 }
 
@@ -207,7 +211,7 @@ async function openLocked(
   return { ...data, dataDir, recollection, logTimes, authors, lastRun };
 }
 
-/** The identity is written last: until then, the next start begins again. */
+/** Creates the data of a new member. The identity is written last, so that an interrupted attempt is simply repeated. */
 async function openNew(attempt: Attempt): Promise<Data> {
   const { options, dataDir } = attempt;
   assertNeverRan(dataDir);
@@ -215,7 +219,8 @@ async function openNew(attempt: Attempt): Promise<Data> {
     options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
   if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
   dataDir.dropUnfinished();
-  // A member that joins may do so in the middle of an upgrade, so only a new cluster has no release to go back to.
+  // Only a new cluster starts with store format 2, which older releases cannot read. A member that joins may do so in the middle
+  // of an upgrade, and must be able to go back to the previous release.
   if (members !== null && options.config.storeFormat !== "1") dataDir.writeStoreFormat(2);
   const data = await openLogAndStore(attempt, identity);
   if (members !== null) {
@@ -246,7 +251,7 @@ async function openExisting(attempt: Attempt): Promise<Data> {
     const fields = { index: machine.appliedIndex, revision: machine.store.revision };
     options.logger.info(fields, "rebuilt this member from its peers");
   }
-  // Without members, it joined the cluster, but was stopped before it received a snapshot.
+  // If the store lists no members, this member has joined the cluster, but was stopped before it received a snapshot.
   const peers =
     machine.members.list().length === 0
       ? await findPeers(options.config, readPeers(dataDir), identity, options)
@@ -254,7 +259,10 @@ async function openExisting(attempt: Attempt): Promise<Data> {
   return { ...data, hardState, peers, rebuilt: request !== null };
 }
 
-/** The store opens with the checkpoint of its index if there is one. Log and store may not match yet: see `alignLogWithStore`. */
+/**
+ * Opens the log and the store. The store loads its key index from a checkpoint file if there is one. Log and store may not match
+ * yet: see `alignLogWithStore`.
+ */
 async function openLogAndStore(
   { options, dataDir, lastRun, undo }: Attempt,
   identity: Identity,
@@ -284,7 +292,7 @@ async function openLogAndStore(
   return { identity, wal, logDevice, machine, hardState, requestIds, openMachine };
 }
 
-/** Begins a run. */
+/** Records on the disk that a new run (a lifetime of the process) has begun, and returns what the disk knew at this start. */
 function recall(dataDir: DataDir, { identity, hardState: { term }, wal }: Data): Recalled {
   const runs = beginRun(dataDir, readRuns(dataDir));
   const seen = readSeen(dataDir, identity);
@@ -322,7 +330,7 @@ async function openOwnStore({ config, logger }: OpenOptions, path: string): Prom
   return await openStore(path, { ...config, logger, separates: format === 2 });
 }
 
-/** Ignores errors while closing after a failure, since the failure itself is the one to report. */
+/** Wraps `close` so that it ignores errors. After a failure, the failure itself is the error to report. */
 function ignoreErrors(close: () => Promise<void>): () => Promise<void> {
   return () => close().catch(() => {});
 }
@@ -361,7 +369,7 @@ function machineOpener(
   };
 }
 
-/** Opens the store in `path` without a log, with the checkpoint of its index if there is one. */
+/** Opens the store in `path` without a log. The store loads its key index from a checkpoint file if there is one. */
 export async function openStateMachine(
   options: OpenOptions,
   path: string,
@@ -408,8 +416,9 @@ async function rebuild(
 }
 
 /**
- * With its log, a member loses its vote and what it has acknowledged. Started again with the same id, it could vote
- * twice. A log that a rebuild or a forced cluster has moved away does not count as lost.
+ * Throws "storage" if the member's log is lost. A member that loses its log forgets its vote and the entries that it has
+ * acknowledged, so it could vote twice if it started again with the same id. A log that was moved away for a rebuild or for a
+ * forced cluster does not count as lost.
  */
 function assertLogExists(dataDir: DataDir): void {
   if (
@@ -425,8 +434,8 @@ function assertLogExists(dataDir: DataDir): void {
 }
 
 /**
- * Without a data directory, the log may come from an interrupted first start, which can be repeated, unless it has a
- * vote or an entry of a running cluster.
+ * Checks a log that exists although the data directory has no member. The log may come from an interrupted first start, which can
+ * be repeated. Throws "configuration" if the log has a vote or an entry of a running cluster, since it then belongs to a member.
  */
 function assertNoOrphanedLog(dataDir: DataDir): void {
   // The interrupted start may have had other flags, and so another identity.
@@ -439,7 +448,10 @@ function assertNoOrphanedLog(dataDir: DataDir): void {
   );
 }
 
-/** Runs are recorded only after the identity, so a directory that has them is not from an interrupted first start. */
+/**
+ * Throws "configuration" if a member has run in this directory, which has no identity. The file `RUNS` is written only after the
+ * identity, so an interrupted first start cannot have left it.
+ */
 function assertNeverRan(dataDir: DataDir): void {
   if (dataDir.readText("RUNS") === null) return;
   throw new QuorateError(
@@ -486,8 +498,9 @@ async function openWal(
 }
 
 /**
- * Makes log and store match. The store may be ahead of the log for a new member, or if the process ended after it
- * installed a snapshot and before it reset the log. It is never behind the first entry of the log.
+ * Resets the log if it does not match the store, and returns the hard state with which Raft starts. The store may be ahead of the
+ * log for a new member, or if the process ended after it installed a snapshot and before it reset the log. Rejects with
+ * "corruption" if entries are missing between the store and the start of the log.
  */
 export async function alignLogWithStore(
   wal: Wal,
@@ -503,7 +516,8 @@ export async function alignLogWithStore(
       `the store ends at entry ${applied}, but the log starts at ${wal.firstIndex()}: ${cause}`,
     );
   }
-  // If the log has another entry there, a snapshot has replaced it, and its later entries were never committed.
+  // The log is kept if it has the store's last entry. If the log has another entry at that index, a snapshot has replaced that
+  // entry, and the entries after it were never committed.
   if (wal.term(applied as Index) === machine.appliedTerm) return { ...recovered, commit };
   const term = Math.max(recovered.term, machine.appliedTerm) as Term;
   const vote = term === recovered.term ? recovered.vote : NO_MEMBER;

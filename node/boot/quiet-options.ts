@@ -5,7 +5,10 @@ import type { Config } from "../config/config.ts";
 import { MemberStats } from "../stats/stats.ts";
 import type { OpenOptions } from "./open-member.ts";
 
-/** `failed` rejects if reading or writing fails in the background. Use it with `Promise.race`. */
+/**
+ * Returns the options, and the promise `failed`, which rejects if reading or writing fails in the background. Race the command's
+ * work against `failed`.
+ */
 export function quietOptions(config: Config): {
   readonly options: OpenOptions;
   readonly failed: Promise<never>;

@@ -1,12 +1,13 @@
 /**
- * Turns the data directory of a cluster's only member into etcd's, in place, with the same ids.
+ * Converts the data directory of a cluster's only member to etcd's format, in place, with the same ids.
  *
- * 1. Write etcd's files under other names. The member may serve again after an interruption, so each attempt begins anew.
+ * 1. Write etcd's files under other names. The member may serve again after an interruption, so each attempt starts over.
  *
- * 2. Write `REVERTING`. From then on no member starts here, and each attempt completes step 3.
+ * 2. Write the file `REVERTING`. From then on no member starts here, and each attempt completes step 3.
  *
- * 3. Behind the fence, put etcd's files in place, and move Quorate's to the name in `REVERTING`. Delete the fence, then
- * `REVERTING`. Each part can be repeated, even after etcd has started.
+ * 3. Create the fence, a directory that keeps etcd from starting (see etcd-data.ts). Put etcd's files in place, and move
+ * Quorate's files to the directory that `REVERTING` names. Delete the fence, then `REVERTING`. Each part can be repeated, even
+ * after etcd has started.
  */
 import {
   existsSync,
@@ -61,7 +62,7 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
       throw new QuorateError("configuration", `--data-dir=${dataDir.root} ${text}`);
     }
     refuseTwoStores(dataDir);
-    // Opening the member would change its files.
+    // This is checked before the member is opened, because opening would change its files.
     if (readPeers(dataDir).length > 0) throw oneOfSeveral(dataDir);
     const { options, failed } = quietOptions(config);
     const opened = held.adopt(await openMember(options), ({ unlock }) => unlock());
@@ -81,10 +82,10 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
   return kept;
 }
 
-/** Step 1. */
+/** Step 1: writes etcd's database, snapshot file, and WAL into the directories for new files. */
 async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void> {
   const { dataDir, identity, machine, wal, hardState } = opened;
-  // Entries after the commit index count only if no other member has a say in them.
+  // Entries after the commit index are applied only once the committed ones have shown that this member is the only one.
   await replayLog(machine, wal, hardState.commit, signal);
   soleMember(opened);
   await replayLog(machine, wal, wal.lastIndex(), signal);
@@ -111,7 +112,7 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
   giveToOwner(dataDir);
 }
 
-/** Step 3. */
+/** Step 3: puts etcd's files in place, and moves Quorate's files into directories named `kept`. */
 function finish(dataDir: DataDir, kept: string): void {
   const { member, wal } = dataDir;
   const [snap, log] = [join(member, NEW_FILES), join(wal, NEW_FILES)];
@@ -122,7 +123,7 @@ function finish(dataDir: DataDir, kept: string): void {
     );
   if (existsSync(snap)) {
     raiseFence(wal);
-    // The note of an adoption, or what an etcd has left that failed to start.
+    // `snap` is either the file that Quorate left when it took over etcd's data, or what an etcd left that failed to start.
     rmSync(snapOf(dataDir), { recursive: true, force: true });
     moveFiles(wal, join(wal, kept), (name) => ETCD_WAL_ENTRY.test(name));
     renameSync(snap, snapOf(dataDir));
@@ -144,7 +145,10 @@ function dropNewFiles({ member, wal }: DataDir): void {
     rmSync(join(directory, NEW_FILES), { recursive: true, force: true });
 }
 
-/** An administrator runs the command as root, but etcd usually runs as the directory's owner. So does Quorate after a failure. */
+/**
+ * If the command runs as root, gives the files that it has created to the owner of the member's directory. etcd usually runs as
+ * that owner, and so does Quorate if it is started again after a failed command.
+ */
 function giveToOwner({ member, wal }: DataDir): void {
   const owner = process.getuid?.() === 0 ? statSync(member, { throwIfNoEntry: false }) : undefined;
   if (owner === undefined || owner.uid === 0) return;

@@ -1,4 +1,4 @@
-/** Creates a member on an empty disk, as its boot ticket says. */
+/** Creates a member on an empty disk. The operator's boot ticket says whether the member creates a cluster or joins one. */
 import type { BootTicket } from "../../src/api/boot.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Bootstrap, bootstrapNew, checkAdvertised, findMembership } from "./bootstrap.ts";
@@ -10,12 +10,12 @@ import type { BootDecision } from "./decide.ts";
 export type TicketBootstrap =
   | { readonly kind: "created"; readonly bootstrap: Bootstrap }
   /**
-   * The member cannot be created now, which may change. `refused` means that the ticket contradicts the cluster;
-   * otherwise the cluster is only not ready yet.
+   * The member cannot be created now, but a later attempt may succeed. `refused` is true if the ticket contradicts the cluster,
+   * and false if the cluster is only not ready yet.
    */
   | { readonly kind: "waiting"; readonly refused: boolean; readonly reason: string };
 
-/** Tries once. */
+/** Makes one attempt to determine the new member's identity. The caller repeats it while the result is `waiting`. */
 export async function bootstrapByTicket(
   decision: Extract<BootDecision, { kind: "bootstrap" | "join" }>,
   config: Config,

@@ -95,8 +95,8 @@ export const COMMANDS: readonly Listed[] = [
 ];
 
 /**
- * The list with the declaration of each command. One that reads its arguments itself has no `about`. With `first`, only the
- * commands that begin with that word are loaded.
+ * Loads the commands' modules, and returns all commands with their declarations. A command that reads its arguments itself has no
+ * `about`. With `first`, only the commands that begin with that word are loaded, and the others have only their words and help.
  */
 export async function loadCommands(
   first?: string,
@@ -111,7 +111,7 @@ export async function loadCommands(
   return (await Promise.all(COMMANDS.map(load))).flat();
 }
 
-/** `args` starts with the name of the command. Resolves with the exit code. Rejects only after a bug. */
+/** Runs the command whose name `args` starts with, and resolves with the exit code. Rejects only after a bug. */
 export async function runCommand(args: readonly string[], io: CommandIo): Promise<number> {
   const [name = "", ...rest] = args;
   if (name === "help") return await runHelp(rest, io);
@@ -132,7 +132,7 @@ export async function runCommand(args: readonly string[], io: CommandIo): Promis
   }
 }
 
-/** `words` name a command or a group of them. */
+/** Runs the command that `words` names. If `words` names a group, such as `snapshot`, takes the next word from `args`. */
 async function runNamed(words: string, args: readonly string[], io: CommandIo): Promise<number> {
   const module = await COMMANDS.find((listed) => listed.words === words)?.load();
   if (module !== undefined && "run" in module) return await module.run(args, io);

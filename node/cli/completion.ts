@@ -28,7 +28,10 @@ export const COMMAND = command({
   },
 });
 
-/** `completion next WORD…` is for the scripts: it prints what the last word can become, with a tab before each explanation. */
+/**
+ * Runs `quorate completion`. The completion scripts call `completion next WORD…`, which prints the possible completions of the
+ * last word. Each line has a completion, a tab, and an explanation.
+ */
 export async function run(args: readonly string[], io: CommandIo): Promise<number> {
   const [first, ...words] = args;
   if (first !== "next") return await runOffline("completion", COMMAND, args, io);
@@ -40,7 +43,7 @@ export async function run(args: readonly string[], io: CommandIo): Promise<numbe
 async function candidatesFor(words: readonly string[]): Promise<readonly Candidate[]> {
   const found = completeCommand(await allCommands(words[0] ?? ""), words);
   if (found.kind === "words") return found.candidates;
-  // Nothing is known about keys, files and most values.
+  // Of all values, only those of --write-out are completed. Keys, files, and other values get no suggestions.
   if (found.kind !== "value" || found.flag !== "write-out") return [];
   const formats = FORMATS.map((format) => ({ word: `${found.prefix}${format}`, help: "" }));
   return startingWith(words.at(-1) ?? "", formats);

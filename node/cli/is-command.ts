@@ -13,8 +13,8 @@ function isWord(arg: string | undefined): boolean {
 }
 
 /**
- * The arguments with the command first; null if they start a member. Flags may precede a command, as for etcd's tools. A member
- * takes no operands, so no command line that could start one is read as a command.
+ * Returns the arguments with the command moved to the front, or null if they start a member. Flags may precede a command, as in
+ * etcd's tools. A member takes only flags, so a valid command line of a member is never mistaken for a command.
  */
 export async function commandFirst(args: readonly string[]): Promise<readonly string[] | null> {
   if (isCommand(args)) return args;

@@ -15,8 +15,8 @@ const PROGRAMS: Readonly<Record<Program, () => Promise<RunCommand>>> = {
 
 const EXIT_FAILURE = 1;
 /**
- * One Ctrl-C can arrive several times: npm forwards a signal that the terminal has also sent to this process. A
- * later signal is a second Ctrl-C: the user does not want to wait until the command has cleaned up.
+ * Signals within this time after the first one count as the same Ctrl-C, because npm forwards a signal that the terminal has also
+ * sent to this process. A later signal is a second Ctrl-C, which ends the process without waiting for the cleanup.
  */
 const SAME_SIGNAL_MS = 1_000;
 
@@ -51,7 +51,7 @@ export async function main(args: readonly string[]): Promise<void> {
   else process.exit(code);
 }
 
-/** A function, because TypeScript does not see that a listener sets the variable. */
+/** Returns the received signal. This is a separate function, because TypeScript does not see that a listener sets `received`. */
 function signalOf(received: { readonly signal: EndSignal } | null): EndSignal {
   return received?.signal ?? "SIGTERM";
 }

@@ -28,7 +28,7 @@ export interface AuthConfig {
   readonly bcryptCost: number;
 }
 
-/** Does not read the key files; `openTokens` does. */
+/** Parses the flags for authentication. The key files are read later, by `openTokens`. */
 export function readAuth(flags: MemberFlags, warnings: string[]): AuthConfig {
   let bcryptCost = flags["bcrypt-cost"];
   if (bcryptCost < COST_MIN || bcryptCost > COST_MAX) {
@@ -95,7 +95,7 @@ export type TokenScheme =
   | { readonly kind: "simple"; readonly ttlMs: number }
   | { readonly kind: "jwt"; readonly jwt: JwtTokens };
 
-/** Throws "configuration" if a key cannot be read or has the wrong type. */
+/** Loads the keys that `options` names. Throws "configuration" if a key cannot be read or has the wrong type. */
 export function openTokens(options: AuthTokenOptions): TokenScheme {
   if (options.kind !== "jwt") return options;
   const { method, ttlMs } = options;
@@ -109,7 +109,10 @@ export function openTokens(options: AuthTokenOptions): TokenScheme {
   }
 }
 
-/** The secret of an HS method is every byte of its file, as in etcd: other members and issuers sign with the same bytes. */
+/**
+ * Reads a key file. For the HS (HMAC) methods, every byte of the file is part of the secret, as in etcd. Nothing may be trimmed,
+ * because other members and token issuers sign with the same bytes.
+ */
 function readKey(method: string, name: string, path: string | null): Uint8Array | null {
   if (path === null) return null;
   const read = method.startsWith("HS") ? readUserBytes : readUserPem;

@@ -12,20 +12,23 @@ import { isAboutSecurity } from "./security-keys.ts";
 const requireHere = createRequire(import.meta.url);
 
 export interface FileSettings {
-  /** By the names of the flags, which may be former ones. */
+  /** The values by flag name. A name may be the former name of a flag. */
   readonly values: ReadonlyMap<string, string>;
   /** File and line of each value, by flag name, for error messages. */
   readonly places: ReadonlyMap<string, string>;
   readonly warnings: readonly string[];
-  /** The keys by which an older etcd named a trusted CA, with their places, and the flags of today. */
+  /** The keys with which an older etcd named a trusted CA. Each has its place in the file, and the flag that replaces it. */
   readonly outdated: readonly { readonly key: string; readonly flag: string }[];
 }
 
-/** Limit for nested sections. etcd has four levels, and a section that contains itself has no end. */
+/** The limit for nested sections. etcd has four levels. Without a limit, a section that contains itself would be read forever. */
 const DEPTH_MAX = 8;
-/** Of a longer key, only so much is compared with the known ones. */
+/** Only this many characters of an unknown key are compared with the known keys to find a suggestion. */
 const PATH_LENGTH_MAX = 100;
-/** With more wrong letters, a name such as `transport-security` is that of a template, not of a section. */
+/**
+ * A section name with at most this many wrong letters counts as a misspelling of one of etcd's sections. A name that differs
+ * more, such as `transport-security`, may be a template: a section that other sections reuse by its anchor.
+ */
 const SECTION_TYPOS_MAX = 3;
 const IN_SECOND_DOCUMENT = "is in a second YAML document";
 
@@ -35,13 +38,16 @@ interface Entry {
   /** Starts at 1. */
   readonly line: number;
   readonly value: Yaml.Node | null;
-  /** Why etcd does not read this entry, whatever its key; null if it does. */
+  /**
+   * Why etcd would skip this entry even if its key were known, such as a later entry with the same key. Null if there is no
+   * reason.
+   */
   readonly skipped: string | null;
-  /** Whether it is in a section that other sections reuse by its anchor. */
+  /** Whether the entry is in a section that other sections reuse by its anchor. */
   readonly isTemplate: boolean;
 }
 
-/** Throws "configuration" with one line that names file, line and cause. */
+/** Parses the text of a configuration file. Throws "configuration" with one line that names file, line and cause. */
 export function readYaml(file: string, text: string): FileSettings {
   const warnings: string[] = [];
   const values = new Map<string, string>();
@@ -63,7 +69,7 @@ export function readYaml(file: string, text: string): FileSettings {
         `${place}: ${path} is a section: write its keys below it, indented`,
       );
     }
-    // A mapping is the natural way to write this flag. As unknown keys, its limits would only be ignored.
+    // Users may well write this flag as a mapping. Its limits would then be ignored as unknown keys, so that is an error instead.
     if (path.toLowerCase().startsWith("prefix-limits.")) {
       const reason = "prefix-limits must be a list, such as [/jobs/=100MiB]";
       throw new QuorateError("configuration", `${place}: ${reason}`);
@@ -101,8 +107,8 @@ export function readYaml(file: string, text: string): FileSettings {
 }
 
 /**
- * etcd ignores unknown keys, repeated ones and further documents. Returns the warning for such an entry, but throws
- * "configuration" if the member would be less protected than the file seems to say.
+ * Returns the warning for an entry that is ignored. Like etcd, a member ignores unknown keys, repeated keys, and all YAML
+ * documents after the first. Throws "configuration" instead if the member would be less protected than the file seems to say.
  */
 function explainUnread(file: string, entry: Entry, values: FileSettings["values"]): string {
   const { path, line, skipped } = entry;
@@ -124,7 +130,7 @@ function explainUnread(file: string, entry: Entry, values: FileSettings["values"
   return `${place}: ignoring ${problem}`;
 }
 
-/** Whether the member is as protected as if the entry had set `flag`. */
+/** Returns whether ignoring the entry is harmless, because the member is as protected as if the entry had set `flag`. */
 function isInEffect(
   { path, value, skipped }: Entry,
   flag: string,
@@ -139,7 +145,7 @@ function isInEffect(
   const text = textOf(flag, value, "", []) ?? "";
   const actual = values.get(flag) ?? FLAG_NAMES.get(flag)?.default ?? "";
   if (text === "" || text === actual || (text === "false" && actual === "")) return true;
-  // A trusted CA requires certificates all by itself.
+  // Setting a trusted CA makes the member require client certificates, even without `client-cert-auth`.
   const trusted = flag.replace(/client-cert-auth$/, "trusted-ca-file");
   return trusted !== flag && (values.get(trusted) ?? "") !== "";
 }
@@ -174,7 +180,10 @@ const SECTIONS: ReadonlySet<string> = new Set(
   SECTION_PREFIXES.map(([start]) => start.slice(0, -1)),
 );
 
-/** The flag's name. Undefined for an unknown key, null for one of etcd's that has no flag. Ignores case, as etcd does. */
+/**
+ * Returns the name of the flag that a key sets. Returns undefined for an unknown key, and null for a key of etcd that has no flag
+ * here. Ignores case, as etcd does.
+ */
 function flagOf(written: string): string | null | undefined {
   const path = written.toLowerCase();
   if (Object.hasOwn(SECTION_KEYS, path)) return SECTION_KEYS[path];
@@ -189,7 +198,9 @@ function resemblesSection(path: string): boolean {
   return SECTION_PREFIXES.some(([start]) => editDistance(written, start) <= SECTION_TYPOS_MAX);
 }
 
-/** The section of etcd that a key is in, or that a misspelled one stands for. */
+/**
+ * Returns the section of etcd that a key is in, with the prefix of its flags. For a misspelled section, returns the nearest one.
+ */
 function sectionOf(path: string): readonly [section: string, prefix: string] {
   const written = path.slice(0, path.lastIndexOf(".") + 1).toLowerCase();
   const section = nearest(written, ["", ...SECTION_PREFIXES.map(([start]) => start)]);
@@ -199,12 +210,12 @@ function sectionOf(path: string): readonly [section: string, prefix: string] {
 function nearestOf(path: string): string {
   const [section, prefix] = sectionOf(path);
   const key = path.slice(path.lastIndexOf(".") + 1).toLowerCase();
-  // Some write the name of the flag, with its prefix, into the section.
+  // Some users write the flag's full name in the section, including the prefix that the section already implies.
   const isFlag = key.startsWith(prefix) && FLAG_NAMES.has(key);
   return flagOf(section + key) ?? (isFlag ? key : nearestFlag(prefix + key));
 }
 
-/** How the flag is written in place of `path`. */
+/** Returns the key that sets the flag `name`, as the user should write it in place of `path`. */
 function keyOf(name: string, path: string): string {
   const [section, prefix] = sectionOf(path);
   const key = name.slice(name.startsWith(prefix) ? prefix.length : 0);
@@ -264,7 +275,10 @@ interface Scope extends Pick<Entry, "skipped" | "isTemplate"> {
   readonly depth: number;
 }
 
-/** Resolves aliases (`*name`) and merged sections (`<<: *name`). Of repeated keys the last one counts, as in etcd. */
+/**
+ * Yields the entries of a mapping and of its nested sections. Resolves aliases (`*name`) and merged sections (`<<: *name`). If a
+ * key is repeated, the last one counts, as in etcd.
+ */
 function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Entry> {
   const { prefix, depth, isTemplate } = scope;
   const names = map.items.map(({ key }) => String(yaml().isScalar(key) ? key.value : key));
@@ -277,7 +291,7 @@ function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Ent
     const isRepeated = !isMerge && last.get(name) !== at;
     const skipped =
       scope.skipped ?? (isRepeated ? `is replaced by a later ${prefix}${name}` : null);
-    // Of several merged sections, the first one counts.
+    // If several sections are merged, the first one wins. So they are yielded in reverse order.
     for (const each of isMerge && yaml().isSeq(value) ? value.items.toReversed() : [value]) {
       const node = yaml().isAlias(each) ? each.resolve(source.document) : each;
       if (node === undefined) {
@@ -348,7 +362,7 @@ function isEmpty(value: Yaml.Node | null): boolean {
   return value === null || (yaml().isScalar(value) && value.value === null);
 }
 
-/** Keeps the spelling, so that a name such as 007 or 1e3 does not become a number. */
+/** Returns a scalar as it is spelled in the file, so that a name such as 007 or 1e3 does not become a number. */
 function textOfScalar(scalar: Yaml.Scalar): string | null {
   if (scalar.value === null) return null;
   return scalar.type === "PLAIN" && scalar.source !== undefined
@@ -360,7 +374,10 @@ function rejectMapping(where: string): never {
   throw new QuorateError("configuration", `${where} must be a value, or a list of values`);
 }
 
-/** Loaded only if there is a file, since it would add a tenth to what every start loads. */
+/**
+ * Loads the YAML library. That happens only if there is a configuration file, since it adds a tenth to the code that a start
+ * loads.
+ */
 function yaml(): typeof Yaml {
   return requireHere("yaml") as typeof Yaml;
 }

@@ -20,12 +20,15 @@ import { readTlsSettings, type TlsSettings } from "./tls.ts";
 import { readTracing, type TracingConfig } from "./tracing.ts";
 import { warnOfPrefixes } from "./prefix-limits.ts";
 
-/** A field that is the value of one flag is declared in that flag's row. The fields here combine several flags. */
+/**
+ * The member's configuration. A field that is simply the value of one flag is declared with that flag in flags.ts, and comes from
+ * `FlagFields`. The fields here are computed from the flags.
+ */
 export interface Config extends FlagFields, AuthConfig, MemoryBudgets {
   readonly dataDir: string;
   /** False if `dataDir` is the default. */
   readonly isDataDirGiven: boolean;
-  /** Peer URLs by member name, sorted as given. */
+  /** Peer URLs by member name, in the order in which they were given. */
   readonly initialCluster: ReadonlyMap<string, readonly string[]>;
   /** How a new member finds the others; null if `initialCluster` names them. */
   readonly discovery: Discovery | null;
@@ -55,7 +58,10 @@ export interface Config extends FlagFields, AuthConfig, MemoryBudgets {
 const HOUR_MS = 3_600_000;
 const QUOTA_ADVISED_BYTES = 8 * 1024 ** 3;
 
-/** Throws "configuration" with one line that says what to change. Without `memoryLimitBytes` no budget is reduced. */
+/**
+ * Reads the configuration from arguments, environment, and configuration file. Throws "configuration" with one line that says
+ * what to change. If `memoryLimitBytes` is null, the memory budgets keep their defaults.
+ */
 export function loadConfig(
   args: readonly string[],
   environment: SettingsSource["environment"],
@@ -69,7 +75,10 @@ export function loadConfig(
   }
 }
 
-/** Adds file and line to an error about a value from a file. The first flag that the error names decides. */
+/**
+ * If an error is about a value from the configuration file, adds the file and line. Uses the first flag in the error's message
+ * that the file sets.
+ */
 function withPlace(error: unknown, places: Settings["places"]): unknown {
   if (!(error instanceof QuorateError) || places === undefined) return error;
   const names = Array.from(error.message.matchAll(/--([a-z][a-z0-9-]*)/g), ([, name = ""]) => name);
@@ -180,7 +189,10 @@ function rejectWithBootDir(flags: MemberFlags): void {
   }
 }
 
-/** As in etcd, gRPC's defaults apply if one of the two is not positive, and the shortest interval is a second. */
+/**
+ * Returns the keepalive settings. As in etcd, gRPC's defaults apply unless both values are positive, and the interval is at least
+ * a second.
+ */
 function keepalive(
   intervalMs: number,
   timeoutMs: number,
@@ -210,7 +222,8 @@ function autoCompaction(flags: MemberFlags, warnings: string[]): Config["autoCom
     if (periodMs < 0) warnings.push(`${given} is negative, so no history is kept`);
     return { mode, periodMs: Math.max(1, periodMs) };
   }
-  // etcd counts the nanoseconds as revisions. With a negative number, it asks for a future revision in vain.
+  // In revision mode, etcd takes the duration's nanoseconds as the number of revisions. If that number is negative, etcd tries to
+  // compact at a future revision, which always fails, so compaction is off.
   const revisions = Math.round(periodMs * 1e6);
   warnings.push(`${given} counts as ${revisions} revisions: write --auto-compaction-mode=periodic`);
   return revisions > 0 ? { mode, revisions } : { mode: "off" };

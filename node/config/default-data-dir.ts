@@ -4,7 +4,11 @@ import { type Program, programOf } from "../runtime/program.ts";
 /** Compose files for Bitnami's image mount a volume here, and leave the data directory to that image's scripts. */
 const BITNAMI_VOLUME = "/bitnami/etcd";
 
-/** Under etcd's names it is where etcd would look, unless an earlier release has made Quorate's own under such a name. */
+/**
+ * Returns the data directory to use if no flag names one. If the program runs under the name of one of etcd's programs, that is
+ * the directory that etcd would use. But an existing `NAME.quorate` wins, because earlier releases created it under those names
+ * too.
+ */
 export function defaultDataDir(
   name: string,
   program: Program = programOf(),

@@ -13,7 +13,7 @@ export type Discovery =
   /** A URL of the discovery service that etcd supports until 3.5. */
   | { readonly kind: "url"; readonly url: string };
 
-/** Null if flags or a boot file name the members. */
+/** Returns how the member discovers its peers, or null if flags or a boot file name the members. */
 export function readDiscovery(flags: MemberFlags): Discovery | null {
   const sources = [
     "initial-cluster",
@@ -75,7 +75,7 @@ function clientOptions(flags: MemberFlags, endpoints: readonly string[]): Client
   };
 }
 
-/** `--discovery-user` may contain the password after a colon. */
+/** Returns the user for the discovery cluster, if any. `--discovery-user` may contain the password after a colon. */
 function userOf(flags: MemberFlags): Pick<ClientOptions, "user"> {
   const [name = "", ...rest] = flags["discovery-user"].split(":");
   if (name === "") return {};

@@ -3,7 +3,7 @@ import { boolean, duration, type Flag, integer, text } from "../../src/process/f
 
 const [TEXT, INTEGER, DURATION] = [text(null, ""), integer(null, ""), duration(null, "")];
 const BOOLEAN: Flag<boolean | null> = { ...boolean(false, ""), default: null };
-/** Needs no value, and ignores any. */
+/** A flag that needs no value, and ignores a value if it gets one. */
 const VOID: Flag = { ...BOOLEAN, read: () => null };
 
 function ignored<const Name extends string>(flag: Flag, ...names: Name[]): Record<Name, Flag> {
@@ -43,7 +43,9 @@ export const UNUSED_FLAGS = {
 
 const WRITE_TRUSTED = ": write trusted-ca-file, which requires certificates";
 
-/** Keys in configuration files for older versions of etcd, which etcd 3.7 ignores. Each has the end of its warning. */
+/**
+ * Keys that configuration files for older versions of etcd have, and that etcd 3.7 ignores. Each maps to the end of its warning.
+ */
 export const OLDER_KEYS: ReadonlyMap<string, string> = new Map([
   ["debug", ": write log-level"],
   ["log-package-levels", ": write log-level"],

@@ -15,7 +15,9 @@ export interface FeatureGates {
 /** `AllAlpha` and `AllBeta` set all gates of their stage that are not set by name. */
 const STAGES: Readonly<Record<string, "alpha" | "beta">> = { AllAlpha: "alpha", AllBeta: "beta" };
 
-/** Throws "configuration" for a name that etcd does not know, and for a value that is not a boolean. */
+/**
+ * Parses the value of --feature-gates. Throws "configuration" for a name that etcd does not know, or a value that is no boolean.
+ */
 export function readFeatureGates(text: string, settings: Settings): FeatureGates {
   const named = parseGates(text);
   const older = readFlags(GATE_FLAGS, settings.values, DIALECT);

@@ -16,7 +16,9 @@ export function logLevel(text: string): string {
   return throwConfigError(`--log-level=${text} is not one of ${LOG_LEVELS.join(", ")}`);
 }
 
-/** systemd writes the standard error of a service into the journal. */
+/**
+ * Normalizes --log-outputs. `systemd/journal` becomes `stderr`, because systemd writes a service's standard error to the journal.
+ */
 export function logOutputs(given: readonly string[]): readonly string[] {
   const outputs = given.map((each) =>
     each === "systemd/journal" ? "stderr" : each.replace(/^file:\/\//, ""),

@@ -4,13 +4,18 @@ import type { Flag } from "../../src/process/flag.ts";
 
 export interface MemberFlag<Value = unknown, Field = string | undefined> extends Flag<Value> {
   readonly isOwned: boolean;
-  /** The field of `Config` that has the value. Without one, a reader in this folder combines the flag with others. */
+  /**
+   * The field of `Config` that gets the flag's value. If undefined, other code in this folder combines the flag with other flags.
+   */
   readonly field: Field;
 }
 
-/** The operator sets this flag itself, or it would break the operator's assumptions. `server.extraArgs` must not contain it. */
+/**
+ * Declares a flag that `server.extraArgs` must not contain, because the operator sets it, or it would break the operator's
+ * assumptions.
+ */
 export const owned = rowMaker(true);
-/** A cluster on Kubernetes may set this flag in `server.extraArgs`. */
+/** Declares a flag that a cluster on Kubernetes may set in `server.extraArgs`. */
 export const free = rowMaker(false);
 
 function rowMaker(isOwned: boolean) {

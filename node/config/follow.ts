@@ -6,11 +6,11 @@ import type { MemberFlags } from "./flags.ts";
 export interface FollowConfig {
   /** Empty if the flag is not set. */
   readonly endpoints: readonly string[];
-  /** Null for the defaults: the CAs of Node.js, and no client certificate. */
+  /** Null for the defaults, which are the CAs of Node.js and of the operating system, and no client certificate. */
   readonly tls: TlsOptions | null;
-  /** The file is read at each connection, so that the password may change. */
+  /** The user to log in as, or null. The password file is read at each connection, so that the password may change. */
   readonly user: { readonly name: string; readonly passwordFile: string } | null;
-  /** Infinity if reads are answered however old the data are. */
+  /** How old the data may be for a read to be answered. Infinity means no limit. */
   readonly maxStalenessMs: number;
 }
 

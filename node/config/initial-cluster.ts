@@ -3,7 +3,10 @@ import { throwConfigError } from "./flag.ts";
 import { DEFAULT_PEER_URL, type MemberFlags } from "./flags.ts";
 import { parsePeerUrl, toPlainUrl } from "./urls.ts";
 
-/** The value of --initial-cluster. For a new cluster, etcd's default counts as none, as in etcd: files often spell it out. */
+/**
+ * Returns the value of --initial-cluster. For a new cluster, etcd's default value counts as unset, as it does in etcd, because
+ * configuration files often spell that default out.
+ */
 export function initialClusterText(flags: MemberFlags): string {
   const text = flags["initial-cluster"];
   const isNew = flags["initial-cluster-state"] !== "existing";

@@ -14,27 +14,32 @@ export interface MemoryBudgets {
   readonly blockCacheBytes: number;
   readonly responseBudgetBytes: number;
   readonly watchStreamBytes: number;
-  /** Replies that wait on one connection, before its further reads wait. */
+  /** When this many bytes of replies are queued on one connection, further read requests on that connection wait. */
   readonly connectionBacklogBytes: number;
-  /** Incomplete requests of all clients, for gRPC and for the HTTP API each. */
+  /** The limit for the partly received requests of all clients together. gRPC and the HTTP API each have this much. */
   readonly incompleteRequestBytes: number;
 }
 
 const MIB = 1024 * 1024;
-/** Node.js with its threads, young objects and the buffers of a fixed size, in a member that is in use. */
+/**
+ * The memory that a busy member needs regardless of its data: Node.js, its threads, young objects, and buffers of a fixed size.
+ */
 const PROCESS_BYTES = 128 * MIB;
-/** V8 collects unused buffers only when they have grown by so much, whatever the limit. */
+/** V8 collects unused buffers only after they have grown by this many bytes, whatever the memory limit is. */
 const GARBAGE_BYTES = 64 * MIB;
 /** The part of the heap for young objects, code, and requests. */
 const HEAP_OTHER_BYTES = 72 * MIB;
-/** V8 may give up before the heap is full, if collections free little. */
+/** The share of the heap that can be relied on. V8 may abort before the heap is full, if collections free little. */
 const HEAP_SHARE = 0.8;
-/** Under a smaller limit the budgets shrink no further: they would throttle clients, and save next to nothing. */
+/**
+ * The budgets share at least this much memory, however small the limit. Smaller budgets would throttle clients and save little.
+ */
 const SHARED_BYTES_MIN = 64 * MIB;
 
 /**
- * A budget that no flag sets gets a share of what the limit leaves beside the process, and at most its default. All have their
- * defaults below 4 GiB, from where on the operator changes a limit without a restart. `limitBytes` is null if there is no limit.
+ * Sizes the memory budgets. A budget that no flag sets gets a share of the memory that remains after `PROCESS_BYTES`, but at most
+ * its default. All budgets reach their defaults at a limit below 4 GiB. From 4 GiB on, the operator can therefore change the
+ * limit without a restart. `limitBytes` is null if there is no limit.
  */
 export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null): MemoryBudgets {
   const sharedBytes = Math.max(SHARED_BYTES_MIN, (limitBytes ?? Infinity) - PROCESS_BYTES);
@@ -52,12 +57,15 @@ export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null)
     responseBudgetBytes: budget("response-budget-bytes", 8),
     watchStreamBytes: budget("watch-stream-bytes", 1024),
     connectionBacklogBytes: share(64, defaultLimits.backpressureBytes),
-    // Clients are slowed down at a quarter, which has to hold the largest request.
+    // Clients are slowed down once a quarter of this budget is used, so that quarter has to hold the largest request.
     incompleteRequestBytes: share(2, defaultLimits.heldBytesMax, 4 * requestBytes),
   };
 }
 
-/** `limitBytes` is the limit of this moment, which may differ from the one that the budgets were sized for. */
+/**
+ * Reports how much memory the keys use, and how much they may use. `limitBytes` is the current memory limit, which may differ
+ * from the limit that the budgets were sized for.
+ */
 export function buildMemoryReport(
   budgets: MemoryBudgets,
   keys: IndexSize,
@@ -70,7 +78,7 @@ export function buildMemoryReport(
     0,
     (limitBytes ?? Infinity) - PROCESS_BYTES - GARBAGE_BYTES - caches - load,
   );
-  // Further keys are expected to have the same share in the heap as the present ones.
+  // Only a part of the keys' memory is in the heap. The estimate assumes that this share stays the same as keys are added.
   const heapRoom = Math.max(0, heapLimitBytes - HEAP_OTHER_BYTES) * HEAP_SHARE;
   const byHeap = Math.floor(heapRoom * (keys.heapBytes > 0 ? keys.bytes / keys.heapBytes : 1));
   const report = { keysBytes: keys.bytes, limitBytes, keysBytesMax: Math.min(byLimit, byHeap) };

@@ -3,10 +3,10 @@ import { editDistance } from "../../src/base/nearest.ts";
 
 const SECURITY_WORD =
   /secur|transport|ca-?file|cert|tls|ssl|cipher|auth|bcrypt|crl|trust|allowed|whitelist|allowlist|cors|passw|grpc.gateway|listen|\b(ca|key)\b/;
-/** A key that differs from a flag in more than this share of its letters is no misspelling of it. */
+/** A key counts as a misspelling of a flag if at most this share of the letters differs. */
 const MISSPELLED_SHARE_MAX = 1 / 3;
 
-/** `nearest` is the flag that is most similar to the last part of `path`. */
+/** Returns whether the key `path` looks like a security setting. `nearest` is the flag that is most similar to its last part. */
 export function isAboutSecurity(path: string, nearest: string): boolean {
   const written = path.toLowerCase().replaceAll("_", "-");
   if (SECURITY_WORD.test(written)) return true;

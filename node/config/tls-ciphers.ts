@@ -25,7 +25,9 @@ const TLS12_DEFAULT = [
   "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
   "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
 ];
-/** Keys are IANA names, as in Go. The two short ones are old names that Go still accepts. */
+/**
+ * OpenSSL's names by the IANA names, which Go uses. The two CHACHA20 names without `_SHA256` are old ones that Go still accepts.
+ */
 const OPENSSL_NAMES: Readonly<Record<string, string>> = {
   TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: "ECDHE-ECDSA-AES128-GCM-SHA256",
   TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256: "ECDHE-RSA-AES128-GCM-SHA256",

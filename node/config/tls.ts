@@ -28,7 +28,8 @@ export interface TlsSettings {
   /** Whether clients must present a certificate of a trusted authority. */
   readonly clientsMustProve: boolean;
   /**
-   * A certificate must have one of these names, or one of these hosts. At most one list is set; empty lists allow all.
+   * A certificate must have one of `allowedNames` as its common name, or be valid for one of `allowedHosts`. At most one of the
+   * lists is set. If both are empty, all names are allowed.
    */
   readonly allowedNames: readonly string[];
   readonly allowedHosts: readonly string[];
@@ -92,7 +93,10 @@ function readFile(flags: MemberFlags, flag: FlagOf<string>): NamedFile | null {
   return path === "" ? null : { flag, path };
 }
 
-/** Half a pair is an error, or with `warnings` is ignored. */
+/**
+ * Returns the files of a certificate and its key, or null if neither is set. If only one is set, throws "configuration". If
+ * `warnings` is not null, adds a warning and returns null instead of throwing.
+ */
 function readPair(
   flags: MemberFlags,
   prefix: `${"" | "peer-"}${"" | "client-"}`,

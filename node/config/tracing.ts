@@ -18,7 +18,7 @@ const MILLION = 1_000_000;
 const ADDRESS =
   /^(?<scheme>https?:\/\/|dns:\/\/\/)?(?<host>[\w.-]*|\[[\da-f:.]+\]):(?<port>\d+)\/?$/i;
 
-/** Null if tracing is off. */
+/** Returns the settings for tracing, or null if tracing is off. */
 export function readTracing(flags: MemberFlags, warnings: string[]): TracingConfig | null {
   if (flags["enable-distributed-tracing"] !== true) return null;
   const address = flags["distributed-tracing-address"] || "localhost:4317";
@@ -43,7 +43,7 @@ export function readTracing(flags: MemberFlags, warnings: string[]): TracingConf
   };
 }
 
-/** Takes the usual forms of gRPC's targets, as etcd does, and URLs. */
+/** Converts an address to a gRPC target, or returns null if it is invalid. Accepts gRPC's usual forms, as etcd does, and URLs. */
 function targetOf(address: string): string | null {
   if (address.startsWith("unix:///")) return address;
   const { host, port } = ADDRESS.exec(address)?.groups ?? {};

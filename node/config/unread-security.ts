@@ -8,7 +8,7 @@ import { ACCEPTED_FLAGS, FLAG_NAMES, nearestFlag } from "./flags.ts";
 
 type Values = ReadonlyMap<string, string>;
 
-/** Neither text has the value of the setting, which may be a password. */
+/** A security setting that is ignored. Neither text contains the setting's value, which may be a password. */
 export interface Unread {
   readonly problem: string;
   readonly remedy: string;
@@ -16,11 +16,14 @@ export interface Unread {
 
 const PROTECTING =
   /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist|cors)$/;
-/** Kubernetes sets these for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
+/** Matches the variables that Kubernetes sets for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
 const OF_SERVICE = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_.+)?)?)$/;
 const ON = /^(1|t|true|y|yes|on)$/i;
 const OFF = /^(0|f|false|n|no|off|)$/i;
-/** With more, ETCD_CONF_FILE would be a misspelling of ETCD_CERT_FILE. Short names allow fewer, for ETCD_CORES. */
+/**
+ * How many letters a misspelled variable may differ from a flag. With more, ETCD_CONF_FILE would count as ETCD_CERT_FILE. Short
+ * names allow fewer, so that ETCD_CORES does not count as ETCD_CORS.
+ */
 const TYPOS_MAX = 2;
 const ENABLE_AUTH =
   "remove it, and run 'etcdctl user add root' and 'etcdctl auth enable' once before others can reach the member, unless authentication is already on";
@@ -31,8 +34,8 @@ export function flagOfVariable(name: string): string | null {
 }
 
 /**
- * Null if the variable is harmless. `values` are the flags in effect, and `file` is the configuration file that they come from,
- * if there is one.
+ * Returns the problem if an environment variable is an ignored security setting, or null if it is harmless. `values` are the
+ * flags in effect, and `file` is the configuration file that they come from, if there is one.
  */
 export function unreadVariable(
   name: string,
@@ -64,7 +67,10 @@ export function unreadVariable(
   return isOn(values, "auto-tls") ? null : unreadSetting(name, "cert-file", null, values, file);
 }
 
-/** The same for a setting that stands for the flag `meant`. `wanted` is null if its value is not known. */
+/**
+ * Returns the problem if an ignored setting stands for the security flag `meant`, and that flag is not in effect. Otherwise
+ * returns null. `wanted` is the setting's value, or null if the value is not known.
+ */
 export function unreadSetting(
   setting: string,
   meant: string,
@@ -72,7 +78,8 @@ export function unreadSetting(
   values: Values,
   file: string | null,
 ): Unread | null {
-  // These two have no effect, so they must not be the remedy. Health checks often keep their own files under such names.
+  // --client-cert-file and --client-key-file alone have no effect, so --cert-file and --key-file are checked and suggested
+  // instead. Health checks often keep the paths of their own files in variables with the former two names.
   const flag = meant.replace(/^client-(?=(cert|key)-file$)/, "");
   if (!PROTECTING.test(flag) || isInEffect(flag, wanted, values)) return null;
   const remedy =
@@ -82,7 +89,7 @@ export function unreadSetting(
   return { problem: `${setting} is a security setting, but would be ignored`, remedy };
 }
 
-/** One line for each remedy. */
+/** Returns one line for each remedy, which lists all problems that have this remedy. */
 export function describeUnread(found: readonly (Unread | null)[]): string[] {
   const byRemedy = Map.groupBy(
     found.filter((each) => each !== null),
@@ -95,7 +102,7 @@ export function describeUnread(found: readonly (Unread | null)[]): string[] {
 }
 
 function meantBy(written: string): string | null {
-  // Before etcd 3.4, the trusted CA was named so.
+  // Before etcd 3.4, `trusted-ca-file` was named `ca-file`.
   const current = written.replace(/^(peer-)?ca-file$/, "$1trusted-ca-file");
   const names = [current, current.replace(/-file$/, ""), `${current}-file`];
   const exact = names.find((name) => FLAG_NAMES.has(name));
@@ -108,10 +115,10 @@ function meantBy(written: string): string | null {
 function isInEffect(flag: string, wanted: string | null, values: Values): boolean {
   const { kind, default: initial } = FLAG_NAMES.get(flag) ?? {};
   if (wanted !== null && (OFF.test(wanted) || wanted === initial)) return true;
-  // A trusted CA requires certificates all by itself.
+  // Setting a trusted CA makes the member require client certificates, even without `client-cert-auth`.
   if (isOn(values, flag.replace(/client-cert-auth$/, "trusted-ca-file")) && kind === "boolean")
     return true;
-  // Another file protects as well, but another list or version may allow more.
+  // For a file, any value protects the member. For a list or a version, the value must match, since another one may allow more.
   const isAnyEnough = wanted === null || kind === "boolean" || flag.endsWith("-file");
   return isAnyEnough ? isOn(values, flag) : values.get(flag) === wanted;
 }

@@ -5,7 +5,7 @@ import { throwConfigError } from "./flag.ts";
 
 const PORT_MAX = 65_535;
 
-/** As in etcd, an empty value leaves the default in place. */
+/** Declares a flag with a list of URLs. As in etcd, an empty value leaves the default in place. */
 export function urls(initial: string, help: string, parse = parseUrl): Flag<readonly HostUrl[]> {
   return map(text(initial, help), (given, { name }) =>
     splitList(given || initial).map((each) => parse(`--${name}`, each)),
@@ -20,7 +20,9 @@ export function plain(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
   return map(flag, (all) => all.map(toPlainUrl));
 }
 
-/** For URLs that only clients read, and that no ID depends on. */
+/**
+ * Makes a flag return its URLs as the user wrote them. Use it only for URLs that clients read, and that no ID is computed from.
+ */
 export function written(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
   return map(flag, (all) => [...new Set(all.map(toWrittenUrl))]);
 }
@@ -42,7 +44,7 @@ export function parseUrl(where: string, text: string): HostUrl {
   return url;
 }
 
-/** Why no member can be at this http or https URL; null if one can. */
+/** Returns why this http or https URL cannot be a member's URL, or null if it is valid. */
 export function flawOf(url: HostUrl): string | null {
   if (url.path !== "" && url.path !== "/") return "must not have a path";
   if (url.hostname === "") return "must name a host, such as 0.0.0.0 to listen on all addresses";
@@ -50,7 +52,7 @@ export function flawOf(url: HostUrl): string | null {
   return portOf(url) > PORT_MAX ? `must name a port up to ${PORT_MAX}` : null;
 }
 
-/** Peers connect over TCP only, since members on the same machine would fail together. */
+/** Parses a peer URL. Unix sockets are rejected, since members on the same machine would fail together. */
 export function parsePeerUrl(where: string, text: string): HostUrl {
   const url = parseUrl(where, text);
   if (isUnix(url)) throwConfigError(`${where}: '${text}' must start with http:// or https://`);
@@ -65,7 +67,10 @@ export function isSecure(url: HostUrl): boolean {
   return url.protocol === "https:" || url.protocol === "unixs:";
 }
 
-/** `unix:///run/q.sock` is absolute, `unix://q.sock` relative to the working directory, as in etcd. */
+/**
+ * Returns the path of a Unix socket. As in etcd, `unix:///run/q.sock` is absolute, and `unix://q.sock` is relative to the working
+ * directory.
+ */
 export function socketPath(url: HostUrl): string {
   const path = `${url.host}${url.path}`;
   try {
@@ -76,12 +81,15 @@ export function socketPath(url: HostUrl): string {
   }
 }
 
-/** In one spelling, and without a slash at the end. The first members of a cluster compute their IDs from this text. */
+/**
+ * Returns the URL in a normalized spelling, without a slash at the end. The first members of a cluster compute their IDs from
+ * this text.
+ */
 export function toPlainUrl(url: HostUrl): string {
   return isUnix(url) ? toWrittenUrl(url) : `${url.protocol}//${url.hostname}:${portOf(url)}`;
 }
 
-/** With the capitals of its host, as etcd lists it. */
+/** Returns the URL as etcd lists it, which keeps the capital letters in its host. */
 export function toWrittenUrl(url: HostUrl): string {
   const rest = `${url.host}${isUnix(url) ? url.path : ""}`.toWellFormed();
   return `${url.protocol}//${rest.replaceAll(/[^!-~]+/g, encodeURIComponent)}`;

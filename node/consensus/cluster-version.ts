@@ -21,23 +21,24 @@ export interface MinorVersion {
 }
 
 /**
- * The first releases serve 3.6. They do not report that to their peers, and set the cluster version only for a
- * downgrade.
+ * The version to assume if none is recorded. Quorate's first releases serve 3.6. They do not report that to their peers, and they
+ * record the cluster version only for a downgrade.
  */
 const FIRST_CLUSTER_VERSION = "3.6.0";
-/** etcd's database names its version since 3.6. */
+/** The first version of etcd whose database records its storage version. */
 const FIRST_NAMED_STORAGE: MinorVersion = { major: 3, minor: 6 };
 /** How long a member that stops waits until the end of a downgrade is in the log. */
 const STOP_MS_MAX = 1_000;
 
-/** `major.minor.patch`. */
+/** Returns the cluster version as `major.minor.patch`. */
 export function clusterVersionOf(machine: Pick<StateMachine, "versions">): string {
   return machine.versions.cluster ?? FIRST_CLUSTER_VERSION;
 }
 
 /**
- * The version written into a snapshot of `view`, `major.minor.patch`; empty if etcd's database would name none. The version of a
- * later moment would make a standby or a restore apply the entries in between by the wrong rules.
+ * Returns the version to write into a snapshot of `view`, as `major.minor.patch`. Returns an empty string before 3.6, when etcd's
+ * database had no version. The version is read from the view, because the current version may be a later one. A standby or a
+ * restore would then apply the entries in between by the wrong rules.
  */
 export async function snapshotVersionOf(view: BackendView): Promise<string> {
   const version = (await clusterVersionIn(view)) ?? FIRST_CLUSTER_VERSION;
@@ -82,9 +83,9 @@ export interface ObservedVersions {
 }
 
 /**
- * The new cluster version, or null if it stays. As in etcd, it rises only once every member is connected. Unlike in
- * etcd, where older members refuse to start in a newer cluster, it also follows members that were replaced by an older
- * version without a downgrade.
+ * Returns the new cluster version, or null if it stays the same. As in etcd, the version rises only once every member is
+ * connected. The version also falls when a member is replaced by an older one without a downgrade. That differs from etcd, where
+ * older members refuse to start in a newer cluster.
  */
 export function planClusterVersion(observed: ObservedVersions): MinorVersion | null {
   const { cluster, downgradeTarget: target } = observed;
@@ -129,8 +130,8 @@ function memberVersions({
 }
 
 /**
- * Whether every connected member serves at least `minimum`. A method that `minimum` introduced is offered only then, so
- * that a client does not lose it by changing its endpoint.
+ * Returns whether every connected member serves at least the version `minimum`. An RPC that was introduced in `minimum` is
+ * offered only then, so that a client does not lose the RPC when it changes its endpoint.
  */
 export function allMembersServe(
   context: Pick<ClusterVersionContext, "identity" | "machine" | "links">,
@@ -172,8 +173,8 @@ export class ClusterVersion {
   }
 
   /**
-   * Called before this member stops. If it is the last member that a downgrade waits for, it ends the downgrade, since
-   * members of the first releases would not do so among themselves. Never rejects.
+   * Called before this member stops. Ends the downgrade if all other members already serve the target version. They may run
+   * Quorate's first releases, which never end a downgrade themselves. Never rejects.
    */
   async onStopping(): Promise<void> {
     const observed = this.#observe();

@@ -7,7 +7,7 @@ import { OPEN_END } from "../../src/mvcc/tree-node.ts";
 
 const TO_THE_END = new Uint8Array(1);
 
-/** `data` is the encoded command of a log entry. */
+/** Describes the encoded command of a log entry. */
 export function describeCommand(data: Uint8Array): object {
   try {
     const { kind } = decodeCommand(data);
@@ -83,13 +83,13 @@ export function describeRange(query: RangeQuery): object {
   };
 }
 
-/** The end as the client sent it. Keys are latin1 strings, one byte per character. */
+/** Returns the end of a range as the client sent it. Keys are latin1 strings, one byte per character. */
 function toRangeEndBytes(end: Key | null): Uint8Array {
   if (end === null) return EMPTY;
   return end === OPEN_END ? TO_THE_END : Buffer.from(end, "latin1");
 }
 
-/** A prefix has an end of its own length, so an end of another length is no prefix. */
+/** Names the kind of a range without revealing its keys. A range counts as a possible prefix if its end is as long as its key. */
 function shapeOf(keyBytes: number, rangeEnd: Uint8Array): string {
   if (rangeEnd.length === 0) return "one key";
   if (rangeEnd.length === 1 && rangeEnd[0] === 0) return "to the end";

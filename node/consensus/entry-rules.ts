@@ -1,9 +1,10 @@
 /**
- * Entries that older releases would apply differently, or not at all. Such an entry is proposed only if every member speaks the
- * peer protocol that brought its rule, and members that do not are rejected for as long as the log holds it.
+ * Lists the kinds of log entries that older releases would apply differently, or not at all. Each kind has a rule, which names
+ * the version of the peer protocol that introduced it. Such an entry is proposed only if every member speaks that version.
+ * Members that do not speak it are rejected for as long as the log holds the entry.
  *
- * A new rule needs a new kind of command. An older release skips a field that it does not know, but stops at a command that it
- * does not know, also in its own log, where no peer can protect it.
+ * A new rule needs a new kind of command, not just a new field. An older release skips a field that it does not know, but stops
+ * at a command that it does not know. That also works when it replays its own log, where no peer can reject it.
  */
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -11,24 +12,26 @@ import type { Wal } from "../../src/wal/wal.ts";
 import type { Links } from "../peer/links.ts";
 import type { Identity } from "../storage/data-dir.ts";
 
-/** What a log without such entries needs, even once a release no longer speaks that protocol. */
+/** The protocol version that a log without such entries needs. It stays 1 even if a release no longer speaks that version. */
 export const FIRST_PROTOCOL = 1;
 
 export interface EntryRule {
   /** The first version of the peer protocol whose members know the rule. */
   readonly protocol: number;
-  /** The index of the last entry that needed the rule; 0 if none did, Infinity while any new entry may. */
+  /**
+   * Returns the index of the last entry that needed the rule, or 0 if none did. Returns Infinity while any new entry may need it.
+   */
   lastIndex(machine: StateMachine): number;
 }
 
 export const ENTRY_RULES: Readonly<Record<"follow" | "promotion", EntryRule>> = {
-  /** A cluster follows another one, or is frozen because another one takes over. */
+  /** A cluster follows another one, or is frozen: it rejects writes because another cluster takes over. */
   follow: {
     protocol: 2,
     lastIndex: ({ following, alarms }) =>
       following.isActive || alarms.isFrozen ? Infinity : following.record.endedIndex,
   },
-  /** A promotion raises the revision. */
+  /** The promotion of a standby raises the revision. */
   promotion: { protocol: 3, lastIndex: ({ following }) => following.promotionIndex },
 };
 
@@ -53,7 +56,9 @@ export function neededProtocol(context: Pick<EntryRulesContext, "machine" | "wal
   return Math.max(FIRST_PROTOCOL, ...needed.map(({ protocol }) => protocol));
 }
 
-/** The names of the members that do not know `rule`. With `isCertain`, a member that was never connected is one of them. */
+/**
+ * Returns the names of the members that do not know `rule`. A member that was never connected is included only with `isCertain`.
+ */
 export function membersWithout(
   { identity, links, machine }: Pick<EntryRulesContext, "identity" | "links" | "machine">,
   rule: EntryRule,

@@ -4,8 +4,8 @@ import type { MemberId } from "../../src/raft/types.ts";
 import type { Replica } from "./replica.ts";
 
 /**
- * If this member leads, transfers leadership to the recently active voter that has most of the log, and to one that should not
- * lead only if there is no other. Returns whether it has tried.
+ * If this member leads, transfers leadership to the recently active voter that has most of the log. A voter that is impaired, or
+ * whose state says that it should not lead, is chosen only if there is no other. Returns whether a transfer was tried.
  */
 export async function transferLeadershipAway(context: Replica): Promise<boolean> {
   const status = context.raftStatus();

@@ -1,12 +1,14 @@
 /**
- * Manages leases on the leader: deadlines, expiry, checkpoints and renewals. Other members forward renewals to it.
+ * Manages leases on the leader: deadlines, expiry, renewals, and checkpoints, which save a lease's remaining time in the log.
+ * Other members forward renewals to the leader.
  *
- * Another member may lead without this one knowing. So a lease is renewed only shortly after a quorum has confirmed this
- * member as the leader. Any later leader was elected after that, and adds an election timeout to each lease.
+ * Another member may have become the leader without this member knowing. So a lease is renewed only shortly after a quorum has
+ * confirmed this member as the leader. Any later leader was elected after that confirmation, and extends each lease by an
+ * election timeout.
  *
  * A lease does not expire while its renewal waits for that confirmation, or for this member's disk.
  *
- * After a stall (more than half an election timeout between two ticks), no lease expires until a quorum has confirmed it.
+ * After a stall (more than half an election timeout between two ticks), no lease expires until a quorum has confirmed the leader.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { encodeLeaseCheckpoint } from "../../src/api/gen/command.ts";
@@ -41,8 +43,9 @@ type Clocks = Pick<Time, "now" | "wall">;
 const RETRY_EXPIRING_MS = 50;
 const RENEW_ATTEMPTS = 100;
 /**
- * For how many election timeouts a confirmation counts. Less than the refusals take that precede an early election
- * (src/raft/failover.ts), so that a lease is not renewed here after a new leader has revoked it.
+ * How long a confirmation of leadership stays valid, in election timeouts. Followers can elect a new leader early, after several
+ * of their connections to the old one were refused (src/raft/failover.ts). This time is shorter than those attempts take, so that
+ * a lease is not renewed here after a new leader has revoked it.
  */
 const CONFIRMED_ELECTIONS = 1 / 20;
 
@@ -51,11 +54,13 @@ export class LeaseManager {
   readonly #clock: Clocks;
   readonly #electionMs: number;
   #lastTickMs: number;
-  /** The read index that is awaited after a stall; null if no stall is being checked. */
+  /** The confirmation of leadership that is awaited after a stall, or null if none is awaited. */
   #confirming: Promise<void> | null = null;
-  /** When the last read index that a renewal has waited for was requested. No later leader was elected before. */
+  /** When a renewal last asked for a confirmation of leadership that then succeeded. No newer leader existed at that time. */
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
-  /** The same by the wall clock. The monotonic clock stands still while the machine is suspended. */
+  /**
+   * `#confirmedAtMs` by the wall clock, which is needed because the monotonic clock stands still while the machine is suspended.
+   */
   #confirmedAtUnixMs = 0;
   #isFrozen = false;
   /** The renewals that wait for a confirmation. */
@@ -71,8 +76,8 @@ export class LeaseManager {
   }
 
   /**
-   * Called when this member is elected, and when the cluster stops following another one. Until then no lease expires
-   * here: the other cluster decides that.
+   * Starts to expire leases. Called when this member is elected, and when the cluster stops following another one. While the
+   * cluster follows another one, no lease expires here, because the followed cluster decides that.
    */
   onLeadershipGained(): void {
     const now = this.#clock.now();
@@ -99,17 +104,17 @@ export class LeaseManager {
     const wasFrozen = this.#isFrozen;
     this.#isFrozen = alarms.isFrozen;
     if (this.#isFrozen) return;
-    if (wasFrozen) lessor.promote(now, this.#electionMs); // clients could not renew their leases meanwhile
+    if (wasFrozen) lessor.promote(now, this.#electionMs); // extends the leases, which could not be renewed while frozen
     this.#revokeExpired();
     const checkpoints = lessor.dueCheckpoints(now);
     if (checkpoints.length > 0) void this.#checkpoint([...checkpoints]);
   }
 
   /**
-   * Renews a lease; TTL 0 means that there is no such lease. Answers at once if this member was just confirmed, and has
-   * applied everything that any leader may have acknowledged. Otherwise the lease may have been granted or revoked without
-   * this member's knowledge. "No such lease" always needs a confirmation by the quorum, because the client then gives up
-   * everything that depends on it.
+   * Renews a lease. A TTL of 0 in the result means that there is no such lease. Answers at once if this member was just confirmed
+   * as the leader, and has applied everything that any leader may have acknowledged. Otherwise waits for a quorum first, because
+   * the lease may have been granted or revoked without this member's knowledge. "No such lease" always waits for a quorum,
+   * because the client then gives up everything that depends on the lease.
    */
   renew(id: bigint, renewer?: Renewer): Renewal | Promise<Renewal> {
     const now = this.#clock.now();
@@ -127,7 +132,7 @@ export class LeaseManager {
     return outcome;
   }
 
-  /** Another cluster may manage the leases by now. */
+  /** Throws if this cluster is frozen, which means that another cluster takes over from it, and may manage the leases by now. */
   #assertNotFrozen(): void {
     if (this.#context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
   }
@@ -192,7 +197,9 @@ export class LeaseManager {
     for (const id of machine.lessor.expired(this.#clock.now())) this.#revoke(id);
   }
 
-  /** Few revokes are in flight at a time, so each one that is applied makes room for the next. */
+  /**
+   * Proposes to revoke an expired lease. Only a few revokes may be in flight at a time, so each applied one starts further ones.
+   */
   #revoke(id: bigint): void {
     this.expiredCount++;
     const body = Buffer.from(encodeLeaseRevokeRequest({ id }));
@@ -202,7 +209,7 @@ export class LeaseManager {
     );
   }
 
-  /** Resolves true once the checkpoint is applied. */
+  /** Proposes a checkpoint of the leases' remaining times. Resolves with true once it is applied, and with false if it fails. */
   async #checkpoint(
     leases: { readonly id: bigint; readonly remainingTtl: number }[],
   ): Promise<boolean> {

@@ -1,7 +1,7 @@
 /**
- * Linearizable reads, batched: all reads that arrive in one turn share a read index (Ongaro's thesis, section 6.4). If
- * the leader is lost, the batch requests a new index. That is always correct, since none of its reads has been served
- * yet.
+ * Batches linearizable reads. All reads that arrive in one turn of the Raft loop share a read index, which is the commit index
+ * that the member must apply before it serves them (Ongaro's thesis, section 6.4). If the leader is lost, the batch requests a
+ * new read index. That is always correct, since none of its reads has been served yet.
  */
 import { assertDefined } from "../../src/base/assert.ts";
 import { NumberMap } from "../../src/base/number-map.ts";
@@ -11,7 +11,7 @@ import type { ReadTimes } from "../stats/request-trace.ts";
 export type ReadFailure = "timedOut" | "stopped";
 
 export interface ReadWaiter {
-  /** `times` are those of the whole batch. */
+  /** Called once the read may be served. `times` are those of the whole batch. */
   onReadable(times: ReadTimes): void;
   onReadFailure(failure: ReadFailure): void;
 }
@@ -28,7 +28,7 @@ interface Confirmed {
   readonly batch: Batch;
 }
 
-/** etcd warns about a read index that takes longer. */
+/** A read index that takes longer than this counts as slow. etcd warns at the same threshold. */
 const SLOW_MS = 500;
 
 export class LinearizableReads {
@@ -99,7 +99,10 @@ export class LinearizableReads {
     this.#held.push(...batches);
   }
 
-  /** Returns how long the oldest batch has waited, in milliseconds; null if none waits for this request any more. */
+  /**
+   * Records the read index that Raft has confirmed for a request. Returns how long the request's oldest batch has waited, in
+   * milliseconds, or null if no batch waits for this request any more.
+   */
   confirm(request: number, index: Index, now: number): number | null {
     const batches = this.#asked.get(request);
     if (batches === undefined) return null; // timed out, or requested again under another number

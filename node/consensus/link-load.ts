@@ -4,11 +4,14 @@
  */
 import type { MemberId } from "../../src/raft/types.ts";
 
-/** Messages wait behind each other on a link that carries more. */
+/** A link that carries more than this counts as busy, because its messages queue behind each other. */
 const BUSY_BYTES_PER_MS = 4_000;
-/** In election timeouts. Links that turn slow so soon after those of the last leader are probably filled by the same load. */
+/**
+ * If this member's links turn slow within this many election timeouts after the previous leader's links were slow, the same load
+ * probably fills them. The slowness then counts as inherited.
+ */
 const INHERITED_ELECTIONS = 5;
-/** In case that guess is wrong, it holds only for so long. */
+/** That guess may be wrong, so it expires this many election timeouts after the previous leader's links were last slow. */
 const INHERITED_ELECTIONS_MAX = 60;
 const NEVER = Number.NEGATIVE_INFINITY;
 
@@ -21,14 +24,14 @@ export class LinkLoad {
   #busyAtMs = NEVER;
   /** When the links of another leader were last slow. */
   #otherSlowAtMs = NEVER;
-  /** When those of that leader or, without a break, of this member were. */
+  /** When the links of another leader were last slow, or those of this member while their slowness counted as inherited. */
   #anySlowAtMs = NEVER;
 
   constructor(electionMs: number) {
     this.#electionMs = electionMs;
   }
 
-  /** `bytes` is what each link has carried so far, in both directions. */
+  /** Notes whether any link is busy. `bytes` is what each link has carried so far, in both directions. */
   onTraffic(bytes: ReadonlyMap<MemberId, number>, nowMs: number): void {
     const bytesMax = BUSY_BYTES_PER_MS * (nowMs - this.#last.atMs);
     for (const [peer, total] of bytes)
@@ -42,14 +45,18 @@ export class LinkLoad {
     if (!isSelf || this.isInherited(nowMs)) this.#anySlowAtMs = nowMs;
   }
 
-  /** It stays true for an election timeout, because a saturated cluster sends in bursts. */
+  /**
+   * Returns whether a link was busy within the last election timeout. One moment would not do: a saturated cluster sends in
+   * bursts.
+   */
   isBusy(nowMs: number): boolean {
     return nowMs - this.#busyAtMs < this.#electionMs;
   }
 
   /**
-   * If all links are too thin for the load, only those of the leader are slow. That shows when the next leader has the same
-   * delay, and it then keeps leading instead of passing leadership around.
+   * Returns whether this member has inherited its slow links from the previous leader. If all links are too thin for the load,
+   * only the leader's links are slow, whichever member leads. A new leader that finds the same delay therefore keeps leading,
+   * instead of passing leadership around.
    */
   isInherited(nowMs: number): boolean {
     return (

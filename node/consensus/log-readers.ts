@@ -4,13 +4,16 @@
  * good does not fill the disk. node/member/log-retention.ts has the other limits.
  */
 
-/** A reader without a word for this long is forgotten. */
+/** A named reader is forgotten after it has sent nothing for this long. */
 const SILENT_MS = 600_000;
-/** After a start the readers have this long to come back. */
+/** After the member starts, its readers have this long to reconnect. */
 const RETURN_MS = 60_000;
 const NAMED_MAX = 16;
 const STREAMS_MAX = 32;
-/** A stream whose reader is silent for this long makes room for a new one. The reader may hang, with its connection open. */
+/**
+ * If there are too many streams, a new one replaces one whose reader was silent for this long. Such a reader may hang, with its
+ * connection still open.
+ */
 const STREAM_SILENT_MS = 30_000;
 
 /** The name by which a cluster reads the log of the one that it follows. Released standbys send it, so it must not change. */
@@ -20,20 +23,22 @@ export function standbyReaderName(clusterId: bigint): string {
 
 /** A stream that sends the log. */
 export interface LogStream {
-  /** When the reader last sent a message, or took entries that had to wait for it. */
+  /** When the reader last sent a message, or last made room for entries that were waiting to be sent. */
   readonly heardAtMs: number;
-  /** Called when the stream has lost its place to another one. */
+  /** Called when a new stream has replaced this one, because there are too many streams. */
   onEvicted(): void;
   /** Called after each turn of the Raft loop. */
   onTurn(): void;
-  /** Called when the time of an entry was noted. */
+  /** Called when the member has recorded a mark, which says which entry was the last one at a point in time. */
   onMark(): void;
-  /** Called when a reader was told that there may be new entries, for which it will wait. */
+  /**
+   * Called when any reader's ping is answered with the index of the last applied entry. That reader then waits for the entries.
+   */
   onPing(): void;
 }
 
 interface NamedReader {
-  /** It has everything up to this entry. */
+  /** The reader has all entries up to this index. */
   acknowledged: number;
   heardAtMs: number;
 }
@@ -41,12 +46,12 @@ interface NamedReader {
 export class LogReaders {
   readonly #named = new Map<string, NamedReader>();
   readonly #streams = new Set<LogStream>();
-  /** Until then everything is kept. */
+  /** Until this time the whole log is kept, because the readers of the previous process may still reconnect. */
   readonly #returnUntilMs: number;
   /** Bytes of entries sent to readers. */
   sentBytes = 0;
 
-  /** `hadReaders`: the log had named readers when the previous process ended. */
+  /** `hadReaders` is true if the log had named readers when the previous process ended. */
   constructor(hadReaders: boolean, nowMs: number) {
     this.#returnUntilMs = hadReaders ? nowMs + RETURN_MS : 0;
   }
@@ -60,7 +65,7 @@ export class LogReaders {
     return Array.from(this.#named, ([name, { acknowledged }]) => [name, acknowledged] as const);
   }
 
-  /** Returns false if there are too many. */
+  /** Adds a stream. Returns false if there are too many streams, and none has been silent for long enough to be replaced. */
   add(stream: LogStream, nowMs: number): boolean {
     if (this.#streams.size >= STREAMS_MAX) {
       const quietest = [...this.#streams].reduce((a, b) => (b.heardAtMs < a.heardAtMs ? b : a));
@@ -88,7 +93,10 @@ export class LogReaders {
     for (const stream of this.#streams) stream.onPing();
   }
 
-  /** The reader begins after this entry, even if it had later ones before. Returns false if there are too many names. */
+  /**
+   * Registers a named reader that needs the entries after `acknowledged`, even if it has acknowledged later ones before. Returns
+   * false if there are too many named readers.
+   */
   begin(name: string, acknowledged: number, nowMs: number): boolean {
     if (!this.#named.has(name) && this.#named.size >= NAMED_MAX) {
       this.#forgetSilent(nowMs);
@@ -108,7 +116,10 @@ export class LogReaders {
     reader.heardAtMs = nowMs;
   }
 
-  /** The first entry that a reader still needs; infinity if there is none. */
+  /**
+   * Returns the first entry that a named reader still needs, or Infinity if there is no such reader. Returns 0, which keeps the
+   * whole log, while readers may still reconnect after a start.
+   */
   firstNeeded(nowMs: number): number {
     if (nowMs < this.#returnUntilMs) return 0;
     this.#forgetSilent(nowMs);

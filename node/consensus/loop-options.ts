@@ -16,16 +16,16 @@ import type { MemberStats } from "../stats/stats.ts";
 
 export interface LoopLog {
   append(entries: readonly Entry[], hardState: HardState | null, onDurable: () => void): void;
-  /** Calls back once everything appended so far is durable, at once if it is. Does not cause a write. */
+  /** Calls back once everything appended so far is durable, or at once if it already is. Does not cause a write. */
   afterAppends(onDurable: () => void): void;
   reset(index: Index, term: Term, hardState: HardState, onDurable: () => void): void;
 }
 
 export interface LoopStateMachine {
-  /** Applies an entry. False if a part of it remains, which `resume` continues. */
+  /** Applies an entry. Returns false if only a part of the entry was applied; `resume` then continues it. */
   apply(entry: Entry): boolean;
   resume(): boolean;
-  /** Reads what `resume` would block for; null if there is nothing to read. */
+  /** Reads ahead from the disk what `resume` needs, so that `resume` does not block. Returns null if there is nothing to read. */
   load(): Promise<void> | null;
   /** The members as of the last applied entry. */
   membership(): { readonly voters: readonly bigint[]; readonly learners: readonly bigint[] };
@@ -34,11 +34,11 @@ export interface LoopStateMachine {
 export interface LoopEvents {
   send(messages: readonly Message[]): void;
   onSoftState(next: SoftState, before: SoftState): void;
-  /** A message of `peer` was dropped. */
+  /** Called when Raft has dropped a message of `peer`, because the message contradicts what this member knows. */
   onContradiction(peer: MemberId, contradiction: Contradiction): void;
   /** A received snapshot replaces the store. From now on `machine` returns the new state machine. */
   installSnapshot(mark: SnapshotMark): void;
-  /** The turn is complete: the sockets can be written. */
+  /** Called at the end of each turn of the loop, so that what the turn has queued can be written to the sockets. */
   endOfTurn(appliedIndex: Index): void;
 }
 
@@ -50,14 +50,14 @@ export interface LoopOptions {
   readonly events: LoopEvents;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Runs a turn after all sockets that are ready have been read, or with `atOnce` after the current callback. */
+  /** Schedules a turn. It runs after all ready sockets have been read or, with `atOnce`, right after the current callback. */
   readonly soon: (turn: () => void, atOnce: boolean) => void;
   /** Ends the process. */
   readonly onFatal: (error: unknown) => void;
   readonly applied: Index;
   readonly hardState: HardState;
   readonly proposalBudgetBytes: number;
-  /** While the store has too much left to write, clients' proposals wait. */
+  /** Returns whether the store has too much left to write. Clients' proposals wait while it does. */
   readonly isStoreFull: () => boolean;
   /** Limit for a proposal or a read: etcd's 5 s plus two election timeouts. */
   readonly requestTimeoutMs: number;

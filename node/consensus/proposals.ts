@@ -1,9 +1,11 @@
 /**
- * Writes that wait until their entry is applied. If the leader of a submitted one is lost, the client gets an error. Only after
- * a leadership transfer is a write submitted again, once it is certain that it was dropped.
+ * Tracks proposals, which are writes that wait until their log entry is applied. If the leader is lost after a proposal was
+ * submitted to Raft, the client gets an error. The exception is a leadership transfer: the proposal is then submitted again, once
+ * it is certain that the old leader has dropped it.
  *
- * A proposal is held while there is no leader. Clients' proposals are also held while many bytes are in flight, so that the
- * member's own proposals never queue behind all of them.
+ * A proposal is held, instead of submitted, while there is no leader. Clients' proposals are also held while their bytes in
+ * flight exceed a share of the budget (--proposal-budget-bytes), so that the member's own proposals never queue behind all of
+ * them.
  */
 import { NumberMap } from "../../src/base/number-map.ts";
 import { EntryKind } from "../../src/raft/types.ts";
@@ -26,15 +28,15 @@ export interface Proposal {
   readonly sequence: number;
   readonly kind: EntryKind;
   readonly data: Uint8Array;
-  /** When it was submitted to Raft, in monotonic milliseconds; -1 before. Set by `Proposals`. */
+  /** When the proposal was submitted to Raft, in monotonic milliseconds; -1 while it is not submitted. Set by `Proposals`. */
   sentAtMs: number;
   /** Index of its entry once that is applied; 0 before. Set by `Proposals`. */
   index: number;
-  /** True for a client's proposal, which may be held. The member's own proposals are not. */
+  /** True for a client's proposal, which may be held for lack of budget. The member's own proposals never wait for the budget. */
   readonly mayWait?: boolean;
   /** True once the caller has gone, or no longer wants it. The proposal is then dropped, unless it was already submitted. */
   readonly isAbandoned?: boolean;
-  /** Called in the turn that applied the entry. */
+  /** Called in the turn of the Raft loop that applied the entry. */
   onReply(reply: Reply): void;
   onFailure(failure: ProposalFailure): void;
 }
@@ -51,12 +53,13 @@ interface Waiting {
 const IN_FLIGHT_SHARE = 1 / 8;
 /** Once this share of the budget is used, the server accepts no more large requests. */
 const ROOM_SHARE = 1 / 2;
-/** How many budgets clients' proposals may fill, held ones included. */
+/** A client's proposal is rejected if all proposals together, including held ones, would exceed this multiple of the budget. */
 const BUDGETS_MAX = 4;
 
 export class Proposals {
   /**
-   * In order of arrival. Proposals that were held for lack of budget may have later deadlines than some behind them.
+   * All proposals by sequence number, in order of arrival. Their deadlines are not in order, because a proposal that was held for
+   * lack of budget gets a new deadline when it is submitted.
    */
   readonly #waiting = new NumberMap<Waiting>();
   readonly #bytesMax: number;
@@ -69,10 +72,14 @@ export class Proposals {
   #sentBytes = 0;
   /** When clients' proposals were last submitted. */
   #offeredAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether an entry was applied or stored since the last `expire`, and when `expire` last found one. */
+  /**
+   * Whether an entry was applied or stored since the last call of `expire`. `#movedAtMs` is when `expire` last found this true.
+   */
   #hasMoved = false;
   #movedAtMs = Number.NEGATIVE_INFINITY;
-  /** Raft took no proposals the last time. They wait for the next turn instead of causing one. */
+  /**
+   * Whether Raft rejected the last submission. Those proposals then wait for the next turn of the loop instead of causing one.
+   */
   #wasRejected = false;
   /** The term for which proposals are being taken. */
   #term = 0;
@@ -103,7 +110,7 @@ export class Proposals {
     return next !== undefined && !this.#wasRejected && this.#fits(next.proposal);
   }
 
-  /** Returns false if the proposal was rejected. Its `onFailure` has been called then. */
+  /** Queues a proposal. Returns false if the proposal was rejected; its `onFailure` has been called then. */
   add(proposal: Proposal, now: number): boolean {
     const isFull =
       proposal.mayWait === true &&
@@ -141,7 +148,7 @@ export class Proposals {
       const { proposal } = waiting;
       if (this.#isHeld(waiting)) {
         if (!this.#fits(proposal)) break;
-        // The time that it was held for lack of budget does not count.
+        // The time that the proposal was held for lack of budget does not count toward its timeout.
         if (waiting.sinceMs < this.#offeredAtMs) waiting.deadline = now + this.#timeoutMs;
         if (proposal.isAbandoned === true) this.#fail(waiting, "timedOut");
         else this.#take(waiting, now, taken);
@@ -153,13 +160,13 @@ export class Proposals {
     return taken;
   }
 
-  /** False if it timed out while it was held. */
+  /** Returns whether a queued proposal is still waiting. It is not if it has timed out while it was held. */
   #isHeld(waiting: Waiting): boolean {
     return this.#waiting.get(waiting.proposal.sequence) === waiting;
   }
 
   #fits({ data }: Proposal): boolean {
-    // One proposal always fits, or one that exceeds the limit would never be submitted.
+    // With nothing in flight, any proposal fits. Otherwise a proposal that is larger than the limit would never be submitted.
     return (
       this.#sentBytes === 0 || this.#sentBytes + data.length <= this.#bytesMax * IN_FLIGHT_SHARE
     );
@@ -173,7 +180,10 @@ export class Proposals {
     taken.push(proposal);
   }
 
-  /** Raft took none of the proposals. They are held again in their order. A membership change fails if another is pending. */
+  /**
+   * Holds proposals again, in their order, after Raft has rejected them. A membership change fails instead if Raft rejected it
+   * because another change is pending.
+   */
   requeue(taken: readonly Proposal[], outcome: StepOutcome): void {
     const held: Waiting[] = [];
     for (const proposal of taken) {
@@ -200,7 +210,7 @@ export class Proposals {
     return this.#waiting.has(sequence);
   }
 
-  /** The entry of the request was applied at `index`. */
+  /** Passes the reply to the proposal whose entry was applied at `index`. */
   settle(sequence: number, reply: Reply, index: number): void {
     const waiting = this.#waiting.get(sequence);
     if (waiting === undefined) return;
@@ -217,7 +227,10 @@ export class Proposals {
     }
   }
 
-  /** The member's own proposals rest on what it knew under the former leader. Those of clients may still be committed. */
+  /**
+   * Called after a leadership transfer. Fails the member's own submitted proposals, because they rest on what the member knew
+   * under the former leader. Clients' proposals keep waiting, since they may still be committed.
+   */
   onTransfer(): void {
     for (const waiting of this.#waiting.values()) {
       const { mayWait, sentAtMs } = waiting.proposal;
@@ -226,8 +239,9 @@ export class Proposals {
   }
 
   /**
-   * Called when an entry of `term` was applied. A leader takes only proposals of its own term, and no entry of an earlier term
-   * can follow. So the earlier proposals that still wait were dropped, and are held again.
+   * Holds the clients' proposals of earlier terms again, so that they are resubmitted. Called when an entry of `term` was
+   * applied. A leader takes only proposals of its own term, and no entry of an earlier term can follow the applied one. So any
+   * proposal of an earlier term that still waits was dropped.
    */
   resubmitBefore(term: number): void {
     const dropped = [...this.#waiting.values()].filter(
@@ -248,7 +262,7 @@ export class Proposals {
     this.#hasMoved = false;
     for (const waiting of this.#waiting.values()) {
       if (waiting.deadline > now) continue;
-      // It is held for lack of budget, and others have made progress recently, so its turn will come.
+      // A held proposal does not time out while other proposals make progress, because it only waits for its share of the budget.
       const isMoving = !noLeader && this.#movedAtMs + this.#timeoutMs > now;
       if (waiting.proposal.sentAtMs < 0 && isMoving) continue;
       this.#fail(waiting, noLeader ? "timedOutNoLeader" : "timedOut");

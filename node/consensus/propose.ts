@@ -38,8 +38,8 @@ export const READ_ERRORS: Readonly<Record<ReadFailure, ApiError>> = {
 };
 
 /**
- * The error of a member that is no voter. A removed member still has clients until it stops, so it returns an error after which
- * they try another member.
+ * Returns the error with which a member that is not a voter rejects a call. A removed member still has clients until it stops, so
+ * it returns an error that makes them try another member.
  */
 export function nonVoterError({ machine, identity }: Replica): ApiError {
   return machine.members.isRemoved(identity.memberId)
@@ -47,14 +47,15 @@ export function nonVoterError({ machine, identity }: Replica): ApiError {
     : API_ERRORS.notSupportedForLearner;
 }
 
-/** A member with the alarm CORRUPT serves no reads. */
+/** Returns the error for reads if this member has the alarm CORRUPT, and null otherwise. */
 export function corruptError(context: Pick<Replica, "machine" | "identity">): ApiError | null {
   return context.machine.alarms.isCorrupt(context.identity.memberId) ? API_ERRORS.corrupt : null;
 }
 
 /**
- * Why a linearizable read fails although this member has everything that its own cluster has: another one may have taken over.
- * `isFresh` is true if the read has waited for the followed cluster.
+ * Returns an error if a linearizable read could miss the writes of another cluster, and null otherwise. That is the case if this
+ * cluster is frozen, because another one may have taken over. It is also the case if this cluster follows another one, unless the
+ * read has waited for the followed cluster (`isFresh`).
  */
 export function takeoverError(
   { machine }: Pick<Replica, "machine">,
@@ -64,7 +65,7 @@ export function takeoverError(
   return machine.following.isActive && !isFresh ? FOLLOW_ERRORS.begun : null;
 }
 
-/** Writes the reply of an applied entry. Errors do not come here. */
+/** Ends a call with the reply of its applied entry. It is not called for replies that are errors. */
 export type Answer<Context> = (context: Context, call: UnaryCall, reply: Reply) => void;
 
 /** A client's write that waits for its entry. */
@@ -118,8 +119,8 @@ export class ProposalCall<Context> implements Proposal, Trace {
 }
 
 /**
- * Proposes the encoded request `body`, and ends the call once it is applied. The permissions of `user` are
- * checked then; null if authentication was off when the request arrived.
+ * Proposes the encoded request `body`, and ends the call once the request is applied. The permissions of `user` are checked when
+ * it is applied. `user` is null if authentication was off when the request arrived.
  */
 export function proposeCall<Context extends Replica>(
   context: Context,
@@ -134,7 +135,8 @@ export function proposeCall<Context extends Replica>(
     propose(context, call, field, body, answer, user);
     return;
   }
-  // This member may lag: perhaps the cluster takes writes already.
+  // A cluster that follows another one rejects this write. But this member may lag, and its cluster may have stopped following.
+  // So catch up, and check again.
   const copy = copyBytes(body);
   linearize(context).then(
     () => {
@@ -161,7 +163,7 @@ function propose<Context extends Replica>(
     return;
   }
   try {
-    // An entry that cannot be decoded would end every member, and again at each start.
+    // Decode the entry first. An entry that cannot be decoded would crash every member, and again at each start.
     if (!isKnownToDecode(field)) decodeCommand(data);
   } catch (error) {
     failWith(call, error);
@@ -171,7 +173,7 @@ function propose<Context extends Replica>(
   context.loop.propose(new ProposalCall(context, call, sequence, entry, answer));
 }
 
-/** The frequent writes, which their handlers have decoded. */
+/** Returns true for the frequent writes. Their handlers have already decoded them, so they need no second check. */
 function isKnownToDecode(field: CommandField): boolean {
   const { put, deleteRange, txn } = CommandField;
   return field === put || field === deleteRange || field === txn;
@@ -181,7 +183,10 @@ type Proposer = Pick<Replica, "requestIds" | "loop"> & {
   readonly stats: Pick<MemberStats, "requests">;
 };
 
-/** Proposes what this member has decided as the leader. Rejects instead of forwarding it to the next one, which knows better. */
+/**
+ * Proposes a command that this member has decided on as the leader. If the member loses leadership first, rejects instead of
+ * forwarding the command, because the next leader has newer information.
+ */
 export function proposeAsLeader(
   context: Proposer,
   field: CommandField,

@@ -28,22 +28,30 @@ import { Timeline } from "../stats/log-timeline.ts";
 const APPLY_SLICE_MS = 8;
 /** With more committed entries waiting to be applied, clients' proposals wait. */
 const APPLY_BACKLOG_MAX = 5_000;
-/** Reading the clock takes a tenth of the time of a small apply, so that several share it, but only one large one. */
+/**
+ * While entries are applied, the clock is read after this many entries or bytes, whichever comes first. Reading it after every
+ * entry would add a tenth to the time of a small one.
+ */
 const ENTRIES_PER_CLOCK_READ = 16;
 const BYTES_PER_CLOCK_READ = 16_384;
 /**
- * A turn also ends after so many bytes of entries, so that clients prepare their next large writes while the rest is applied.
- * A flush within the turn would not do: a TLS socket takes one write in each iteration of the event loop.
+ * A turn also ends after it has applied this many bytes of entries. Clients then get their replies, and prepare their next large
+ * writes while the remaining entries are applied. Flushing the replies within the turn would not work, because a TLS socket takes
+ * only one write in each iteration of the event loop.
  */
 const APPLY_SLICE_BYTES = 65_536;
-/** That limit ends for entries that were committed so long ago. A follower with long turns would otherwise never catch up. */
+/**
+ * `APPLY_SLICE_BYTES` does not end a turn while the entries being applied were committed more than this long ago. A follower with
+ * long turns would otherwise never catch up.
+ */
 const APPLY_LAG_MS = 100;
 /**
- * One of so many lone proposals waits for others anyway. A single member with a fast disk completes a write before it reads the
- * next socket, so each of many clients would seem alone, and get a sync of its own.
+ * A lone proposal, one with no other writes in flight, normally starts a turn at once. But every Nth one first waits until all
+ * sockets are read, with N being this number. A single member with a fast disk completes a write before it reads the next socket.
+ * Without the wait, the writes of many concurrent clients would all seem alone, and each would get its own sync.
  */
 const LONE_PROPOSALS_PER_WAIT = 8;
-/** A commit index is written by itself if no entries have followed it for so long. */
+/** A new commit index is normally written with the next entries. If none follow within this time, it is written by itself. */
 const IDLE_COMMIT_MS = 500;
 
 const NO_SOFT_STATE: SoftState = { role: "follower", leader: NO_MEMBER, term: 0 as Term };
@@ -59,9 +67,9 @@ export class RaftLoop {
   turns = 0;
   /** Counts the parts of entries that were applied in several turns. */
   slices = 0;
-  /** The last term whose election a leader has asked for, as far as this member was told. */
+  /** The latest term whose election was started by a leadership transfer, as far as this member knows; 0 if there was none. */
   transferTerm = 0;
-  /** Counts the messages that only a leader sends. */
+  /** Counts the received messages that only a leader sends: appends and heartbeats. */
   leaderMessages = 0;
 
   #turnDue = false;
@@ -74,13 +82,13 @@ export class RaftLoop {
   #committedAt = 0;
   /** The entry at `#committedAt` has been applied in part. */
   #applying = false;
-  /** The read from the disk for which that entry waits. */
+  /** The disk read for which the partly applied entry waits, or null. */
   #loading: Promise<void> | null = null;
   /** Start time and first index of the entries that were applied since the clock was last read. */
   #applySinceMs = 0;
   #applySinceIndex = 0;
   #applied: Index;
-  /** Index of the last entry that was given to the log, if it came without others; else 0. */
+  /** The index of the last entry that was appended to the log, if it was the only entry of its write. Otherwise 0. */
   #loneIndex = 0;
   #softState: SoftState = NO_SOFT_STATE;
   /** The newest hard state in which only `commit` moved. It is written together with the next entries. */
@@ -89,7 +97,10 @@ export class RaftLoop {
   #hardState: HardState;
   /** The highest commit index on disk: a restarted member knows that the entries up to it are committed. */
   #durableCommit: Index;
-  /** Once an entry of this term is applied, the proposals that a leadership transfer has dropped are known. */
+  /**
+   * The term that a leadership transfer has begun. Once an entry of this term is applied, the proposals that the transfer has
+   * dropped are submitted again. Infinity if no transfer is pending.
+   */
   #resubmitTerm = Number.POSITIVE_INFINITY;
   /** Index of the last change of the members that was applied since the start. */
   #membersChangedAt = 0;
@@ -153,8 +164,9 @@ export class RaftLoop {
   }
 
   /**
-   * Called at each clock tick. A turn steps at most one tick. A late tick waits for the received messages, so that a blocked
-   * event loop does not count as missed heartbeats. A tick that is on time saves that pass through the event loop.
+   * Called at each clock tick. A turn passes at most one tick to Raft. A late tick waits until the received messages are read, so
+   * that a blocked event loop does not look like missed heartbeats. A tick that is on time runs its turn at once, which saves an
+   * iteration of the event loop.
    */
   tick(isOnTime: boolean = false): void {
     this.#tickDue = true;
@@ -168,7 +180,8 @@ export class RaftLoop {
       if (contradiction !== null)
         return this.#options.events.onContradiction(message.from, contradiction);
     } catch (error) {
-      // The caller would only fail one stream or transfer, and the member would go on serving.
+      // End the process. If the error were thrown, the caller would only fail one stream or transfer, and the member would serve
+      // on.
       return this.#options.onFatal(error);
     }
     const { kind } = message;
@@ -188,7 +201,10 @@ export class RaftLoop {
     else this.#scheduleWrite();
   }
 
-  /** Schedules the next step of a write. One that is alone, as the one before it was, has no others to wait for. */
+  /**
+   * Schedules the turn for the next step of a write. The turn normally waits until all sockets are read, so that writes are
+   * batched. If this write is the only one in flight, and the previous write was alone too, the turn runs at once.
+   */
   #scheduleWrite(): void {
     const isAlone = this.#loneIndex > 0 && this.#loneIndex - this.#applied <= 1;
     this.schedule(isAlone && this.proposals.count <= 1 && !this.#inTurn);
@@ -218,7 +234,10 @@ export class RaftLoop {
     for (let tick = 0; tick < ticks; tick++) this.#raft.step({ kind: "tick" });
   }
 
-  /** What follows is sent with the next turn. None is scheduled, because the member may not have started yet. */
+  /**
+   * Tells Raft whether a member's vote is suspended. The resulting messages are sent with the next turn. No turn is scheduled
+   * here, because this member may not have started yet.
+   */
   setSuspended(member: MemberId, isSuspended: boolean): void {
     this.#raft.step({ kind: "suspension", member, isSuspended });
   }
@@ -360,15 +379,19 @@ export class RaftLoop {
   }
 
   /**
-   * A commit index is usually written with the next entries. After a change of the members it is written at once: there may be no
-   * further entries, and a restarted member that does not know of a removal needs the vote of a member that is gone.
+   * Returns whether the commit index must be written now, instead of with the next entries. That is the case after a membership
+   * change, since no further entries may come. A restarted member that did not know of a removal would need the vote of a member
+   * that is gone.
    */
   #mustSaveCommit({ committed }: Ready, hardState: HardState | null): boolean {
     if (hardState === null) return false;
     return !this.hasDurableMembers || committed.some(({ kind }) => kind === EntryKind.membership);
   }
 
-  /** With this commit index on disk, a member that crashes while it is idle can apply its whole log without a quorum. */
+  /**
+   * Writes the commit index if no entries have followed it for `IDLE_COMMIT_MS`. A member that crashes while it is idle can then
+   * apply its whole log without a quorum.
+   */
   #maybeSaveCommit(now: number): void {
     const hardState = this.#lazyHardState;
     if (hardState === null || now - this.#lazySinceMs < IDLE_COMMIT_MS) return;
@@ -423,7 +446,8 @@ export class RaftLoop {
     const before = this.#softState;
     this.#softState = next;
     if (before.leader !== NO_MEMBER && next.leader !== before.leader) {
-      // After a transfer the next leader is there at once, so that waiting for the outcome is quicker than an error.
+      // After a leadership transfer, the next leader is known at once. So clients' proposals wait for their outcome instead of
+      // failing, which is quicker for the clients.
       if (next.term > before.term && next.term === this.transferTerm) {
         this.proposals.onTransfer();
         this.#resubmitTerm = next.term;
@@ -473,19 +497,22 @@ export class RaftLoop {
     return committedAtMs === null || now - committedAtMs > APPLY_LAG_MS;
   }
 
-  /** Under load the queue never runs empty. Waiting for half of it keeps the copying in proportion to the entries. */
+  /**
+   * Drops applied entries from the front of the queue, which never runs empty under load. Dropping copies the rest of the queue,
+   * so it waits until half of the queue is applied. That keeps the cost per entry constant.
+   */
   #maybeDropApplied(): void {
     if (this.#committedAt === 0 || this.#committedAt < this.applyBacklog) return;
     this.#committed = this.#committed.slice(this.#committedAt);
     this.#committedAt = 0;
   }
 
-  /** Returns whether the current entry has to wait for the disk. */
+  /** Starts the disk read that the partly applied entry needs, if any. Returns whether the entry has to wait for that read. */
   #maybeLoad(machine: LoopStateMachine): boolean {
     const loading = machine.load();
     if (loading === null) return false;
     this.#loading = loading;
-    // A snapshot or a stop closes the store under the read, whose outcome then means nothing.
+    // A snapshot or a stop may close the store during the read. The outcome of the read is ignored then.
     const isAwaited = (): boolean => this.#loading === loading && !this.#stopped;
     const onLoaded = (): void => {
       if (isAwaited()) this.#loading = null;
@@ -503,8 +530,8 @@ export class RaftLoop {
   }
 
   /**
-   * Called when the clock was read between two entries. A mutation that was applied in parts includes the turns in
-   * between.
+   * Records how long the entries since the last reading of the clock took, and warns if that was too long. For an entry that was
+   * applied in parts, the time includes the turns in between.
    */
   #endApply(now: number): void {
     const { stats, logger, warnApplyMs } = this.#options;
@@ -520,7 +547,7 @@ export class RaftLoop {
     this.#beginApply(now);
   }
 
-  /** Returns true once the entry is applied completely. */
+  /** Applies an entry, or its next part. Returns true once the entry is applied completely. */
   #applyOne(machine: LoopStateMachine, entry: Entry): boolean {
     assert(entry.index === this.#applied + 1, "entries are applied in order, each once");
     const done = this.#applying ? machine.resume() : machine.apply(entry);

@@ -11,7 +11,10 @@ import type {
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
-/** Limits the reads in progress, and the results that Raft has not taken. Each follower needs one, and so does applying. */
+/**
+ * The limit for the disk reads in progress, and also for the results that Raft has not taken yet. Raft needs one read for each
+ * follower, and one for applying entries.
+ */
 const LOADS_MAX = 8;
 
 export class MemberRaftStorage implements RaftStorage {
@@ -21,7 +24,9 @@ export class MemberRaftStorage implements RaftStorage {
   readonly #schedule: () => void;
   /** The first indexes of the reads in progress. */
   readonly #loading = new Set<Index>();
-  /** Their results, oldest first. The page cache may not keep what was read. */
+  /**
+   * The results of finished reads by first index, oldest first. They are kept here, since the page cache may drop what was read.
+   */
   readonly #loaded = new Map<Index, PromiseSettledResult<readonly Entry[]>>();
   /** Index of the last membership change. */
   membershipIndex = 0;
@@ -74,13 +79,16 @@ export class MemberRaftStorage implements RaftStorage {
     this.#schedule();
   }
 
-  /** Returns null if nothing of use was loaded. Throws the error of a read that has failed. */
+  /**
+   * Returns the entries that a finished read has loaded from `from` on, or null if there are none or they are out of date. Throws
+   * the error of a read that has failed.
+   */
   #take(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
     const result = this.#loaded.get(from);
     if (result === undefined) return null;
     this.#loaded.delete(from);
     if (result.status === "rejected") throw result.reason;
-    // They may have been loaded with other limits, or before another leader replaced them.
+    // The entries may have been loaded with other limits, or before another leader replaced them. So check both again.
     let bytes = 0;
     const entries = result.value.filter(({ index, data }) => {
       bytes += data.length;
@@ -95,7 +103,7 @@ export class MemberRaftStorage implements RaftStorage {
     const machine = this.#machine();
     const index = machine.buffer.committedIndex as Index;
     if (index < this.membershipIndex) {
-      // A new member waits for this commit. If it fails, the buffer reports that as fatal.
+      // Commit the store now, because a new member waits for the snapshot. If the commit fails, the buffer reports that as fatal.
       machine.buffer.drain().catch(() => {});
       return null;
     }

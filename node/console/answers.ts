@@ -19,24 +19,24 @@ import type { Values } from "./values.ts";
 const ROWS_MAX = 500;
 const USAGE_ROWS = 100;
 const VERSIONS_MAX = 50;
-/** A member sends the value of each version that it lists. */
+/** Limits the bytes of one page of versions, because a member sends the value of each version that it lists. */
 const VERSIONS_BYTES_MAX = 4 * 1024 * 1024;
-/** Each count costs a member processor time, and a page may ask again and again. */
+/** A count of the usage is reused until it is this old. Each count costs a member processor time, and a page asks repeatedly. */
 const USAGE_AGE_MS = 30_000;
 const SINCE_DEFAULT_MS = 86_400_000;
 
-/** Whoever has started the console. */
+/** The connection and the settings of the user who has started the console. */
 export interface Viewer {
   readonly client: Client;
-  /** Those of the client, for the metrics of etcd. */
+  /** The client's TLS options, which are also used to fetch the metrics of etcd members. */
   readonly tls: TlsOptions | undefined;
   readonly user: string | null;
   readonly showsSecrets: boolean;
-  /** The shell command that gives a key the value that it had at a revision. `key` is printable. */
+  /** Returns the shell command that gives a key the value that it had at a revision. `key` is the key's printable text. */
   readonly undoCommand: (key: string, revision: number, overwrites: boolean) => string;
 }
 
-/** What lasts as long as the server. */
+/** The objects that all requests share for as long as the server runs. */
 export interface Sources extends Viewer {
   readonly values: Values;
   readonly leases: KnownLeases;
@@ -89,7 +89,7 @@ export function isRoute(name: string): name is keyof Routes {
   return Object.hasOwn(ANSWERS, name);
 }
 
-/** Rejects with a "configuration" error if the query is invalid. */
+/** Computes the answer of a route. Rejects with a "configuration" error if the query is invalid. */
 export async function answer(
   name: keyof Routes,
   sources: Sources,
@@ -107,7 +107,8 @@ async function listVersions(
   const bounds = { limit: VERSIONS_MAX, bytesMax: VERSIONS_BYTES_MAX, omitsValues: true };
   const report = await readHistory(client, { key, beforeRevision, ...bounds, signal });
   const versions = report.versions.map(({ value: _value, diff: _diff, ...version }, at) => {
-    // The revision at which a version was written may be compacted. The last one before its end is not.
+    // The undo command names the last revision before the version was replaced or deleted. The revision at which the version was
+    // written may already be compacted.
     const isDeletion = version.kind === "deleted";
     const ended = isDeletion
       ? version.revision

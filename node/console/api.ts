@@ -21,7 +21,7 @@ interface Route<Query, Answer> {
 
 export interface Routes {
   readonly overview: Route<object, Overview>;
-  /** Without events. */
+  /** The members' current counters and figures. The report has no events. */
   readonly vitals: Route<object, EventsReport>;
   readonly findings: Route<{ since?: number }, Diagnosis>;
   readonly events: Route<{ since?: number }, EventsReport>;
@@ -29,11 +29,11 @@ export interface Routes {
   /** Null if the key does not exist. */
   readonly value: Route<{ key: string }, StoredValue | null>;
   readonly history: Route<{ key: string; before?: number }, Versions>;
-  /** Null if it was compacted. */
+  /** Null if the version was compacted. */
   readonly version: Route<{ key: string; revision: number }, OpenedVersion | null>;
   /** Null if the member cannot count. */
   readonly usage: Route<{ prefix: string; by?: UsageBy; since?: number }, UsageReport | null>;
-  /** Reads all keys if the member cannot count, so a page must not ask for it by itself. */
+  /** Reads all keys if the member cannot count them. That is costly, so a page may ask for it only when the user clicks. */
   readonly usageScan: Route<{ prefix: string; by?: UsageBy }, UsageReport>;
   readonly writers: Route<{ prefix: string }, WritersReport>;
   readonly leases: Route<object, Leases>;
@@ -51,7 +51,7 @@ export interface StoredValue {
   readonly lease: string | null;
 }
 
-/** Without their values: the route `version` decodes one when it is opened. */
+/** The versions of a key, without their values. The route `version` decodes a value when the user opens that version. */
 export interface Versions extends Omit<HistoryReport, "versions"> {
   readonly versions: readonly ListedVersion[];
 }
@@ -67,17 +67,21 @@ export interface OpenedVersion {
   readonly diff: ValueDiff | null;
 }
 
-/** The body of any answer whose status is not 200. 401 means that the token is missing, or that of an earlier run. */
+/**
+ * The body of any answer whose status is not 200. 401 means that the token is missing, or is from an earlier run of the console.
+ */
 export interface Failure {
   readonly error: string;
 }
 
-/** `GET /api/changes?prefix=` answers with one of these in each line, at most four times a second. The first has no changes. */
+/**
+ * One line of the answer to `GET /api/changes?prefix=`. At most four lines are sent per second. The first line has no changes.
+ */
 export type ChangeLine =
   | {
-      /** The newest ones, oldest first. */
+      /** The latest changes since the previous line, oldest first. */
       readonly changes: readonly Change[];
-      /** How many older ones were left out of this line. */
+      /** How many older changes were left out of this line. */
       readonly skipped: number;
     }
   | Failure;
@@ -87,6 +91,6 @@ export interface Change {
   readonly kind: "created" | "changed" | "deleted";
   readonly revision: number;
   readonly bytes: number;
-  /** When the console has received it. */
+  /** When the console received the change. */
   readonly unixMs: number;
 }

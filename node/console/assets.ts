@@ -25,7 +25,7 @@ async function readBuilt(name: string): Promise<string> {
   return isSea() ? getAsset(name, "utf8") : await readFile(new URL(name, import.meta.url), "utf8");
 }
 
-/** By their path in a URL. */
+/** Returns the files of the page by their URL paths. */
 export async function loadAssets(): Promise<ReadonlyMap<string, Asset>> {
   const files = import.meta.url.endsWith(".ts")
     ? (await (await import("./bundle-page.ts")).bundlePage(import.meta.dirname)).files

@@ -11,13 +11,16 @@ import type { Change, ChangeLine } from "./api.ts";
 
 const LINE_MS = 250;
 const CHANGES_PER_LINE = 100;
-/** A line ends with the key that exceeds this. */
+/** A line takes the newest changes until their keys exceed this size. The change that exceeds it is still included. */
 const KEY_BYTES_PER_LINE = 64 * 1024;
 
-/** Its key becomes text only if the change is sent. */
+/** A change whose key is still bytes. The key is converted to text only if the change is sent. */
 type Received = Omit<Change, "key"> & { readonly key: Uint8Array };
 
-/** Resolves when the watch is closed, which `signal` must cause. Rejects if it fails. */
+/**
+ * Sends the watch's changes as lines of JSON until the watch is closed. The caller must make `signal` close the watch. Rejects if
+ * the watch fails.
+ */
 export async function sendChanges(
   watch: Watch,
   response: ServerResponse,

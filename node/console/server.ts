@@ -19,9 +19,12 @@ import { UndecodedError, Values } from "./values.ts";
 
 const API = "/api/";
 const WATCHES_MAX = 16;
-/** Besides the watches. A browser sends six at a time. */
+/** The limit for concurrent requests, not counting watches. A browser sends six at a time. */
 const REQUESTS_MAX = 32;
-/** With any port, since that of a tunnel may differ. Other names could be resolved to this machine by a foreign site. */
+/**
+ * The allowed values of the Host header. Other names are rejected, because a foreign site could resolve its own name to this
+ * machine. Any port is allowed, since the port of a tunnel may differ.
+ */
 const LOCAL_HOST = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/i;
 const HEADERS = {
   "content-security-policy":
@@ -41,7 +44,7 @@ export class ConsoleServer implements AsyncDisposable {
   #watches = 0;
   #requests = 0;
 
-  /** A `port` of 0 is any free one. Rejects with the system's error if it cannot listen. */
+  /** Starts the server. A `port` of 0 means any free port. Rejects with the system's error if the server cannot listen. */
   static async start(viewer: Viewer, port: number): Promise<ConsoleServer> {
     const started = new ConsoleServer(viewer, await loadAssets());
     await once(started.#server.listen(port, "127.0.0.1"), "listening");
@@ -54,7 +57,7 @@ export class ConsoleServer implements AsyncDisposable {
     this.#assets = assets;
   }
 
-  /** With the token. */
+  /** The address to open in a browser, including the token. */
   get url(): string {
     const { port } = this.#server.address() as AddressInfo;
     return `http://127.0.0.1:${port}/?token=${this.#token}`;

@@ -8,7 +8,7 @@ import type { OpenedVersion } from "./api.ts";
 export interface ValueTask extends ValueOptions {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The value to compare it with. */
+  /** The previous value, against which the diff is computed, or null for no diff. */
   readonly previous: Uint8Array | null;
 }
 

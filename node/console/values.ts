@@ -9,7 +9,7 @@ import { readStored } from "../../src/reports/key-changes.ts";
 import type { OpenedVersion, StoredValue } from "./api.ts";
 import type { ValueTask } from "./value-thread.ts";
 
-/** Larger values have a thread of their own, so that the usual ones never wait for them. */
+/** Values larger than this are decoded in a second thread, so that small values never wait for them. */
 const SMALL_BYTES_MAX = 64 * 1024;
 const DECODING_MS_MAX = 45_000;
 const HEAP_MIB_MAX = 1024;
@@ -20,7 +20,10 @@ export class Values implements AsyncDisposable {
   readonly #showsSecrets: boolean;
   readonly #small = new Decoder();
   readonly #large = new Decoder();
-  /** The newest last. A page asks for its key again and again, and only a change is worth reading and decoding. */
+  /**
+   * The most recently decoded values, newest last. A page polls its key, and the value is read and decoded again only if it
+   * changed.
+   */
   #kept: readonly { readonly key: Uint8Array; readonly stored: StoredValue }[] = [];
 
   constructor(client: Client, showsSecrets: boolean) {
@@ -28,7 +31,10 @@ export class Values implements AsyncDisposable {
     this.#showsSecrets = showsSecrets;
   }
 
-  /** Null if the key does not exist. The reads are serializable, like those of the tree. */
+  /**
+   * Returns the key's current value, or null if the key does not exist. The reads are serializable, so they work without a
+   * quorum.
+   */
   async current(key: Uint8Array, signal: AbortSignal): Promise<StoredValue | null> {
     const options = { serializable: true, signal };
     const [head] = (await this.#client.kv.range(key, { ...options, keysOnly: true })).rows;
@@ -47,7 +53,9 @@ export class Values implements AsyncDisposable {
     return stored;
   }
 
-  /** Null if the store has no value that was written to the key at this revision. */
+  /**
+   * Returns the value that was written to the key at this revision, with its diff. Returns null if the store has no such value.
+   */
   async version(
     key: Uint8Array,
     revision: number,
@@ -81,7 +89,10 @@ class Decoder {
   #worker: Worker | null = null;
   readonly #queue = new TaskQueue();
 
-  /** A task whose page has left by its turn is skipped. */
+  /**
+   * Queues a task, and resolves with its result. If `signal` is aborted before the task starts, because the page no longer waits
+   * for the answer, the task is skipped and this rejects.
+   */
   async decode(task: ValueTask, signal: AbortSignal): Promise<OpenedVersion> {
     return await this.#queue.run(async () => {
       signal.throwIfAborted();
@@ -116,5 +127,5 @@ class Decoder {
   }
 }
 
-/** Another attempt would fail in the same way. */
+/** A value could not be decoded. Another attempt would fail in the same way. */
 export class UndecodedError extends Error {}

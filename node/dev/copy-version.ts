@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 const ROOT = join(import.meta.dirname, "../..");
-/** Each expression matches the version alone. */
+/** For each file, a regular expression that matches only the version in it. */
 const COPIES: Readonly<Record<string, RegExp>> = {
   "src/base/version.ts": /(?<=QUORATE_VERSION = ")[^"]+/g,
   "src/client/package.json": /(?<="version": ")[^"]+/g,
@@ -19,7 +19,7 @@ const COPIES: Readonly<Record<string, RegExp>> = {
   "docs/running.md": /(?<=quorate-)\d\S+(?=\.tgz)/g,
 };
 
-/** The new text of each file that names another version, by its path. */
+/** Returns the corrected text of each file that names another version than package.json, by the file's path. */
 export function outdatedCopies(): Map<string, string> {
   const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
   const { version } = JSON.parse(read("package.json")) as { version: string };

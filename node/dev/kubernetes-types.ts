@@ -51,7 +51,10 @@ class Table {
     return types;
   }
 
-  /** Returns the table's notation for a type as `user` writes it, and adds the messages that it needs. */
+  /**
+   * Returns the table's notation for a Go type, and adds the messages that the type needs to the table. `written` is the type as
+   * it appears in the source, and `user` has the package and the imports of the file where it appears.
+   */
   add(written: string, user: Omit<GoType, "body">): string {
     if (written === "[]byte") return "bytes";
     if (SCALARS.includes(written)) return written;
@@ -68,7 +71,7 @@ class Table {
     if (!type.body.startsWith("struct")) return this.add(type.body, type);
     const id = `${prefixOf(this.folderOf(home), home)}.${name}`;
     if (!this.messages.has(id)) {
-      // A type may contain itself.
+      // Reserve the entry first, because a type may contain itself.
       this.messages.set(id, "");
       this.messages.set(id, this.#fieldsOf(type).replaceAll(id.slice(0, -name.length), "."));
     }

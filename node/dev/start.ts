@@ -67,13 +67,16 @@ function startMember(
   );
 }
 
-/** `printed` is the line with its address, or with the reason why it has none. */
+/**
+ * Starts the web console. `printed` resolves with the line that has its address, or with a line that says that it has not
+ * started.
+ */
 function startConsole(
   members: readonly MemberPlan[],
   flags: readonly string[],
 ): { readonly child: ChildProcess; readonly printed: Promise<string> } {
   const endpoints = `--endpoints=${members.map(({ client }) => client).join(",")}`;
-  // The shell's settings for ctl may be those of another cluster.
+  // Leave out the environment variables of ctl, because they may be meant for another cluster.
   const env = Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !/^(QUORATE|ETCD)CTL_/.test(name)),
   );
@@ -149,7 +152,7 @@ function readOptions(args: readonly string[]): StartOptions {
   return { count, port, directory: values["data-dir"] ?? defaultDirectory(count, port, tls), tls };
 }
 
-/** Members store their URLs, so clusters with other URLs need another directory. */
+/** Returns a directory that depends on the options, because members store their URLs, and other URLs need other data. */
 function defaultDirectory(count: number, port: number, tls: boolean): string {
   const suffix = `${port === CLIENT_PORT ? "" : `-at-${port}`}${tls ? "-tls" : ""}`;
   return join(".quorate", `cluster-of-${count}${suffix}`);

@@ -13,15 +13,13 @@ export interface Dns {
 export const systemDns: Dns = { resolveSrv: searchSrv, addressesOf: resolveHost };
 
 export interface FoundMembers {
-  /**
-   * Peer URLs by member name. Other members use their URL as a name until they start, since the records contain none.
-   */
+  /** Peer URLs by member name. SRV records contain no names, so each other member has its URL as its name until it starts. */
   readonly members: ReadonlyMap<string, readonly string[]>;
   /** The peer URLs of this member, as the records have them. */
   readonly own: readonly string[];
 }
 
-/** Throws "configuration" if no record points to this member. */
+/** Returns the members that the SRV records list. Rejects with "configuration" if no record points to this member. */
 export async function findByDns(
   { name, advertisePeerUrls }: Pick<Config, "name" | "advertisePeerUrls">,
   { domain, service }: Extract<Discovery, { kind: "dns" }>,

@@ -17,7 +17,7 @@ export interface Registered {
 export interface Registry {
   /** Number of members in the new cluster, as text; null if it is not set. */
   size(): Promise<string | null>;
-  /** In the order of registration. */
+  /** Returns the registered members, in the order of their registration. */
   members(): Promise<readonly Registered[]>;
   register(own: Registered): Promise<void>;
   close(): Promise<void>;
@@ -145,7 +145,7 @@ export class UrlRegistry implements Registry {
     // There is no open connection to close.
   }
 
-  /** Null if the key does not exist. */
+  /** Sends a request to the service. Returns the node in the answer, or null if the key does not exist. */
   async #request(path: string, init: RequestInit = {}): Promise<Node | null> {
     const url = `${this.#url}${path}`;
     const answer = await fetch(url, { ...init, signal: AbortSignal.timeout(REQUEST_MS) });

@@ -6,10 +6,14 @@ import { addressesOf } from "../../src/client/lookups.ts";
 /** The addresses of a name or of an address; empty if it has none. */
 export type Resolve = (host: string) => Promise<readonly string[]>;
 
-/** `unresolved` may still turn into one of the others. */
+/**
+ * The result of a comparison. `unresolved` means that a name has no address yet, so a later comparison may give another result.
+ */
 export type Comparison = "same" | "different" | "unresolved";
 
-/** A slower lookup goes on, and the next attempt gets its answer. */
+/**
+ * How long a comparison waits for a lookup. A slower lookup continues in the background, and the next attempt gets its answer.
+ */
 const LOOKUP_MS_MAX = 2_000;
 
 export const resolveHost: Resolve = async (host) => {
@@ -17,13 +21,13 @@ export const resolveHost: Resolve = async (host) => {
   return found.map(({ address }) => address);
 };
 
-/** For callers that try again. */
+/** Resolves a name, but gives up with no addresses after `LOOKUP_MS_MAX`. For callers that try again. */
 const resolveBriefly: Resolve = async (host) =>
   await Promise.race([resolveHost(host), sleep(LOOKUP_MS_MAX, [], { ref: false })]);
 
 /**
- * Looks up names only if nothing else tells the URLs apart. etcd compares the first address of each name. Here any address
- * counts, since DNS may change their order.
+ * Compares two URLs. Host names are resolved only if the URLs differ in nothing but their hosts. etcd compares only the first
+ * address of each name. Here any shared address counts, since DNS may change the order of addresses.
  */
 export async function comparePlaces(
   one: string,
@@ -43,7 +47,7 @@ export async function comparePlaces(
   return isShared ? "same" : "different";
 }
 
-/** The same if each URL has its like in the other list. */
+/** Compares two lists of URLs. They are the same if they are equally long, and each URL has a match in the other list. */
 export async function compareLists(
   one: readonly string[],
   other: readonly string[],

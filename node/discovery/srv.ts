@@ -15,7 +15,10 @@ export interface SrvQuery {
   readonly domain: string;
 }
 
-/** As in etcd, one of the two records is enough, even if the lookup of the other fails. Throws if there is no URL. */
+/**
+ * Returns the URLs in the SRV records with and without TLS. As in etcd, one of the two records is enough, even if the lookup of
+ * the other fails. Rejects if there is no URL.
+ */
 export async function urlsByDns(
   { service, suffix, domain }: SrvQuery,
   resolveSrv: ResolveSrv,
@@ -40,7 +43,7 @@ export async function urlsByDns(
   throw failures[0] ?? new QuorateError("configuration", message);
 }
 
-/** Node asks for exactly the name that it is given. This also tries the search domains, as lookups of addresses do. */
+/** Looks up SRV records, also under the search domains, as lookups of addresses do. Node itself tries only the exact name. */
 export const searchSrv: ResolveSrv = async (name) => {
   const settings = await readFile("/etc/resolv.conf", "utf8").catch(() => "");
   const errors: unknown[] = [];
@@ -54,7 +57,10 @@ export const searchSrv: ResolveSrv = async (name) => {
   throw errors.find((error) => !isAbsent(error)) ?? errors[0];
 };
 
-/** The order of resolv.conf(5), whose text is `settings`. `host` is the name of this machine. */
+/**
+ * Returns the names to look up, in the order that resolv.conf(5) prescribes. `settings` is the text of /etc/resolv.conf, and
+ * `host` is the name of this machine.
+ */
 export function namesToTry(name: string, settings: string, host: string): string[] {
   if (name.endsWith(".")) return [name];
   let domains = /\.(.+)/.exec(host)?.slice(1) ?? [];

@@ -10,9 +10,9 @@ import { MetaKey } from "./layout.ts";
 const SCHEDULED = toRecordKey(Bucket.meta, Buffer.from(MetaKey.scheduled));
 
 /**
- * The records of `reading`, with the last revision raised by `revisions` and a compaction scheduled at the result.
- * Watches that continue from the old cluster then fail as compacted. etcd writes an empty record for this, too, and
- * HashKV includes it.
+ * Yields the records of `reading`, and two more. An empty record raises the last revision by `revisions`. etcd writes that record
+ * too, and HashKV includes it. The other record schedules a compaction at the new revision, so that watches that continue from
+ * the old cluster fail as compacted.
  */
 export async function* bumped(
   reading: EtcdReading,
@@ -28,7 +28,10 @@ export async function* bumped(
   ];
 }
 
-/** Writes the same two records into a store with the last revision `revision`. The caller seals them. */
+/**
+ * Writes the two records of `bumped` into a store whose last revision is `revision`. The caller must seal the write buffer, so
+ * that they are committed.
+ */
 export function bump(writer: BucketWriter, revision: number, revisions: number): void {
   const raised = raisedKey(revision + revisions);
   writer.put(Bucket.keys, raised, EMPTY);

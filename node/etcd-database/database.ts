@@ -4,14 +4,14 @@ import type { UnreadRecord } from "../../src/mvcc/change.ts";
 import type { EtcdExport } from "./export.ts";
 import { ETCD_BUCKETS } from "./layout.ts";
 
-/** A piece ends after the node with which it reaches this size. */
+/** The file is produced in pieces of about this size. A piece ends with the B+tree node that makes it reach this size. */
 const PIECE_BYTES = 256 * 1024;
 
 export class EtcdDatabase {
   readonly #export: EtcdExport;
   readonly #writer: BoltWriter<UnreadRecord>;
 
-  /** Plans the buckets. The size of the file is known then. */
+  /** Computes the sizes of all buckets, so that the size of the file is known before anything is written. */
   static async open(from: EtcdExport): Promise<EtcdDatabase> {
     const plans = [];
     for (const name of ETCD_BUCKETS) plans.push(await from.plan(name));
@@ -47,7 +47,10 @@ export class EtcdDatabase {
     yield await this.#take();
   }
 
-  /** Records in value files are read straight into their pages. */
+  /**
+   * Returns the next piece of the file. The writer leaves gaps for the records that the store keeps in value files, and those
+   * records are read straight into the gaps.
+   */
   async #take(): Promise<Buffer> {
     const { bytes, gaps } = this.#writer.take();
     const reads = gaps.map(({ value: { main, sub }, at }) => ({ main, sub, into: bytes, at }));

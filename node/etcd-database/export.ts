@@ -29,8 +29,8 @@ import {
 const ROWS_MAX = 2_000;
 const BYTES_MAX = 128 * 1024;
 /**
- * Difference in size between a revision's record in etcd's database and in the store: one separator more, no bucket and
- * no CRC.
+ * How many bytes larger a revision's record is in etcd's database than in the store. etcd's record has one more separator byte,
+ * but no bucket prefix and no CRC.
  */
 const REVISION_EXTRA_BYTES = -4;
 const EMPTY_VALUE: Buffer = Buffer.alloc(0);
@@ -44,9 +44,9 @@ export class EtcdExport {
   readonly #members: readonly Member[];
 
   /**
-   * The caller closes `sealed` after the last row. `storageVersion` is `major.minor.patch`, or empty for a database of
-   * etcd before 3.6, which has no such entry. With null, the database names no cluster version either, so that any etcd
-   * starts on it.
+   * Starts an export of `sealed`, which the caller closes after the last row. `storageVersion` is `major.minor.patch`, or empty
+   * for a database of etcd before 3.6, which has no such entry. If it is null, the database has no cluster version either, so
+   * that any etcd starts on it.
    */
   static async open(sealed: SealedView, storageVersion: string | null): Promise<EtcdExport> {
     const members: Member[] = [];
@@ -84,7 +84,7 @@ export class EtcdExport {
     return { name, count, bytes, keyBytesMax };
   }
 
-  /** Rejects with "corruption" if a record is damaged or, after the last row, if one is missing. */
+  /** Yields the rows of a bucket. Rejects with "corruption" if a record is damaged or, after the last row, if one is missing. */
   async *rows(name: EtcdBucket): EtcdRows {
     switch (name) {
       case EtcdBucket.key:
@@ -112,7 +112,10 @@ export class EtcdExport {
     }
   }
 
-  /** Like `rows`, but leaves the records in value files to `read`. */
+  /**
+   * Like `rows`, but yields only the revision and length of a record that is in a value file. The caller gets its bytes from
+   * `read`.
+   */
   async *unreadRows(
     name: EtcdBucket,
   ): AsyncGenerator<readonly (readonly [key: Buffer, value: Buffer | UnreadRecord])[]> {
@@ -130,7 +133,7 @@ export class EtcdExport {
     });
   }
 
-  /** Rejects with "corruption" if a record is damaged. */
+  /** Reads records from value files into the given buffers. Rejects with "corruption" if a record is damaged. */
   read(reads: readonly ValueRead[]): Promise<void> {
     return this.#sealed.view.readMany(reads);
   }
@@ -141,7 +144,10 @@ export class EtcdExport {
     }
   }
 
-  /** An etcd without checkpoints would never clear a remaining time, and every renewal would last only that long. */
+  /**
+   * Yields the leases without their remaining times. An etcd that has lease checkpoints turned off would never clear a remaining
+   * time, so every renewal would last only that long.
+   */
   async *#leases(): EtcdRows {
     for await (const rows of records(this.#sealed, Bucket.lease)) {
       yield rows.map(([key, payload]): BoltRow => {
@@ -151,7 +157,7 @@ export class EtcdExport {
     }
   }
 
-  /** The key is the encoded alarm, the value is empty. */
+  /** Yields the alarms. In etcd's bucket, the key is the encoded alarm, and the value is empty. */
   async *#alarms(): EtcdRows {
     const alarms: BoltRow[] = [];
     for await (const rows of records(this.#sealed, Bucket.alarms)) {
@@ -211,8 +217,8 @@ function records(sealed: SealedView, bucket: Bucket): AsyncGenerator<readonly Ba
 }
 
 /**
- * What `open` makes of each row of a bucket, which it also checks and counts. Rejects with "corruption" if a row is damaged, or
- * at the end if the totals differ from those that the store has counted.
+ * Yields the rows of a bucket, each converted by `open`. `open` must also check the row and add it to `counted`. Rejects with
+ * "corruption" if a row is damaged, or at the end if the totals differ from those that the store has counted.
  */
 async function* checkedRows<Row>(
   { view, totals }: SealedView,

@@ -26,7 +26,7 @@ export function printHelp({ stdout }: Pick<CommandIo, "stdout">, text: string): 
 export const ENDED_BY_SIGNAL = -1;
 
 /**
- * Runs a command with the arguments after its name. Resolves with the exit code. The message of a QuorateError is printed in one
- * line; with the code "configuration" the exit code is 2, otherwise 1.
+ * Runs a command with the arguments after its name, and resolves with the exit code. If it rejects with a QuorateError, the
+ * caller prints the message in one line, and exits with 2 for the error code "configuration", or with 1 for any other.
  */
 export type RunCommand = (args: readonly string[], io: CommandIo) => Promise<number>;

@@ -53,7 +53,10 @@ complete -c quorate -f -a '(__quorate_complete)'
 
 export const SCRIPTS: Readonly<Record<string, string>> = { bash: BASH, zsh: ZSH, fish: FISH };
 
-/** A shell completes only a command that it can run, so this defines `quorate` where it is missing. */
+/**
+ * Returns shell code that defines `quorate` as a function if it is missing, since a shell completes only commands that it can
+ * run.
+ */
 function definitionFor(shell: string): string {
   const program = [process.execPath, process.argv[1] ?? ""].map(shellWord).join(" ");
   return shell === "fish"
@@ -61,7 +64,7 @@ function definitionFor(shell: string): string {
     : `command -v quorate >/dev/null || quorate() { ${program} "$@"; }\n`;
 }
 
-/** Null if there is none for this shell. */
+/** Returns the completion script for a shell, or null if the shell is not supported. */
 export function scriptOf(shell: string): string | null {
   const script = Object.hasOwn(SCRIPTS, shell) ? SCRIPTS[shell] : undefined;
   if (script === undefined) return null;

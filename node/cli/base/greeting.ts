@@ -28,10 +28,10 @@ function exampleText(url: string, flags: readonly string[]): string {
   return `Try from another terminal${IN_CHECKOUT ? ", in this folder" : ""}:\n\n  ${command}\n\n`;
 }
 
-/** TypeScript sources run only in a checkout, where `npx quorate` works. */
+/** Whether the program runs from a checkout, where `npx quorate` works. Only there does it run as TypeScript sources. */
 const IN_CHECKOUT = import.meta.url.endsWith(".ts");
 
-/** Whether the program is not on the user's PATH. */
+/** Returns whether the user has to run the program with `npx`, because it is not on the user's PATH. */
 export function needsNpx(): boolean {
   return IN_CHECKOUT || process.env["npm_command"] === "exec";
 }

@@ -2,7 +2,7 @@
 import { misspelled } from "../../../src/base/nearest.ts";
 import { asCalled } from "../../runtime/program.ts";
 
-/** The commands that users mean by the words of other tools, and of etcdctl's API version 2. */
+/** Maps command words of other tools, and of etcdctl's API version 2, to the Quorate command that the user probably means. */
 const MEANT: readonly (readonly [words: readonly string[], command: string])[] = [
   [["set", "mk", "update", "write"], "quorate ctl put"],
   [["read", "cat"], "quorate ctl get"],
@@ -26,13 +26,13 @@ const ABSENT: ReadonlyMap<string, string> = new Map([
   ["migrate", "it converts etcd's files, which only etcd's own etcdutl can do"],
 ]);
 
-/** The end of an error message; null if `word` is not such a command. */
+/** If `word` is a command of etcd that Quorate lacks, returns advice for the end of an error message. Otherwise returns null. */
 export function absence(word: string): string | null {
   const advice = ABSENT.get(word);
   return advice === undefined ? null : `Quorate does not have it; ${advice}`;
 }
 
-/** Each group of commands has its own verb for the same thing. */
+/** Lists of verbs that mean the same. Groups of commands use different ones, as in `user delete` and `member remove`. */
 const SYNONYMS: readonly (readonly string[])[] = [
   ["list", "ls"],
   ["add", "grant", "create", "new"],
@@ -47,13 +47,15 @@ export function meantBy(words: string): string | null {
   return command === undefined ? null : asCalled(command);
 }
 
-/** The name of which `word` is a synonym or a typo; null if none is close. */
+/** Returns the one of `names` that `word` is a synonym or a misspelling of, or null if none is close. */
 export function similar(word: string, names: readonly string[]): string | null {
   const synonym = SYNONYMS.find((all) => all.includes(word))?.find((one) => names.includes(one));
   return synonym ?? misspelled(word, names);
 }
 
-/** The end of an error message. `parent`: the command whose --help lists the right words. */
+/**
+ * Returns the end of an error message, which suggests `guess`. Without a guess, it points to the --help of the command `parent`.
+ */
 export function hint(guess: string | null, parent: string): string {
   return guess === null ? `see '${parent} --help'` : `did you mean '${guess}'?`;
 }

@@ -8,7 +8,9 @@ import type { SnapshotPiece } from "../../../src/client/maintenance.ts";
 import { replaceFile } from "../../../src/process/replace-file.ts";
 
 const DRAFT_SUFFIX = /\.[\da-f]{8}\.part$/;
-/** A download that is still running writes to its draft far more often. */
+/**
+ * A draft (the file of an unfinished download) counts as abandoned after this time without a write. Live downloads write often.
+ */
 const ABANDONED_MS = 3_600_000;
 
 export interface SavedSnapshot {
@@ -19,8 +21,8 @@ export interface SavedSnapshot {
 }
 
 /**
- * The file appears once it is complete and verified. Rejects with a `ClientError`, with an error of the file system, or with a
- * `TransferError` if the checksum is wrong.
+ * Downloads a snapshot to `path`. The file appears once it is complete and verified. Rejects with a `ClientError`, with an error
+ * of the file system, or with a `TransferError` if the checksum is wrong.
  */
 export async function saveSnapshot(
   client: Client,
@@ -39,17 +41,17 @@ export async function saveSnapshot(
     }
   }
   const write = async (file: FileHandle): Promise<void> => {
-    // The new draft tells the time by the clock of the file system, which may be on another machine.
+    // The time of the new draft serves as "now", because the file system may be on another machine with another clock.
     const { mtimeMs } = await file.stat();
     await deleteDrafts(path, mtimeMs - ABANDONED_MS).catch(() => {});
     for await (const bytes of checkedSnapshot(receive(), path)) await file.writeFile(bytes);
   };
-  // A scheduled backup may start while the one before it still runs.
+  // The draft's name is random, because a scheduled backup may start while the previous one still runs.
   await replaceFile(path, write, { draft: `${path}.${randomBytes(4).toString("hex")}.part` });
   return { bytes: receivedBytes - DIGEST_BYTES, version };
 }
 
-/** Deletes what killed downloads have left, which could fill the disk of a scheduled backup. */
+/** Deletes the drafts that were last written before `beforeMs`. Killed downloads leave them, and they could fill the disk. */
 async function deleteDrafts(path: string, beforeMs: number): Promise<void> {
   for (const name of await readdir(dirname(path))) {
     if (!DRAFT_SUFFIX.test(name) || name.replace(DRAFT_SUFFIX, "") !== basename(path)) continue;

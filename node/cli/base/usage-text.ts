@@ -17,7 +17,7 @@ import type { ShownLimit } from "../../../src/reports/writers-report.ts";
 import * as flag from "../../../src/process/flag.ts";
 
 const LARGEST_SHOWN = 3;
-/** A forecast beyond this says nothing. */
+/** A forecast of when the quota is reached is not shown if it is further away than this, because it would be meaningless. */
 const FORECAST_MS_MAX = 1_000 * 86_400_000;
 
 export const USAGE_FLAGS = {
@@ -33,7 +33,7 @@ export const USAGE_FLAGS = {
   limit: flag.integer(ROWS_DEFAULT, "maximum number of rows", { min: 1, max: ROWS_MAX }),
 };
 
-/** `prefix` may have the escapes that the rows show. */
+/** Converts the flags to the options of a usage report. `prefix` may contain the escapes with which the report prints keys. */
 export function usageOptions(
   { by, depth, limit }: flag.FlagValues<typeof USAGE_FLAGS>,
   prefix: string = "",
@@ -55,7 +55,10 @@ const FIGURES: readonly (readonly [string, keyof UsageFigures, (figure: number) 
   ["LARGEST", "largestBytes", size],
 ];
 
-/** `writers` is the table of those that write, if there is one. A warning comes last, where a terminal leaves it in sight. */
+/**
+ * Formats a usage report. `writers` is the table of the clients that write the most, or empty. A warning comes last, so that it
+ * does not scroll out of the terminal.
+ */
 export function usageText(report: UsageReport, width: number | null, writers: string = ""): string {
   const { rows, other, largest } = report;
   const limits = limitsWithoutRow(report).map((limit) => [
@@ -78,7 +81,7 @@ export function usageText(report: UsageReport, width: number | null, writers: st
   return `${isEmpty ? "No keys found." : sizesText(report, width)}\n${details}`;
 }
 
-/** Leaves out the columns of which nothing is known. */
+/** Formats the table of sizes. A column is left out if none of its values is known. */
 function sizesText({ by, rows, other, total }: UsageReport, width: number | null): string {
   const lines = [
     ...rows,

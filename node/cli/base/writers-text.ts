@@ -7,7 +7,7 @@ import {
   type WritersReport,
 } from "../../../src/reports/writers-report.ts";
 
-/** Empty if no client has written. */
+/** Returns the table, or an empty string if no client has written. */
 export function writersText({ writers, windowMs }: WritersReport, width: number | null): string {
   if (writers.length === 0) return "";
   const shown = busiestWriters(writers);

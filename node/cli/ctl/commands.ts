@@ -27,7 +27,10 @@ import { USAGE_COMMAND } from "./usage.ts";
 import { VERSION_COMMAND } from "./version.ts";
 import { WATCH_COMMAND } from "./watch.ts";
 
-/** A prefix of their names selects these. Scripts may rely on that, so a new command does not go here. */
+/**
+ * The commands whose names can be abbreviated to a prefix. Do not add new commands here: one could make an abbreviation that
+ * scripts rely on ambiguous.
+ */
 const ABBREVIATED: readonly CtlCommand[] = [
   ...KV_COMMANDS,
   TXN_COMMAND,

@@ -49,7 +49,10 @@ export const CONSOLE_COMMAND = command({
   },
 });
 
-/** Lead to the same cluster from any shell and folder. They have no password or token, since a page shows them. */
+/**
+ * Returns flags that connect to the same cluster from any shell and folder. They include no password or token, because the
+ * console's page shows them.
+ */
 function connectionFlags(flags: Globals, endpoints: readonly string[]): string[] {
   const files = (["cacert", "cert", "key"] as const).flatMap((name) => {
     const file = flags[name];
@@ -64,7 +67,7 @@ function connectionFlags(flags: Globals, endpoints: readonly string[]): string[]
   ];
 }
 
-/** The name by which the members know this client; null if only a token tells. */
+/** Returns the user name by which the members know this client, or null if neither --user nor a certificate names one. */
 function userOf({ user, password, cert }: Globals): string | null {
   if (user !== "") return password === "" ? user.replace(/:.*/s, "") : user;
   if (cert === null) return null;

@@ -25,18 +25,18 @@ interface Declaration<Own extends FlagTable, Usage extends string, Args> extends
   Usage
 > {
   /**
-   * The formats that the command passes to `show`. Any other is rejected before it runs, so that it has changed nothing. Absent
-   * if the command prints the same text in every format.
+   * The output formats that the command passes to `show`. Any other format is rejected before the command runs, so that nothing
+   * has changed by then. Absent if the command prints the same text in every format.
    */
   readonly formats?:
     | readonly Format[]
     | ((line: Line<Own & typeof GLOBAL_FLAGS>) => readonly Format[] | undefined);
   /**
-   * By default a signal ends the process at once. With `cleansUp`, the command settles first. With `completes`, a signal is the
-   * normal way to end the command, which then decides the exit code.
+   * What a signal does. By default it ends the process at once. With `cleansUp`, the process first waits for `run` to finish.
+   * With `completes`, a signal is the normal way to end the command, and `run` decides the exit code.
    */
   readonly atSignal?: "cleansUp" | "completes";
-  /** Resolves with the exit code; nothing means 0. */
+  /** Runs the command, and resolves with the exit code. No result means 0. */
   readonly run: (ctl: Context<Own>, args: Args) => Promise<number | void> | void;
 }
 
@@ -45,8 +45,9 @@ export type CtlCommand = Declaration<FlagTable, string, readonly string[]> & {
 };
 
 /**
- * Declares a command. `misuse` is etcdctl's message for more or fewer arguments than `usage` names. A command without it gets
- * whatever was typed, since etcdctl ignores further arguments of some commands, and has several messages for others.
+ * Declares a command. `misuse` is etcdctl's error message for more or fewer arguments than `usage` names. Without `misuse`, the
+ * arguments are not counted, and the command gets all that were typed. Some commands need that, because etcdctl ignores their
+ * extra arguments, or has several messages for them.
  */
 export function command<
   Own extends FlagTable = NoFlags,
@@ -59,7 +60,7 @@ export function command<
     [Misuse] extends [never] ? readonly string[] : Operands<Usage>
   > & { readonly misuse?: Misuse },
 ): CtlCommand {
-  // `run` in ctl.ts reads the flags by this table, and counts the arguments.
+  // The cast is safe, because `run` in ctl.ts parses the flags with the declared table, and counts the arguments.
   return declaration as unknown as CtlCommand;
 }
 
@@ -69,7 +70,7 @@ export type Output = string | Uint8Array;
 
 /** A result in each format that the command supports. */
 export interface Shown {
-  /** For json and protobuf. The name is that in `src/api/gen/registry.ts`. */
+  /** The message for the formats json and protobuf, with the name that its type has in `src/api/gen/registry.ts`. */
   readonly message?: readonly [name: string, value: object];
   readonly simple: () => Output;
   readonly fields?: () => Output;
@@ -79,13 +80,13 @@ export interface Shown {
   readonly protobuf?: () => Uint8Array;
 }
 
-/** `Own`: the flags that may be read, beside those of all commands. */
+/** What a running command works with. `Own` is the table of its own flags, which it may read in addition to the global flags. */
 export class Context<Own extends FlagTable = NoFlags> {
   readonly flags: FlagValues<Own> & Globals;
   readonly args: readonly string[];
   readonly argsBeforeDashes: number | null;
   readonly isSet: (name: keyof Globals) => boolean;
-  /** Unlike `isSet`, this ignores the variables. */
+  /** Whether the flag is on the command line. Unlike `isSet`, this ignores environment variables. */
   readonly isOnLine: (name: keyof Globals) => boolean;
   readonly io: CommandIo;
   readonly input: Input;
@@ -98,7 +99,7 @@ export class Context<Own extends FlagTable = NoFlags> {
   #shared: Promise<Client> | null = null;
   #password: Promise<string> | null = null;
 
-  /** Rejects if the flags ask for a format that is not among `formats`. */
+  /** Creates the context of a command. Rejects if the flags ask for an output format that is not among `formats`. */
   static async open(
     line: FullLine,
     io: CommandIo,
@@ -106,7 +107,7 @@ export class Context<Own extends FlagTable = NoFlags> {
   ): Promise<Context<FlagTable>> {
     const allowed = typeof formats === "function" ? formats(line) : formats;
     const context = new Context<FlagTable>(line, io, allowed);
-    // The description of all messages is the largest module of a command, and only these formats need it.
+    // go-json.ts imports the descriptions of all messages, the largest module that a command loads. Only these formats need it.
     if (context.format === "json" || context.format === "protobuf")
       context.#messages = await import("./go-json.ts");
     return context;
@@ -127,14 +128,14 @@ export class Context<Own extends FlagTable = NoFlags> {
       throw new CtlError(Exit.badFeature, `${this.format} not supported as output format`);
   }
 
-  /** Those of --discovery-srv or --endpoints. */
+  /** Returns the endpoints that --discovery-srv finds, or else those of --endpoints. */
   async endpoints(): Promise<string[]> {
     if (this.flags["discovery-srv"] === "") return this.flags.endpoints;
     this.#endpoints ??= import("./discover.ts").then((module) => module.discoverEndpoints(this));
     return await unlessAborted(this.#endpoints, this.io.signal);
   }
 
-  /** The client of all endpoints. */
+  /** Returns the client that connects to all endpoints. It is created at the first call. */
   client(): Promise<Client> {
     this.#shared ??= this.endpoints().then((endpoints) => this.clientOf(endpoints));
     return this.#shared;
@@ -171,7 +172,7 @@ export class Context<Own extends FlagTable = NoFlags> {
     for (const client of this.#clients) client.close();
   }
 
-  /** Asks once, although some commands connect to each endpoint separately. */
+  /** Prompts for the password only once, even if the command connects to each endpoint separately. */
   #passwordOf(user: string): Promise<string> {
     const prompt = this.io.isTerminal ? `Password to log in as ${user}: ` : "Password: ";
     this.#password ??= this.input.password(prompt);
@@ -197,7 +198,7 @@ export class Context<Own extends FlagTable = NoFlags> {
   }
 }
 
-/** Rejects as soon as the signal is aborted. */
+/** Waits for `running`, but rejects as soon as the signal is aborted. */
 export function unlessAborted<T>(running: Promise<T>, signal: AbortSignal): Promise<T> {
   const { promise, reject } = Promise.withResolvers<never>();
   const onAbort = (): void => reject(signal.reason as Error);

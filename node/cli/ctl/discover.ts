@@ -2,7 +2,7 @@
 import { searchSrv, urlsByDns } from "../../discovery/srv.ts";
 import type { Context } from "./context.ts";
 
-/** As in etcdctl, the records replace --endpoints, unless none of them may be used. */
+/** Returns the endpoints in the SRV records. As in etcdctl, falls back to --endpoints if none of the records may be used. */
 export async function discoverEndpoints(ctl: Context): Promise<string[]> {
   const { flags } = ctl;
   const [domain, suffix] = [flags["discovery-srv"], flags["discovery-srv-name"]];

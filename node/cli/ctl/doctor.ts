@@ -102,7 +102,7 @@ export function findingsText(
   return paragraphs.join("\n");
 }
 
-/** In local time, as `--since` takes it, and with the date unless it is today. */
+/** Formats the time of a finding in local time, so that `--since` accepts it. Includes the date unless it is today. */
 function whenText({ unixMs, isOngoing }: Finding, nowMs: number): string {
   if (unixMs === null) return "now";
   const [day, time] = localTimeText(unixMs).split("T");

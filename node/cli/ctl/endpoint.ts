@@ -26,12 +26,13 @@ export const CLUSTER_FLAG = {
   ),
 };
 
-/** With --cluster, the client URLs of all members instead of --endpoints. */
+/** Returns the endpoints to call: those of --endpoints, or with --cluster, the client URLs of all members. */
 export async function endpointsOf(ctl: Context<typeof CLUSTER_FLAG>): Promise<string[]> {
   if (!ctl.flags.cluster) return await ctl.endpoints();
   try {
     const client = await ctl.client();
-    // Without a login nothing is disclosed, and each URL is checked, as by etcdctl.
+    // If the endpoints use TLS, a login must not be sent to a URL without TLS. Without a login there is nothing to disclose, so
+    // every URL is used, as in etcdctl.
     const hasLogin = ctl.flags.user !== "" || ctl.flags["auth-jwt-token"] !== "";
     return (await client.cluster.list()).flatMap(({ name, clientUrls }) => {
       const urls = hasLogin ? client.usableUrls(clientUrls) : clientUrls;
@@ -98,7 +99,7 @@ function healthJson({ endpoint, took, error }: Health): string {
   return `{"endpoint":${stringJson(endpoint)},"health":${error === ""},"took":${stringJson(took)}${why}}`;
 }
 
-/** Calls each endpoint separately. Prints a warning for each that fails; `error` is that of the last one. */
+/** Calls each endpoint separately, and prints a warning for each that fails. `error` is the last failure's message, or null. */
 async function callEach<T>(
   ctl: Context<typeof CLUSTER_FLAG>,
   what: string,

@@ -43,5 +43,5 @@ const ETCDUTL: Tool = {
 };
 
 export const run: RunCommand = async (args, io) =>
-  // etcdutl reads no variables.
+  // etcdutl reads no environment variables.
   await runTool(ETCDUTL.flags, { ...io, environment: {} }, () => findCommand(ETCDUTL, args));

@@ -11,7 +11,7 @@ export const Exit = {
   /** A flag has a value that the command does not support. */
   badFeature: 4,
   interrupted: 5,
-  /** `undo` has left keys that differ from the revision. */
+  /** After `undo`, some keys still differ from what they were at the requested revision. */
   incomplete: 6,
   badArgs: 128,
   /** Ctrl-C at a password prompt, or a signal ended the program that the command ran. */
@@ -33,7 +33,7 @@ export function badArgs(message: string): CtlError {
   return new CtlError(Exit.badArgs, message);
 }
 
-/** The errors that etcd's client library knows. It prints others with their gRPC status. */
+/** The error texts that etcd's client library knows, and prints as they are. It prints other errors with their gRPC status. */
 const KNOWN: ReadonlySet<string> = new Set(
   Object.values(API_ERRORS)
     .map(({ text }) => text)

@@ -12,7 +12,7 @@ import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 
 const FORMATS = ["simple", "fields", "json", "table"] as const;
 
-/** `labels` name the fields of the JSON, in its order. */
+/** Prints a result. `labels` are the names that the format `fields` uses for the values of `result.json`, in the same order. */
 function show(ctl: Context, result: Result, labels: readonly string[]): void {
   const values = Object.values(result.json).map(String);
   if (ctl.format === "fields")
@@ -83,7 +83,8 @@ export async function defragDirectory(
   dataDir: string,
   walDir: string | null,
 ): Promise<void> {
-  // Units and init containers run this before each start, so also before the one that adopts etcd's directory.
+  // systemd units and init containers run this command before each start. That includes the start at which Quorate takes over
+  // etcd's directory, so etcd's files must not cause an error.
   if (existsSync(join(dataDir, "member/snap/db"))) {
     ctl.warn(
       `${dataDir} holds etcd's files, which stay as they are: a member of Quorate copies only the data from them.`,

@@ -32,7 +32,7 @@ const PFLAG: Dialect = {
   error: (problem) => new CtlError(Exit.error, describe(problem)),
 };
 
-/** `variables`: the texts of flags that count unless they are on the command line. */
+/** Parses a command line. `variables` are flag values from the environment. A flag on the command line overrides them. */
 export function parseLine<Table extends FlagTable>(
   table: Table,
   words: readonly string[],
@@ -58,7 +58,7 @@ function describe(problem: FlagProblem): string {
     : `unknown shorthand flag: '${argument.charAt(1)}' in ${argument}`;
 }
 
-/** Null if Go would have read the text. */
+/** Returns Go's error message for an invalid flag value, or null if Go would have accepted the text. */
 function valueError({ kind }: Flag, text: string): string | null {
   if (kind === "text") return null;
   if (kind === "integer") return integerError(text);
@@ -66,7 +66,7 @@ function valueError({ kind }: Flag, text: string): string | null {
   return `time: ${/^\d+$/.test(text) ? "missing unit in" : "invalid"} duration ${quote(text)}`;
 }
 
-/** Null if `text` is a whole number. */
+/** Returns Go's error message for an invalid integer, or null if `text` is a valid one. */
 function integerError(text: string): string | null {
   try {
     parseInt64(text, 10);

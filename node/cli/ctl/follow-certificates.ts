@@ -16,11 +16,11 @@ import { leafOf } from "../../../src/x509/shown.ts";
 import { shakeHands } from "../../tls/handshake.ts";
 import { hasWeakKey, tryHandshake } from "../../tls/trial.ts";
 
-/** Firewalls often drop the packets to peer ports. */
+/** The time limit for connecting to a peer URL. It is short, because firewalls often drop the packets to peer ports. */
 const CONNECT_MS_MAX = 2_000;
 
 export interface CertificateCheck {
-  /** A flag or a peer URL. */
+  /** Where the certificate comes from: a flag or a peer URL. */
   readonly source: string;
   readonly result: "accepted" | "rejected" | "not checked";
   readonly reason: string;
@@ -30,7 +30,10 @@ type Outcome = Omit<CertificateCheck, "source">;
 const ACCEPTED: Outcome = { result: "accepted", reason: "" };
 const OTHER_CA: Outcome = { result: "not checked", reason: "its CA is not in --cacert" };
 
-/** Checks the certificate of --cert, and those at the peer URLs. The connection to the endpoints has checked theirs. */
+/**
+ * Checks the certificate of --cert, and the certificates that the peer URLs present. Those of the client endpoints were already
+ * checked when the client connected.
+ */
 export async function checkCertificates(
   tls: TlsOptions,
   peerUrls: readonly string[],

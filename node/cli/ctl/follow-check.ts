@@ -16,13 +16,15 @@ const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
 /** How much of a snapshot is read to estimate its duration. */
 const SAMPLE_BYTES = 256 * 1024 * 1024;
 const SAMPLE_MS = 3_000;
-/** A snapshot is copied, read through, and written to the store of each member. */
+/**
+ * Starting members from a snapshot passes over it this many times: to copy it, to verify it, and to write each member's store.
+ */
 const SNAPSHOT_STEPS = 3;
-/** The commands for it, and the start of the members. */
+/** The estimated time for the user to run the commands of the restore, and for the members to start. */
 const START_MS = 30_000;
-/** For at least so long, the writes are counted. */
+/** The cluster's rate of writes is measured for at least this long. */
 const RATE_MS = 2_000;
-/** By default, a kube-apiserver compacts everything that is older than five minutes. It notes that under this key. */
+/** A kube-apiserver records its compactions under this key. By default, it compacts everything older than five minutes. */
 const KUBERNETES_KEY = "compact_rev_key";
 const KUBERNETES_MS = 300_000;
 
@@ -129,7 +131,7 @@ async function usersOf(client: Client): Promise<Finding> {
   }
 }
 
-/** No finding for a cluster without TLS. */
+/** Checks the cluster's certificates. Returns one finding, or none for a cluster without TLS. */
 async function certificatesOf(
   ctl: Context,
   client: Client,
@@ -150,7 +152,10 @@ async function certificatesOf(
   return [{ name: "tls", text: texts.join(", "), problem }];
 }
 
-/** The new cluster goes on from the revision of the snapshot, which must not be compacted by then. */
+/**
+ * Checks that the cluster keeps its history for long enough. The new cluster starts from a snapshot, and then follows from the
+ * snapshot's revision, so that revision must not be compacted in the meantime.
+ */
 async function historyOf(client: Client, endpoint: string): Promise<Finding> {
   const before = await client.kv.range(KUBERNETES_KEY);
   const began = performance.now();
@@ -178,7 +183,7 @@ function rounded(ms: number): string {
   return durationText(Math.ceil(ms / 1000) * 1000);
 }
 
-/** Reads the beginning of a snapshot. */
+/** Estimates how many milliseconds the download of a snapshot takes, by reading its beginning. */
 async function copyTime(client: Client, endpoint: string): Promise<number> {
   const began = performance.now();
   let bytes = 0;
@@ -191,7 +196,10 @@ async function copyTime(client: Client, endpoint: string): Promise<number> {
   return performance.now() - began;
 }
 
-/** The oldest revision that can be read, which is 1 before the first compaction. Only trying tells it. */
+/**
+ * Returns the oldest revision that can be read, which is 1 before the first compaction. No call reports that revision, so a
+ * binary search with reads finds it.
+ */
 async function oldestRevision(client: Client, newest: number): Promise<number> {
   let [compacted, readable] = [0, newest];
   while (readable - compacted > 1) {

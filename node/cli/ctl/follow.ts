@@ -1,4 +1,7 @@
-/** The commands of a cluster that follows another one. etcdctl has none of them. */
+/**
+ * Implements the `follow` commands, for a cluster that follows another one. In a switch, the followed cluster is frozen, so that
+ * it rejects writes, and the following cluster takes over. etcdctl has none of these commands.
+ */
 import { FollowSource, FollowState } from "../../../src/api/gen/command.ts";
 import type { FollowPromoteResponse, FollowStatusResponse } from "../../../src/api/gen/follow.ts";
 import { Follow } from "../../../src/api/gen/methods.ts";
@@ -12,7 +15,7 @@ import { CtlError, Exit, messageOf } from "./exit.ts";
 import { check } from "./follow-check.ts";
 import { MESSAGE_FORMATS } from "./globals.ts";
 
-/** After a lost connection, the next leader decides about a switch within this time. */
+/** If the connection is lost during a switch, the next leader completes or cancels the switch within this time. */
 const OUTCOME_MS_MAX = 60_000;
 const OUTCOME_EVERY_MS = 500;
 
@@ -43,7 +46,10 @@ function describe(answer: FollowStatusResponse): string {
   return `${lines.join(", ")}\n${remarks}`;
 }
 
-/** What has become of a switch whose leader was lost. */
+/**
+ * Waits for the outcome of a switch whose leader was lost. Returns the status text if the switch was completed, and rejects if it
+ * was canceled or the outcome stays unknown.
+ */
 async function outcomeOf(client: Client): Promise<string> {
   const end = performance.now() + OUTCOME_MS_MAX;
   let last = "no leader has completed or canceled it";
@@ -69,7 +75,7 @@ async function outcomeOf(client: Client): Promise<string> {
   );
 }
 
-/** What the other cluster may have had beyond this one. */
+/** Describes which writes of the followed cluster may be missing here after a promotion. */
 function lossOf({ asOfUnixMs, revision, sourceRevision }: FollowPromoteResponse): string {
   const missing = sourceRevision - revision;
   const known = missing > 0 ? ` At least ${missing} revisions are missing.` : "";

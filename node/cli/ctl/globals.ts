@@ -5,7 +5,7 @@ import { machineAuthorities } from "../../tls/machine-authorities.ts";
 import { badArgs, CtlError, Exit } from "./exit.ts";
 
 export const GLOBAL_FLAGS = {
-  // Unlike other lists, it keeps repeated items.
+  // Unlike other list flags, this one keeps repeated items.
   endpoints: flag.map(
     flag.text("127.0.0.1:2379", "addresses of the members, comma-separated"),
     (text) => text.split(",").map((item) => item.trim()),
@@ -63,7 +63,7 @@ export type Globals = flag.FlagValues<typeof GLOBAL_FLAGS>;
 export const FORMATS = ["simple", "fields", "json", "protobuf", "table"] as const;
 export type Format = (typeof FORMATS)[number];
 
-/** The formats of most commands: those of a response, and with `fields`. */
+/** The output formats of most commands that print a response. `FIELD_FORMATS` adds the format `fields`. */
 export const MESSAGE_FORMATS: readonly Format[] = ["simple", "json", "protobuf"];
 export const FIELD_FORMATS: readonly Format[] = [...MESSAGE_FORMATS, "fields"];
 
@@ -74,7 +74,7 @@ export function formatOf(flags: Globals): Format {
   return format;
 }
 
-/** `askPassword` is called if there is a user without a password. */
+/** Creates a client from the flags. Calls `askPassword` if the flags name a user but no password. */
 export async function openClient(
   flags: Globals,
   endpoints: readonly string[],
@@ -107,7 +107,8 @@ export function tlsOf(flags: Globals, endpoints: readonly string[]): TlsOptions 
   const insecureSkipVerify = flags["insecure-skip-tls-verify"];
   const isRequired = !flags["insecure-transport"] || endpoints.some((one) => /^https:/i.test(one));
   if (!isRequired && ca === undefined && cert === undefined && key === undefined) return undefined;
-  // A forged record could name any host, so a certificate for that host would prove nothing.
+  // With secure discovery, certificates must name the domain. A forged SRV record could name any host, so a certificate for that
+  // host would prove nothing.
   const domain = flags["insecure-discovery"] ? "" : flags["discovery-srv"];
   const named = domain === "" ? {} : { serverName: domain };
   return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify, ...named };

@@ -4,7 +4,7 @@ import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { FieldSpec } from "../../../src/api/method.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
 
-/** `name` is the message's name in `src/api/gen/registry.ts`. */
+/** Formats a message as JSON. `name` is the name of its type in `src/api/gen/registry.ts`. */
 export function messageJson(name: string, message: object): string {
   const { fields } = assertDefined(MESSAGES[name], "the message is one of the protocol's");
   const record = message as Readonly<Record<string, unknown>>;
@@ -30,12 +30,12 @@ export function headerJson(header: ResponseHeader | null): string {
   );
 }
 
-/** For the format protobuf. */
+/** Encodes a message for the output format protobuf. */
 export function messageBytes(name: string, message: object): Uint8Array {
   return Buffer.from(assertDefined(MESSAGES[name], "a message of the protocol").encode(message));
 }
 
-/** In Go, a oneof is a struct field of its own, with a capital first letter. */
+/** Formats the chosen field of a oneof. In Go, a oneof is a struct field of its own, whose name has a capital first letter. */
 function oneofJson(
   fields: readonly FieldSpec[],
   oneof: string,
@@ -71,7 +71,7 @@ export function bytesJson(bytes: Uint8Array): string {
   return `"${Buffer.from(bytes).toString("base64")}"`;
 }
 
-/** Like Go, escapes HTML characters too. */
+/** Formats a string as JSON. Like Go, it also escapes the characters that are special in HTML. */
 export function stringJson(text: string): string {
   return JSON.stringify(text).replace(
     /[<>&\u2028\u2029]/g,

@@ -92,8 +92,8 @@ export function splitLine(line: string): string[] {
 }
 
 /**
- * Words are strings, but may contain bytes that are not UTF-8. Like in Python, such a byte is a lone surrogate: this number plus
- * the byte.
+ * Words are strings, but may contain bytes that are not UTF-8. As in Python, such a byte is stored as a lone surrogate, whose
+ * code is this number plus the byte.
  */
 const BYTE_SURROGATE = 0xdc00;
 

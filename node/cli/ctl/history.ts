@@ -55,7 +55,7 @@ const FLAGS = {
 
 type Ctl = Context<typeof FLAGS>;
 
-/** A version that has no diff is shown if it has no more lines. */
+/** For a version without a diff, the value is printed if it has at most this many lines. Otherwise only its size is printed. */
 const VALUE_LINES_MAX = 5;
 const INDENT = "    ";
 
@@ -66,7 +66,7 @@ export const HISTORY_COMMAND = command({
   misuse: "history needs one argument: a key, or a Kubernetes object as deployments/NAMESPACE/NAME",
   flags: FLAGS,
   formats: REPORT_FORMATS,
-  // An archive is restored in a temporary folder.
+  // Reading an archive restores it into a temporary folder, which has to be deleted.
   atSignal: "cleansUp",
   async run(ctl, [name]) {
     const { raw, manifest } = ctl.flags;
@@ -76,7 +76,8 @@ export const HISTORY_COMMAND = command({
       throw badArgs(`--${raw ? "raw" : "manifest"} needs --at or --revision`);
     using archive = await openArchive(ctl);
     const { key, isObject } = await keyOf(ctl, name);
-    // The content must not decide this: a pipe to put would write the manifest in place of the value.
+    // The flags and the form of KEY decide this, never the value's content. Otherwise, a user who pipes the output to `put` could
+    // unexpectedly write a manifest in place of the value.
     const asManifest = manifest || (isObject && !raw);
     if (point === null) await list(ctl, key, archive);
     else await printVersion(ctl, key, point, archive, asManifest);
@@ -160,7 +161,7 @@ async function outputOf(
       throw new CtlError(Exit.error, "the value is not a Kubernetes object: leave out --manifest");
   } else if (!ctl.flags.raw && shown?.format.startsWith("kubernetes-"))
     ctl.warn("This is the stored value. For kubectl apply, --manifest prints a manifest.");
-  // The bytes could control a terminal.
+  // A terminal gets the printable text, because the raw bytes could contain control sequences.
   return columnsOf(ctl.io.stdout) === null ? kv.value : `${shown?.text ?? ""}\n`;
 }
 
@@ -206,11 +207,11 @@ function details({ value, diff }: KeyVersion): readonly string[] {
         : "(no visible difference)",
     ];
   if (isCut) return [...lines, "(there may be more differences than are shown)"];
-  // The position of the first hunk adds nothing to a short value.
+  // The header of a first hunk that starts at line 1 tells the reader nothing, so it is left out.
   return lines[0]?.startsWith("@@ -1,") ? lines.slice(1) : lines;
 }
 
-/** Breaks a line anywhere, since its spaces are content. */
+/** Indents a line of a diff, and wraps it at the terminal's width. It breaks at any character, because spaces are content. */
 function indented(line: string, width: number | null): readonly string[] {
   if (width === null) return [INDENT + line];
   const room = Math.max(1, width - INDENT.length - 1);

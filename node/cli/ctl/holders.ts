@@ -52,7 +52,7 @@ export const HOLDERS_FLAGS = {
 export const HOLDERS_COMMANDS = [
   command({
     words: "lease history",
-    // Not a flag: --key is the client's private key.
+    // KEY is an argument instead of a flag, because --key already names the client's private key.
     usage: "[KEY]",
     help: "lists ended leases and why they ended; KEY selects the leases of a key, a lock, or a prefix",
     flags: {
@@ -188,7 +188,7 @@ function ageText(unixMs: number | null): string {
   return unixMs === null ? NONE : age(Date.now() - unixMs);
 }
 
-/** JSON says it in a field. */
+/** Warns that a list was cut short. JSON output needs no warning, because it has a field for that. */
 function noteCut(ctl: Context, line: string): void {
   if (ctl.format === "simple") ctl.warn(line);
 }

@@ -20,27 +20,27 @@ export class Input {
     this.#stdin = io.stdin;
   }
 
-  /** The bytes as they are, until the end of the input, which is Ctrl-D on a terminal. */
+  /** Yields the raw bytes of the input until it ends. On a terminal, Ctrl-D ends it. */
   async *pieces(): AsyncGenerator<Buffer, void, undefined> {
     do yield this.#rest.take();
     while (await this.#receive());
   }
 
-  /** Without the newline. Null at the end of the input; text without a newline at its end is not a line. */
+  /** Returns the next line without its newline, or null at the end of the input. Text after the last newline is discarded. */
   async line(): Promise<string | null> {
     const { text, isWhole } = await this.#lineOrRest();
     return isWhole ? text : null;
   }
 
-  /** The first word of a line. Empty if there is none. */
+  /** Reads a line, and returns its first word, or an empty string if it has none. */
   async word(): Promise<string> {
     const { text } = await this.#lineOrRest();
     return /^\s*(\S*)/.exec(text)?.[1] ?? "";
   }
 
   /**
-   * A line without blanks around it, not echoed on a terminal. A new password must be text. One for a login may have been set
-   * from other bytes, by an earlier release.
+   * Prompts for a password, and returns it without surrounding whitespace. A terminal does not echo it. A new password must be
+   * valid text. A password for a login may contain invalid bytes, because an earlier release accepted those in new passwords.
    */
   async password(prompt: string, use: "new" | "login" = "login"): Promise<string> {
     const { stderr } = this.#io;
@@ -91,7 +91,10 @@ export class Input {
     return this.#stdin instanceof ReadStream ? this.#stdin : null;
   }
 
-  /** Waits for the next chunk; false at the end. Input is paused otherwise, so that later input is left to the shell. */
+  /**
+   * Waits for the next chunk of input, and returns false at the end. Between calls the input is paused, so that later input is
+   * left to the shell.
+   */
   async #receive(): Promise<boolean> {
     const { signal } = this.#io;
     signal.throwIfAborted();

@@ -125,7 +125,7 @@ export function getRequest(line: Line<typeof GET_FLAGS>): RangeRequest {
     countOnly: flags["count-only"],
     ...bounds("Create", flags["min-create-rev"], flags["max-create-rev"]),
     ...bounds("Mod", flags["min-mod-rev"], flags["max-mod-rev"]),
-    // Like etcd's client library, since keys are ascending without a sort order.
+    // Like etcd's client library, send no sort order for ascending keys, since that is the default order.
     ...(sortTarget === SortTarget.key && sortOrder === SortOrder.ascend
       ? { sortOrder: SortOrder.none, sortTarget }
       : { sortOrder, sortTarget }),
@@ -143,7 +143,7 @@ function bounds(field: "Create" | "Mod", min: number, max: number): Partial<Rang
     : { minModRevision: from, maxModRevision: to };
 }
 
-/** Calls `readValue` if the value is not an argument. */
+/** Builds the request of a put. Calls `readValue` if the value is not among the arguments. */
 export async function putRequestOf(
   { flags, args }: Line<typeof PUT_FLAGS>,
   readValue: () => Promise<Uint8Array>,

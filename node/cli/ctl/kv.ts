@@ -57,14 +57,16 @@ async function showDecoded(
   }
 }
 
-/** Prints what the deletion would print with --prev-kv, but the values only if that is set. */
+/**
+ * Implements `del --dry-run`. Prints the number and the names of the keys that would be deleted, and their values with --prev-kv.
+ */
 async function previewDelete(ctl: Context, request: DeleteRangeRequest): Promise<void> {
   const { key, rangeEnd, prevKv } = request;
   const { kv } = await ctl.client();
   const { header, count, kvs } = await kv.answer(
     rangeRequest({ key, rangeEnd, keysOnly: !prevKv }),
   );
-  // On a terminal, the control characters of one key could erase the others.
+  // On a terminal, keys are escaped, because the control characters in one key could erase the others from the screen.
   const isEscaped = ctl.format === "simple" && !ctl.isHex && columnsOf(ctl.io.stdout) !== null;
   const shown = (bytes: Uint8Array): Uint8Array =>
     isEscaped ? Buffer.from(printable(bytes)) : bytes;
@@ -122,7 +124,7 @@ export const KV_COMMANDS = [
       const { kv } = await ctl.client();
       const reading = ctl.flags.stream ? kv.streamedAnswer(request) : kv.answer(request);
       const answer = await reading.catch((thrown: unknown) => {
-        // Scripts get etcdctl's text alone.
+        // Only a terminal gets the hint. Scripts get exactly etcdctl's message.
         if (!(thrown instanceof CompactedError) || !ctl.io.isTerminal) throw thrown;
         const hint = "If you have an archive, 'quorate archive extract' reads older revisions.";
         throw new CtlError(Exit.error, `${thrown.message}\n${hint}`);
@@ -142,7 +144,7 @@ export const KV_COMMANDS = [
       const request = await putRequestOf(ctl, () =>
         readValue(ctl.input.pieces(), () => ctl.client()),
       );
-      // Like etcdctl, which says nothing about them.
+      // etcdctl silently ignores extra arguments. So does this command, except that it warns on a terminal.
       if (ctl.args.length > 2 && ctl.io.isTerminal)
         ctl.warn("Warning: arguments after the value are ignored. Quote a value that has spaces.");
       const answer = await (await ctl.client()).call(KV.put, request, "write");
@@ -159,7 +161,7 @@ export const KV_COMMANDS = [
     help: "deletes a key or a range",
     flags: {
       ...DEL_FLAGS,
-      // Not among DEL_FLAGS: a transaction must reject it, and not delete the keys.
+      // This flag is not in DEL_FLAGS, which `txn` uses too. A transaction must reject the flag rather than ignore it and delete.
       "dry-run": flag.boolean(
         false,
         "print the number of keys and their names, and delete nothing",

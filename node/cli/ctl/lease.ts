@@ -22,7 +22,10 @@ function idField(id: bigint, isHex: boolean): string {
   return `"ID" : ${isHex ? hex16(id) : id}\n`;
 }
 
-/** Like etcdctl: the JSON has the header's fields next to `fields`, and protobuf output is the header only. */
+/**
+ * Returns the json and protobuf printers of a lease response. As in etcdctl, the JSON has the header's fields next to `fields`,
+ * and the protobuf output has only the header.
+ */
 function headed(
   header: LeaseKeepAliveResponse["header"],
   fields: string,

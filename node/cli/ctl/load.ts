@@ -9,7 +9,7 @@ import { type Context, command } from "./context.ts";
 import { badArgs } from "./exit.ts";
 import { isTooLarge } from "./too-large.ts";
 
-/** Puts at the same time. */
+/** How many puts run at the same time. */
 const PARALLEL = 32;
 const PIPE_BYTES_MAX = 1024 ** 3;
 
@@ -22,7 +22,10 @@ interface Failure {
   readonly thrown: unknown;
 }
 
-/** The content of what can be read only once; null for a file. It stays in memory, since values may be secrets. */
+/**
+ * Reads standard input or a pipe into memory, because the command needs the content twice. Returns null for a regular file, which
+ * can be read again. No temporary file is used, since values may be secrets.
+ */
 async function keepPiped(
   ctl: Context,
   path: string,
@@ -59,7 +62,7 @@ async function* keysOf(
   }
 }
 
-/** A key is in a batch only once, so that its last line wins. */
+/** Groups lines into batches of parallel puts. A batch never has a key twice, so that the key's last line wins. */
 async function* batchesOf(
   lines: AsyncIterable<NumberedLine>,
 ): AsyncGenerator<readonly NumberedLine[], void, undefined> {
@@ -74,7 +77,7 @@ async function* batchesOf(
   yield batch;
 }
 
-/** `failures` are in the order of their lines. */
+/** Describes how far a failed load got, and what to do. `failures` must be in the order of their lines. */
 function failureText(
   where: string,
   written: number,
@@ -102,7 +105,7 @@ export const LOAD_COMMAND = command({
     const where = descriptorOf(path) === 0 ? "standard input" : path;
     const kept = await keepPiped(ctl, path, where);
     const keys = (): AsyncIterable<NumberedLine> => keysOf(where, kept ?? streamUserBytes(path));
-    // A mistake in the file is found before anything is written.
+    // The whole input is parsed first, so that a mistake in it is found before anything is written.
     let total = 0;
     for await (const _ of keys()) total++;
     if (total === 0) throw new QuorateError("configuration", `${where} has no keys`);

@@ -12,7 +12,7 @@ import { badArgs, CtlError, Exit } from "./exit.ts";
 import { FIELD_FORMATS } from "./globals.ts";
 import { showRange } from "./kv.ts";
 
-/** As in etcdctl. */
+/** The TTL of a candidate's lease, as in etcdctl. */
 const ELECT_TTL_SECONDS = 60;
 
 async function showKey(ctl: Context, client: Client, key: string, missing: string): Promise<void> {
@@ -36,9 +36,9 @@ function aborted(a: AbortSignal, b: AbortSignal): Promise<void> {
 }
 
 export interface ProgramEnd {
-  /** 255 if a signal ended the program. */
+  /** The program's exit code, or 255 if a signal ended the program. */
   readonly code: number;
-  /** As etcdctl prints it. */
+  /** How the program ended, in etcdctl's words, such as `exit status 1`. */
   readonly state: string;
 }
 
@@ -51,7 +51,9 @@ const SIGNAL_TEXTS: Partial<Record<NodeJS.Signals, string>> = {
   SIGKILL: "killed",
 };
 
-/** The program inherits standard output and error, so it can detect a terminal. */
+/**
+ * Runs a program, and resolves when it ends. The program inherits standard output and error, so that it can detect a terminal.
+ */
 export function runProgram(
   ctl: Context,
   command: readonly string[],
@@ -76,7 +78,7 @@ export function runProgram(
   });
 }
 
-/** The streams that tests pass have no file descriptor. */
+/** Returns the stream's file descriptor, or "pipe" if it has none, like the streams that tests pass. */
 function descriptorOf(stream: Writable): number | "pipe" {
   return "fd" in stream && typeof stream.fd === "number" ? stream.fd : "pipe";
 }

@@ -81,7 +81,7 @@ function listFields(answer: MemberListResponse, isHex: boolean): string {
   return headerFields(answer.header, isHex) + members.join("");
 }
 
-/** With --hex, like etcdctl: ids are hexadecimal strings, and `isLearner` is missing. */
+/** Formats the member list as JSON for --hex. As in etcdctl, ids are hexadecimal strings, and `isLearner` is missing. */
 function hexJson(answer: MemberListResponse): string {
   const hex = (json: string): string =>
     json.replace(/(_id":)(\d+)/g, (_, name: string, id: string) => {

@@ -18,7 +18,10 @@ const DELETE = 0x7f;
 
 export class PasswordEntry {
   readonly #bytes: number[] = [];
-  /** As on a terminal, Ctrl-D commits the bytes before it: they can no longer be edited. A second Ctrl-D ends the entry. */
+  /**
+   * How many bytes can no longer be edited. As on a terminal, Ctrl-D commits the bytes before it, and a second one ends the
+   * entry.
+   */
   #committed = 0;
 
   get text(): string {

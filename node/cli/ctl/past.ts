@@ -20,7 +20,9 @@ export function pointOf(flags: Record<"at" | "revision", number | null>): Histor
   return revision === null ? null : { kind: "revision", revision };
 }
 
-/** `isObject`: the name is that of a Kubernetes object, such as `deployments/prod/web`. */
+/**
+ * Returns the key that `name` stands for. `isObject` is true if `name` is a Kubernetes object, such as `deployments/prod/web`.
+ */
 export async function keyOf(
   ctl: Context<typeof LITERAL_FLAG>,
   name: string,

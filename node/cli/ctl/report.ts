@@ -8,7 +8,7 @@ import type { Format } from "./globals.ts";
 
 export const REPORT_FORMATS: readonly Format[] = ["simple", "json"];
 
-/** A flag for a time in the past, in milliseconds since 1970. */
+/** Declares a flag for a time in the past. Its value is in milliseconds since 1970. */
 export function momentFlag<Default extends string | null>(
   name: string,
   initial: Default,
@@ -24,7 +24,10 @@ export function momentFlag<Default extends string | null>(
   return flag.map(text, (given) => parseMoment(`--${name}`, given, Date.now()));
 }
 
-/** `simple` gets the width of the terminal, or null. Its gaps go to standard error, so that the rest can be piped. */
+/**
+ * Prints a report as text or as JSON. `simple` formats the text, for the terminal's width or for null if there is no terminal.
+ * The report's gaps (notes on what could not be seen) go to standard error, so that the text can be piped.
+ */
 export function showReport(
   ctl: Context,
   report: Report,

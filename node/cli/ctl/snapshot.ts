@@ -18,7 +18,7 @@ async function download(ctl: Context, endpoint: string, path: string): Promise<S
   } catch (cause) {
     const { syscall, path: file = path } = cause as NodeJS.ErrnoException;
     if (syscall === "open") {
-      // As in etcdctl's message, the name of the draft has no random part.
+      // Show the temporary file's name without its random part, so that the message matches etcdctl's.
       const shown = file.endsWith(".part") ? `${path}.part` : file;
       const reason = fileMessage(cause).replace(file, () => shown);
       throw new Error(`could not open ${shown} (${reason})`, { cause });

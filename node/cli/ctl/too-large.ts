@@ -2,17 +2,23 @@
 import { type Client, ClientError, compare } from "../../../src/client/client.ts";
 import { CtlError, Exit } from "./exit.ts";
 
-/** Ten times the default limit. */
+/** Values up to this size, about ten times the default limit, are read without asking the member whether it would accept them. */
 const UNCHECKED_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Such a request was not applied. gRPC rejects the largest ones before etcd's own check. */
+/**
+ * Returns whether the error says that a request was too large, and so was not applied. There are two such errors, because gRPC
+ * rejects the largest requests before etcd's own check sees them.
+ */
 export function isTooLarge(thrown: unknown): boolean {
   if (!(thrown instanceof ClientError)) return false;
   const isOfGrpc = thrown.code === "resourceExhausted" && /larger than max/.test(thrown.message);
   return isOfGrpc || thrown.is("requestTooLarge");
 }
 
-/** Collects the value of a put. Whenever a large one has doubled, a read of that size shows whether the member accepts it. */
+/**
+ * Reads the value of a put from `pieces`. Each time that a large value has doubled in size, sends a read-only request of that
+ * size to the member, and fails if the member rejects it. So endless input cannot fill the memory.
+ */
 export async function readValue(
   pieces: AsyncIterable<Buffer>,
   connect: () => Promise<Client>,
@@ -41,7 +47,7 @@ async function accepts(client: Client, bytes: number): Promise<boolean> {
       .commit();
   } catch (thrown) {
     if (isTooLarge(thrown)) return false;
-    // The size is checked before the permission.
+    // A member checks the size before the permission, so "permission denied" means that the size was accepted.
     if (!(thrown instanceof ClientError && thrown.is("permissionDenied"))) throw thrown;
   }
   return true;

@@ -10,7 +10,7 @@ export const VERSION_COMMAND = command({
     const [name, version] =
       program === "quorate" ? ["quorate ctl", QUORATE_VERSION] : [program, ETCD_VERSION];
     ctl.print(`${name} version: ${version}\nAPI version: ${ETCD_VERSION.replace(/\.\d+$/, "")}\n`);
-    // Scripts take the first line of the output, or the last, or every number in it.
+    // This note goes to standard error, because scripts take the first line of the output, or the last, or every number in it.
     if (program !== "quorate") ctl.warn(`This is Quorate ${QUORATE_VERSION}.`);
   },
 });

@@ -27,11 +27,11 @@ const BAD_NUMBER = "bad number of arguments";
 
 interface WatchArguments {
   readonly range: KeyRange;
-  /** Run for each event, unless empty. */
+  /** The program to run for each event, with its arguments. Empty if there is none. */
   readonly program: readonly string[];
 }
 
-/** `given` is the key and range end from the environment. */
+/** Returns the range to watch and the program to run. `given` has the key and the range end from the environment, if any. */
 function argumentsOf(line: Line<typeof WATCH_FLAGS>, given: readonly string[]): WatchArguments {
   const { flags, args, argsBeforeDashes } = line;
   const ranges = args.slice(0, argsBeforeDashes ?? args.length);
@@ -136,7 +136,7 @@ async function runForEach(
   }
 }
 
-/** Each line starts a watch or requests progress. */
+/** Implements `watch --interactive`. Each line of the input starts a watch or requests progress. */
 async function interact(ctl: Context, given: readonly string[]): Promise<number> {
   const client = await ctl.client();
   const watches: Watch[] = [];
@@ -158,7 +158,7 @@ async function interact(ctl: Context, given: readonly string[]): Promise<number>
       const one = begin(client, range, parsed);
       watches.push(one);
       void follow(ctl, one, program);
-      // The next line may request the progress of this watch.
+      // Wait until the watch has started, because the next line may request its progress.
       await one.started.catch(() => {});
     }
   }

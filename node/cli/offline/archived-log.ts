@@ -1,5 +1,7 @@
 /**
- * Reads the log that follows a snapshot from a folder of archived parts. The needed parts are verified before any entry is used.
+ * Reads the log that follows a snapshot from a folder of archived parts, which are also called segments. The needed parts are
+ * verified before any entry is used. Besides entries, a part has marks. A mark records the cluster's last entry and revision at
+ * one point in time.
  */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, statSync } from "node:fs";
@@ -38,16 +40,16 @@ export class ArchivedLog {
   readonly #tail: Continuation | null;
   readonly #base: Base;
   readonly #io: CommandIo;
-  /** The last entry that is needed, at most: see RestorePoint. */
+  /** The last entry to apply. If the target is a revision, this is only an upper bound: see RestorePoint. */
   readonly lastIndex: number;
   /** Whether the first mark after the target shows that the cluster still took writes. */
   readonly isWrittenLater: boolean;
-  /** Differs for restores that end with different entries. */
+  /** Identifies the end of the restore. Restores that end with different entries have different digests. */
   readonly digest: Buffer;
 
   /**
-   * Finds and checks the entries that lead from the snapshot `base` to the target. Rejects with "configuration" if the target is
-   * not in the log, and says what is; with "corruption" if a part on the way is damaged.
+   * Finds and checks the entries that lead from the snapshot `base` to the target. If the log does not reach the target, rejects
+   * with a "configuration" error that says what can be restored. Rejects with "corruption" if a needed part is damaged.
    */
   static async open(
     folder: string,
@@ -103,7 +105,7 @@ export class ArchivedLog {
     this.digest = createHash("sha256").update(end).digest();
   }
 
-  /** The entries after the snapshot, in order. The last part may have more than are needed. */
+  /** Yields the entries after the snapshot, in order. The last part may have more entries than are needed. */
   async *parts(): AsyncGenerator<Continuation, void, undefined> {
     const chain = new SegmentChain(this.#base.index, this.#base.term);
     using progress = new Progress(this.#io, "applying the log", bytesOf(this.#files));
@@ -164,7 +166,7 @@ async function readSegment(path: string): Promise<Segment> {
   }
 }
 
-/** Adds what can be restored in spite of the damage to its error. */
+/** Reads the next part of the log. If the part is damaged, the error also says up to which time a restore is still possible. */
 async function readNext(
   { path }: SegmentFile,
   chain: SegmentChain,
@@ -184,7 +186,10 @@ function named(path: string, error: unknown, more = ""): QuorateError {
   return new QuorateError(code, `${path}: ${message}${more}`, error);
 }
 
-/** The tail tells until when nothing followed the last entry. It is old if something did. */
+/**
+ * Reads the tail, a part without entries. Its marks show until when the archive's last entry stayed the cluster's last entry.
+ * Returns null if there is no tail, or if the tail is out of date because further entries were archived after it.
+ */
 async function readTail(path: string, chain: SegmentChain): Promise<Continuation | null> {
   if (!existsSync(path)) return null;
   const bytes = await readFile(path);
@@ -196,7 +201,10 @@ async function readTail(path: string, chain: SegmentChain): Promise<Continuation
   }
 }
 
-/** `index`: the last entry that was read. `next`: the first part after a gap there; null if the log ends. */
+/**
+ * Explains why the target cannot be restored. `index` is the last entry that was read. `next` is the first part after the missing
+ * entries that follow `index`, or null if the log ends at `index`.
+ */
 async function explain(
   shortfall: Shortfall,
   target: RestoreTarget,

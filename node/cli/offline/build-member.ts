@@ -15,11 +15,13 @@ import { quietOptions } from "../../boot/quiet-options.ts";
 export interface MemberSource {
   /** Sources with different data have different digests. */
   readonly digest: Buffer;
-  /** The format of the store that `fill` copies. Other sources write format 1, which the release before an upgrade can open. */
+  /**
+   * The format of the store, if `fill` copies an existing one. Other sources write format 1, which older releases can open too.
+   */
   readonly storeFormat?: StoreFormat;
   /**
-   * Fills the empty store in `path`, with these as the only members. `bump` is added to the last revision; if it is not 0, all
-   * older revisions are compacted. The store is durable when this resolves.
+   * Fills the empty store in `path`, and makes `members` the only members. `bump` is added to the last revision; if it is not 0,
+   * all older revisions are compacted. The store is durable when this resolves.
    */
   fill(path: string, members: readonly Member[], bump: number): Promise<void>;
   close(): Promise<void>;
@@ -32,7 +34,9 @@ export interface BuildOptions {
   readonly bump: number;
 }
 
-/** Resolves with the member's revision. After an error, everything that was created is deleted. */
+/**
+ * Creates the data directory, and resolves with the member's revision. After an error, deletes everything that it has created.
+ */
 export async function buildMember(options: BuildOptions): Promise<number> {
   const { source, config, bootstrap, bump } = options;
   const dataDir = new DataDir(config.dataDir, config.walDir);

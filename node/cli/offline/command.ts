@@ -14,13 +14,18 @@ import { programOf } from "../../runtime/program.ts";
 import { type CommandIo, printHelp } from "../base/command-io.ts";
 import { variablesOf } from "../base/variables.ts";
 
-/** Its words and its line in `quorate --help` are in the list of commands, which must know them without loading it. */
+/**
+ * Declares a command. Its name and its line in `quorate --help` are in ../commands.ts, which needs them without loading the
+ * command's module.
+ */
 interface Declaration<Own extends FlagTable, Usage extends string> extends Omit<
   Command<Own, Usage>,
   "words" | "help"
 > {
   readonly about: string;
-  /** The flags that `quorate ctl` has too, and that therefore come from its variables unless they are given. */
+  /**
+   * The flags that `quorate ctl` has too. Unless they are on the command line, they are read from ctl's environment variables.
+   */
   readonly variables?: readonly string[];
   readonly run: (
     flags: FlagValues<Own>,
@@ -37,7 +42,7 @@ const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesDashedValues: tru
 export function command<Own extends FlagTable = NoFlags, Usage extends string = "">(
   declaration: Declaration<Own, Usage>,
 ): OfflineCommand {
-  // `runOffline` reads the flags by this table, and counts the operands.
+  // The cast is safe, because `runOffline` parses the flags with the declared table, and counts the operands.
   return declaration as unknown as OfflineCommand;
 }
 
@@ -63,7 +68,7 @@ export async function runOffline(
   return 0;
 }
 
-/** The arguments are wrong: the command exits with 2. */
+/** Creates the error for wrong arguments, with which the command exits with 2. */
 export function usageError(text: string): QuorateError {
   return new QuorateError("configuration", text);
 }

@@ -30,7 +30,10 @@ export class DirectorySource implements MemberSource {
   readonly #config: Config;
   readonly #unlock: () => Promise<void>;
 
-  /** `config`: of the new member. Rejects with "configuration" if a process uses the directory or it holds no member. */
+  /**
+   * Locks and opens the directory in `path`. `config` is the configuration of the new member. Rejects with "configuration" if a
+   * process uses the directory, or if it holds no member.
+   */
   static async open(path: string, io: CommandIo, config: Config): Promise<DirectorySource> {
     const dataDir = new DataDir(path, null);
     refuseUnfinishedRestore(dataDir);

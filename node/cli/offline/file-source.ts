@@ -22,7 +22,7 @@ export interface CheckedFile {
   readonly facts: EtcdFacts;
 }
 
-/** Reads the whole file, so that a damaged one is reported before anything is written. The caller closes it. */
+/** Opens a snapshot and reads all of it, so that damage is reported before anything is written. The caller closes the file. */
 export async function openChecked(
   path: string,
   io: CommandIo,
@@ -44,7 +44,10 @@ export class FileSource implements MemberSource {
   readonly #io: CommandIo;
   readonly #follow: number | null;
 
-  /** `follow` is the kind of cluster that the file comes from (a FollowSource), if the new one is to follow that. */
+  /**
+   * Opens and checks the snapshot. If the new cluster is to follow the cluster that the snapshot comes from, `follow` is the kind
+   * of that cluster (a FollowSource). Otherwise `follow` is null.
+   */
   static async open(
     path: string,
     io: CommandIo,
@@ -88,7 +91,7 @@ export class FileSource implements MemberSource {
   }
 }
 
-/** Copies the records that `prepare` returns: by default all of the snapshot but its members. */
+/** Copies the records that `prepare` returns into the store. By default, those are all records except the snapshot's members. */
 export async function copyRecords(
   file: SnapshotFile,
   store: StoreWriter,

@@ -72,7 +72,10 @@ export async function hashOfFile(
   }
 }
 
-/** Reads the database twice: which compacted revisions are hashed depends on the keys that are still live. */
+/**
+ * Hashes the key history. Reads the database twice, because the first pass has to find the keys that are still live. Those decide
+ * which of the compacted revisions are hashed.
+ */
 async function hashOfDatabase(
   database: EtcdFile,
   wanted: number,

@@ -47,7 +47,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
   async *stretches(clusterId: string): AsyncGenerator<Stretch, void, undefined> {
     const [archive, { signal }] = [this.#archive, this.#io];
     const all = await archive.inventory(signal);
-    // An earlier history of the same cluster does not lead to its data.
+    // An archive can hold several histories of one cluster. Only the newest one leads to the cluster's present data.
     const own = all.filter((history) => history.clusterId === clusterId);
     const newest = own.toSorted((a, b) => a.number - b.number).slice(-1);
     const spans = await restorableSpans(archive, newest, signal);
@@ -70,7 +70,8 @@ export class RestoringArchive implements KeyArchive, Disposable {
 
   async changeAt(clusterId: string, key: Uint8Array, point: HistoryPoint): Promise<Change | null> {
     if (point.kind === "time") {
-      // An earlier cluster is the right place for a time, but its revisions may mean other data.
+      // A time may be looked up in an earlier history of the cluster too. A revision may not, because it may mean other data
+      // there.
       const found = await findRestore({ ...this.#wanted(point), clusterId });
       const query = { key, before: Number.POSITIVE_INFINITY, count: 1 };
       return (await this.#replay(found, point, query)).changes[0] ?? null;

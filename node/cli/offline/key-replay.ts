@@ -73,7 +73,8 @@ export class KeyReplay implements ReplayObserver {
   #timesOf({ modRevision }: KeyValue): Pick<Change, "unixMs" | "earliestUnixMs"> {
     const marks = this.#marks;
     const first = marks.findIndex(({ revision }) => revision >= modRevision);
-    // Where a clock went back, earlier releases have only repeated the last time.
+    // A mark records the cluster's revision at one point in time. A mark that repeats the previous mark's time has no usable
+    // time, because earlier releases wrote such marks when a clock went back.
     const hasTime = ({ isUntimed, unixMs }: Mark, at: number): boolean =>
       isUntimed !== true && marks[at - 1]?.unixMs !== unixMs;
     const next = marks.findIndex((mark, at) => first >= 0 && at >= first && hasTime(mark, at));

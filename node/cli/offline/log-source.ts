@@ -32,7 +32,7 @@ export interface LogSourceOptions {
   readonly folder: string;
   readonly target: RestoreTarget;
   readonly skipHashCheck: boolean;
-  /** Of the new member. */
+  /** The configuration of the new member. */
   readonly config: Config;
   readonly io: CommandIo;
   readonly observer?: ReplayObserver;
@@ -41,7 +41,7 @@ export interface LogSourceOptions {
 export interface ReplayObserver {
   /** Called before the first entry. */
   onSnapshot(store: Store): void;
-  /** Called for each part of the log, before its entries. */
+  /** Called before the entries of each part of the log, with the part's marks, which record the cluster's revision over time. */
   onMarks(marks: readonly Mark[]): void;
   onApplied(store: Store, entry: ArchivedEntry): void;
 }
@@ -51,7 +51,10 @@ export class LogSource implements MemberSource {
   readonly #base: CheckedFile;
   readonly #log: ArchivedLog;
   readonly #options: LogSourceOptions;
-  /** The entry since which the replayed cluster is frozen; null if it is not. */
+  /**
+   * The index of the entry that froze the replayed cluster, or null if it is not frozen. A frozen cluster rejects writes, because
+   * another cluster takes over from it in a switch.
+   */
   #frozenIndex: number | null = null;
 
   /** Reads the snapshot and the log up to the target, so that every problem is reported before anything is written. */
@@ -86,7 +89,7 @@ export class LogSource implements MemberSource {
     try {
       await Promise.race([this.#replay(machine), failed]);
       if (bump > 0) bumpRevision(machine.buffer, machine.store.revision, bump);
-      // The new cluster begins its own downgrades.
+      // A downgrade that the old cluster had begun does not carry over to the new cluster.
       machine.versions.setDowngrade({ enabled: false, targetVersion: "" });
       machine.alarms.thaw();
       machine.keepOnly(members, machine.appliedIndex + 1, machine.appliedTerm + 1);
@@ -99,7 +102,7 @@ export class LogSource implements MemberSource {
     await this.#base.file.close();
   }
 
-  /** Writes the snapshot as the member had it, so that the log after it has the same effects as there. */
+  /** Writes the snapshot to the store unchanged, so that the log has the same effects here as on the original member. */
   async #writeBase(path: string): Promise<void> {
     const { file, facts } = this.#base;
     const backend = await openStore(path);
@@ -128,7 +131,9 @@ export class LogSource implements MemberSource {
       if (!wantsMore) break;
     }
     const { target } = this.#options;
-    // Archives of earlier releases go on after a switch, as if nothing were written.
+    // Earlier releases kept archiving a frozen cluster after the switch. Such an archive looks as if nothing was written,
+    // although the writes went to the cluster that took over. So a later time is rejected, unless the frozen cluster took writes
+    // again.
     const isAfterFreeze =
       target.kind === "time" && frozenMs !== null && target.unixMs > frozenMs + MARK_DELAY_MS_MAX;
     if (isAfterFreeze && !this.#log.isWrittenLater)
@@ -141,7 +146,7 @@ export class LogSource implements MemberSource {
       );
   }
 
-  /** Returns false once the target is reached. */
+  /** Applies the entries of one part of the log. Returns false once the target is reached. */
   async #apply(machine: StateMachine, { entries, marks }: Continuation): Promise<boolean> {
     const { target, io, observer } = this.#options;
     observer?.onMarks(marks);
@@ -160,7 +165,10 @@ export class LogSource implements MemberSource {
   }
 }
 
-/** The archive knows some revisions of the member that had the log. */
+/**
+ * Throws "corruption" if the store's revision differs from the one that the archive has recorded for the last applied entry. The
+ * archive records revisions for only some entries.
+ */
 function checkRevision(
   { appliedIndex, store }: StateMachine,
   revisions: ReadonlyMap<number, number>,

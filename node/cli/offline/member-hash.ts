@@ -8,9 +8,9 @@ import { withStoppedMember } from "./stopped-member.ts";
 export interface MemberHashOptions {
   readonly dataDir: string;
   readonly walDir: string | null;
-  /** 0 is the last revision. */
+  /** The history is hashed up to this revision. 0 means the latest revision. */
   readonly revision: number;
-  /** As after a compaction at this revision; 0: as the data are. */
+  /** Hash as if the history were compacted at this revision. 0 hashes the data as it is. */
   readonly compactedAt: number;
   readonly io: CommandIo;
 }

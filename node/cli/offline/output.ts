@@ -8,7 +8,7 @@ import { sizeText } from "../base/size-text.ts";
 const FORMATS = ["simple", "table", "json"] as const;
 export type Format = (typeof FORMATS)[number];
 
-/** The names that etcd's tools use. */
+/** The flags for the output format, under the names that etcd's tools use. */
 export const FORMAT_FLAGS = {
   "write-out": flag.choice(FORMATS, "simple", "output format: simple, table or json", {
     short: "w",
@@ -41,7 +41,10 @@ export function printResult(io: CommandIo, format: Format, { header, rows, json 
   }
 }
 
-/** Shows the progress of a long operation, if standard error is a terminal. Declare it with `using`: that clears the line. */
+/**
+ * Shows the progress of a long operation, if standard error is a terminal. Declare it with `using`, which clears the line at the
+ * end.
+ */
 export class Progress implements Disposable {
   readonly #io: CommandIo;
   readonly #label: string;
@@ -57,7 +60,7 @@ export class Progress implements Disposable {
     this.#total = total;
   }
 
-  /** For an operation that learns its size after it has begun. */
+  /** Sets the total bytes, for an operation that learns its size after it has begun. */
   expect(total: number): void {
     this.#total = total;
   }
@@ -72,7 +75,7 @@ export class Progress implements Disposable {
     this.#shown = true;
     const percent = Math.min(100, Math.floor((this.#done / Math.max(1, this.#total)) * 100));
     const text = `${this.#label}: ${sizeText(this.#done)} of ${sizeText(this.#total)}, ${percent} %`;
-    // Only the last line of a text that wraps could be cleared.
+    // The text is cut to the terminal's width. If it wrapped, only its last line could be cleared.
     const columns = columnsOf(this.#io.stderr) ?? Number.POSITIVE_INFINITY;
     this.#io.stderr.write(CLEAR_LINE + text.slice(0, columns - 1));
   }

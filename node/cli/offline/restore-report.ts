@@ -68,8 +68,9 @@ function hasTls({ advertisePeerUrls }: Config): boolean {
 }
 
 /**
- * The client URLs are not part of a snapshot. The command suggests the port before that of the peer URL, and TLS if the peers use
- * it, so that it does not open a secured cluster's data to every client.
+ * Returns a command that starts the restored member. A snapshot has no client URLs, so the command suggests the port below that
+ * of each peer URL. If the peers use TLS, the command suggests TLS for clients too, so that it does not open a secured cluster's
+ * data to every client.
  */
 function startCommand(config: Config, isFollowing: boolean): string {
   const peers = config.advertisePeerUrls.map(hostUrl);
@@ -90,7 +91,7 @@ function startCommand(config: Config, isFollowing: boolean): string {
   ]);
 }
 
-/** Members cannot listen on a DNS name. */
+/** Returns the URL to listen on. A member cannot listen on a DNS name, so such a name is replaced by 0.0.0.0. */
 function listenUrl(url: HostUrl): string {
   const isAddress = url.hostname === "localhost" || /^[\d.]+$|^\[/.test(url.hostname);
   return `${url.protocol}//${isAddress ? url.hostname : "0.0.0.0"}:${portOf(url)}`;

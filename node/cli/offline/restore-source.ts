@@ -13,13 +13,16 @@ import { FileSource } from "./file-source.ts";
 import { LogSource } from "./log-source.ts";
 import type { SOURCE_FLAGS } from "./restore-flags.ts";
 
-/** Only a restore has the last two. */
+/** The flags that select the source. Only `snapshot restore` has `follow` and `bump-revision`. */
 type SourceFlags = flag.FlagValues<typeof SOURCE_FLAGS> & {
   readonly follow?: string | null;
   readonly "bump-revision"?: number | null;
 };
 
-/** `config`: of the new member. The whole source is checked, so that a problem is reported before anything is written. */
+/**
+ * Opens the source, and checks all of it, so that a problem is reported before anything is written. `config` is the configuration
+ * of the new member.
+ */
 export async function openRestoreSource(
   path: string,
   flags: SourceFlags,

@@ -9,7 +9,7 @@ import { EtcdFile } from "../../etcd-database/import.ts";
 import { Progress } from "./output.ts";
 
 const DIGEST_BYTES = 32;
-/** The size of a database is a multiple of this. A file that is longer by a digest therefore has one. */
+/** The size of a database is a multiple of this. So a file whose size is a multiple plus `DIGEST_BYTES` ends with a checksum. */
 const SECTOR_BYTES = 512;
 const READ_BYTES = 1024 * 1024;
 
@@ -20,7 +20,7 @@ export class SnapshotFile {
   readonly #databaseBytes: number;
   readonly #hasDigest: boolean;
 
-  /** Rejects with "corruption" if the file is not a database, and with "configuration" if it cannot be read. */
+  /** Opens the file. Rejects with "corruption" if it is not a database, and with "configuration" if it cannot be read. */
   static async open(path: string): Promise<SnapshotFile> {
     const handle = await openFile(path);
     try {
@@ -54,8 +54,8 @@ export class SnapshotFile {
   }
 
   /**
-   * Resolves with the SHA-256 of the database. Rejects with "corruption" if the file ends with another one, and with
-   * "configuration" if the file has none and it is `required`.
+   * Resolves with the SHA-256 of the database. `stored` says how to treat the checksum at the end of the file. Rejects with
+   * "corruption" if that checksum differs and is not `ignored`, and with "configuration" if it is missing but `required`.
    */
   async checkDigest(io: CommandIo, stored: "required" | "ifPresent" | "ignored"): Promise<Buffer> {
     if (!this.#hasDigest && stored === "required") {

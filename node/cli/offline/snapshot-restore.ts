@@ -26,7 +26,7 @@ export const COMMAND = command({
   },
 });
 
-/** Resolves with the outcome for a reader and for a script. */
+/** Restores the snapshot in `path`. Resolves with the outcome in two forms: `report` for people, and `result` for scripts. */
 export async function restore(
   path: string,
   flags: FlagValues<typeof RESTORE_FLAGS>,
@@ -76,11 +76,11 @@ function withEpoch(bootstrap: Bootstrap, fenceIncarnation: number): Bootstrap {
 }
 
 /**
- * The ids of the cluster and its members are derived from this number. All members that are restored from one file get the same
- * number. Other restores and the original cluster have other numbers, so their members never connect to each other.
+ * Returns the number from which the ids of the cluster and its members are derived. All members that are restored from one file
+ * get the same number. Other restores and the original cluster have other numbers, so their members never connect to each other.
  */
 function incarnationOf(digest: Buffer, bump: number, fence: number): bigint {
   const hash = createHash("sha256").update(digest).update(String(bump));
-  if (fence > 1) hash.update(`#${fence}`); // a further restore of the same file
-  return hash.digest().readBigUInt64BE() | 2n; // differs from all clusters that were not restored
+  if (fence > 1) hash.update(`#${fence}`); // differs from an earlier restore of the same file
+  return hash.digest().readBigUInt64BE() | 2n; // never 1, the number of a cluster that was not restored
 }

@@ -53,7 +53,9 @@ export const COMMAND = command({
   },
 });
 
-/** A gap is damage unless the store has all entries before the log. */
+/**
+ * Throws if entries are missing from the log. A gap is harmless if the store has applied everything before the rest of the log.
+ */
 async function checkGap(dataDir: DataDir, { gap, map }: Recovered): Promise<void> {
   if (gap === null) return;
   const state = await readClosedState(dataDir.storePath()).catch(() => null);

@@ -1,4 +1,4 @@
-/** docs/reference/commands.md: every command beside the member, with its flags. */
+/** Writes docs/reference/commands.md, which lists every command with its flags. The flags of a member have their own page. */
 import { COMMANDS as PLUGIN_COMMANDS } from "../../../operator/plugin/arguments.ts";
 import { GLOBAL_FLAGS as PLUGIN_FLAGS } from "../../../operator/plugin/command.ts";
 import { SUBCOMMANDS as ARCHIVE } from "../../../src/backup/archiver/commands.ts";
@@ -64,7 +64,7 @@ function backupSections(program: string, commands: readonly Command[]): string[]
   });
 }
 
-/** None for a command without flags. */
+/** Returns a list with the table of a command's flags, or an empty list if it has no flags. */
 function flagTable({ flags = {} }: Pick<Command, "flags">): string[] {
   const rows = Object.entries(flags).map(([name, flag]) => {
     const short = flag.short === undefined ? "" : `-${flag.short}, `;

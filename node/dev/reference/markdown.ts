@@ -21,7 +21,7 @@ export function code(text: string): string {
   return text === "" ? "" : `\`${text}\``;
 }
 
-/** Marks flags and placeholders in a help text as code. Help texts do not do that, because terminals print them too. */
+/** Marks flags and placeholders in a help text as code. Help texts have no such markup, because terminals print them too. */
 export function prose(help: string): string {
   return help.replaceAll(
     /(?<![`\w-])(--[a-z][a-z-]*[a-z]|<name>\.\w+|\/(?:metrics|v3)\b)/g,
@@ -29,7 +29,7 @@ export function prose(help: string): string {
   );
 }
 
-/** An unescaped bar would end the cell, even in code. */
+/** Escapes the bars in a table cell. An unescaped bar would end the cell, even in code. */
 function escapeCell(text: string): string {
   return text.replaceAll("|", "\\|");
 }

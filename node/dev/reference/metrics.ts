@@ -43,7 +43,7 @@ export function metricRow({ name, type, help, labelNames }: Family): string[] {
   return [code(braced), type, prose(help)];
 }
 
-/** Collectors register their metrics first, and read the member only during a scrape. So this works without a member. */
+/** Returns all metrics of a member. No real member is needed, because the collectors read the member only during a scrape. */
 function families(): readonly Family[] {
   return buildMetrics(anything() as MetricsParts).getMetricsAsArray() as unknown as Family[];
 }

@@ -15,12 +15,12 @@ export class Leftovers {
   #count = 0;
   #problem: string | null = null;
 
-  /** Null unless it has all values that were added, and at least one. */
+  /** The path of the file. Null if no value was added, or if not all added values could be saved. */
   get path(): string | null {
     return this.#problem === null ? this.#path : null;
   }
 
-  /** What the user needs to know; null if nothing was added. */
+  /** A message for the user about where the values are, or why they could not be saved. Null if no value was added. */
   get note(): string | null {
     const where = this.#path ?? tmpdir();
     if (this.#problem !== null)
@@ -29,7 +29,7 @@ export class Leftovers {
     return `In case the revision is compacted, ${where} has the ${keysText(this.#count)} not written, for 'quorate ctl load'. Unlike undo, load overwrites later changes and drops leases. Delete the file when you no longer need it.`;
   }
 
-  /** Never rejects, so that it hides no error of the writes. */
+  /** Appends the values of these planned writes to the file. Never rejects, so that it cannot hide the error of the writes. */
   async add(steps: readonly Step[]): Promise<void> {
     const puts = steps.filter(({ action }) => action !== "delete");
     if (puts.length === 0 || this.#problem !== null) return;

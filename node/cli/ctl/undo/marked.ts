@@ -12,7 +12,7 @@ const VERSIONS_MAX = 200;
 
 export class Marked {
   #count = 0;
-  /** The one that was written first. */
+  /** The marked object whose value was written at the lowest revision. */
   #oldest: Pick<Step, "key" | "pastRevision"> | null = null;
 
   async add({ key, value, pastRevision }: Step): Promise<void> {
@@ -22,7 +22,10 @@ export class Marked {
       this.#oldest = { key, pastRevision };
   }
 
-  /** Null if there are none. Never rejects, since the plan may have the last copy of its values. */
+  /**
+   * Reports the marked objects, or returns null if there are none. Never rejects, because an error would discard the plan, which
+   * may have the last copy of its values.
+   */
   async report(scope: Scope): Promise<MarkedObjects | null> {
     if (this.#oldest === null) return null;
     const { key, pastRevision } = this.#oldest;

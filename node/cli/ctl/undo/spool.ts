@@ -16,7 +16,7 @@ const BATCH_STEPS_MAX = 128;
 const BATCH_BYTES_MAX = 1024 * 1024;
 
 export class Spool implements AsyncDisposable {
-  /** Each batch, or its length if it is in the file. */
+  /** For each batch, its serialized steps if it is in memory, or its length in bytes if it is in the file. */
   readonly #batches: (Buffer | number)[] = [];
   #bytes = 0;
   #file: FileHandle | null = null;
@@ -24,7 +24,7 @@ export class Spool implements AsyncDisposable {
   #openBytes = 0;
 
   async add(step: Step): Promise<void> {
-    // A transaction has the key twice.
+    // A transaction has each key twice: in the comparison and in the write.
     const bytes = 2 * step.key.length + step.value.length;
     if (this.#open.length === BATCH_STEPS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX)
       await this.#store();

@@ -1,5 +1,6 @@
 /**
- * Carries out the steps of an undo plan in transactions. Each step has its own comparison, so sending a step twice does no harm.
+ * Carries out the steps of an undo plan in transactions. A step is one put or deletion, which happens only if its key is
+ * unchanged since the plan was made. So sending a step twice does no harm.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
@@ -8,10 +9,10 @@ import { retryPauseMs } from "../../../../src/client/retry.ts";
 import { isTooLarge } from "../too-large.ts";
 import type { Step } from "./plan.ts";
 
-/** `done` includes a step that another run has carried out. */
+/** What became of a step. `done` also covers a step that another run of the command has carried out. */
 export type Outcome = "done" | "changedMeanwhile" | "leaseEnded" | "tooLarge" | "noSpace";
 
-/** Attempts of one transaction that may fail in a row without settling a step. */
+/** Writing fails after this many attempts in a row in which no step got an outcome. */
 const ATTEMPTS_MAX = 4;
 const PARALLEL_READS = 16;
 
@@ -23,7 +24,7 @@ export interface WriteOptions {
   readonly onOutcome: (step: Step, outcome: Outcome) => void;
 }
 
-/** Reports each step once, unless it rejects. */
+/** Writes the steps, and calls `onOutcome` once for each. If this function rejects, some steps may not have been reported. */
 export async function writeSteps(options: WriteOptions, steps: readonly Step[]): Promise<void> {
   let pending = steps;
   for (let attempt = 1; pending.length > 0; attempt++) {
@@ -61,7 +62,8 @@ async function commit(client: Client, steps: readonly Step[]): Promise<boolean> 
 async function isDueToSomeSteps(client: Client, error: ClientError): Promise<boolean> {
   if (!error.is("noSpace"))
     return isTooLarge(error) || error.is("tooManyOps") || error.is("leaseNotFound");
-  // A prefix at its size limit raises no alarm, and leaves room for deletions and other prefixes.
+  // "No space" has two causes. If the whole store is full, there is an alarm, and no step can succeed. If only a prefix is at its
+  // size limit, there is no alarm, and deletions and writes to other prefixes still succeed.
   const status = await client.maintenance.status().catch(() => null);
   return status?.errors.some((text) => text.includes("NOSPACE")) !== true;
 }

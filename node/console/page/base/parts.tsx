@@ -77,7 +77,7 @@ export function Time({ unixMs }: { readonly unixMs: number }): VNode {
   );
 }
 
-/** The values that a parameter of the fragment can have. */
+/** A parameter in the URL's fragment, with the values among which the user can choose. */
 export interface Choice<Value extends string> {
   readonly parameter: string;
   readonly title: string;

@@ -10,7 +10,7 @@ interface PrefixProps {
   readonly linkOf: (prefix: string) => string;
 }
 
-/** Follows the link when the typing pauses, without an entry in the browser's history for each letter. */
+/** A search box that navigates to the typed prefix when typing pauses. It adds no entries to the browser's history. */
 export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
   const [draft, setDraft] = useState<string | null>(null);
   const timer = useRef(0);

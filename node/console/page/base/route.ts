@@ -28,13 +28,13 @@ export function linkTo(page: Page, query: Query = {}): string {
   return `#/${page}${queryText(query)}`;
 }
 
-/** The present view with other parameters. `undefined` removes one. */
+/** Returns a link to the present view with some parameters changed. A value of `undefined` removes a parameter. */
 export function linkWith(changes: Query): string {
   const { page, query } = currentRoute();
   return linkTo(page, { ...query, ...changes });
 }
 
-/** With the question mark, unless it is empty. Slashes stay readable. */
+/** Returns a query string with its question mark, or an empty string if there are no parameters. Slashes are not escaped. */
 export function queryText(query: object): string {
   const given = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
   const text = new URLSearchParams(given).toString().replaceAll("%2F", "/");

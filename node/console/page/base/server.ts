@@ -6,7 +6,10 @@ import { store, stored } from "./stored.ts";
 
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 3_000;
-/** A costly report is asked for less often: it keeps the cluster busy for a quarter of the time at most. */
+/**
+ * After a request, the page waits at least this multiple of the request's duration. So a costly report keeps the cluster busy for
+ * at most a quarter of the time.
+ */
 const REST_FACTOR = 3;
 const REST_MS_MAX = 60_000;
 
@@ -37,25 +40,25 @@ export interface Polled<Data> {
 }
 
 export interface Asked<Data> extends Polled<Data> {
-  /** `data` is older than `freshMs`, or of an earlier `version`. */
+  /** Whether `data` is older than `freshMs`, or was requested for an earlier `version`. */
   readonly isStale: boolean;
 }
 
 interface Received<Data> extends Polled<Data> {
   readonly id: string;
-  /** Of `data`, like `version`. Unlike a timer, this clock goes on while the machine sleeps. */
+  /** When `data` arrived. This is wall-clock time, because timers stand still while the machine sleeps. */
   readonly unixMs: number;
   readonly version: unknown;
 }
 
 export interface PollOptions {
-  /** Without it, a request is repeated only after an error that may pass. */
+  /** The time between two requests. If absent, a request is repeated only after an error that may pass. */
   readonly everyMs?: number;
-  /** A slow answer is no reason to ask less often: it comes from waiting for a member that is down. */
+  /** Keeps the pace even after a slow answer. For requests that cost little, and are slow only while a member is down. */
   readonly isCheap?: boolean;
-  /** Becomes the parameter `since` at the time of each request. */
+  /** How far the report reaches into the past. Each request sends the current time minus this as the parameter `since`. */
   readonly backMs?: number;
-  /** When it changes, asks again, and keeps the old answer until then. */
+  /** Any value. When it changes, the request is repeated, and the old answer stays until the new one arrives. */
   readonly version?: unknown;
   /** How long an answer counts as current. */
   readonly freshMs?: number;
@@ -100,7 +103,7 @@ export function useAnswer<Name extends keyof Routes>(
   return { data: known.data, error: known.error, isStale: isOld || known.version !== version };
 }
 
-/** Renders again when that time comes. */
+/** Returns whether the time `unixMs` has passed, and renders the component again when it does. Returns false for null. */
 function useIsPast(unixMs: number | null): boolean {
   const [passed, setPassed] = useState<number | null>(null);
   useEffect(() => {
@@ -112,8 +115,8 @@ function useIsPast(unixMs: number | null): boolean {
 }
 
 /**
- * Runs `step`, waits for the milliseconds that it returns, and runs it again, until it returns none. Hiding the tab aborts it,
- * and showing the tab starts it again.
+ * Runs `step`, waits for the milliseconds that it returns, and runs it again, until it returns undefined. Hiding the tab aborts
+ * the step, and showing the tab starts it again.
  */
 export function useRepeated(
   step: (signal: AbortSignal) => Promise<number | undefined>,
@@ -124,7 +127,7 @@ export function useRepeated(
     let current = new AbortController();
     let timer = 0;
     const run = async (): Promise<void> => {
-      // A signal for each step, since one that lasts for days would collect what every request attaches to it.
+      // Each step gets a new signal. One signal that lasted for days would accumulate the listeners of every request.
       const { signal } = (current = new AbortController());
       const waitMs = await step(signal);
       if (waitMs !== undefined && !signal.aborted)
@@ -138,7 +141,7 @@ export function useRepeated(
   }, [isVisible, ...inputs]);
 }
 
-/** Rejects unless the status is 200. */
+/** Sends a request to the console's server. Rejects with a `ServerError` if the status is not 200. */
 export async function request(name: string, query: object, signal: AbortSignal): Promise<Response> {
   const headers = { authorization: `Bearer ${stored("token") ?? ""}` };
   const response = await fetch(`/api/${name}${queryText(query)}`, { headers, signal });

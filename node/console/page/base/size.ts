@@ -1,7 +1,7 @@
 import type { RefObject } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 
-/** The size of an element in pixels, for what is drawn by a script. 0 until it is laid out. */
+/** Returns the size of an element in pixels, for components that draw with a script. Both numbers are 0 until it is laid out. */
 export function useSize(
   element: RefObject<HTMLElement | null>,
 ): readonly [width: number, height: number] {

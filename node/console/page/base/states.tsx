@@ -5,10 +5,13 @@ import { Icon, type IconName } from "./icon.tsx";
 import type { Parent } from "./parts.tsx";
 import type { Polled, ServerError } from "./server.ts";
 
-/** More gaps than this are folded. */
+/** A gap is a report's note on what it could not see. If there are more gaps than this, they are collapsed. */
 const GAPS_SHOWN_MAX = 2;
 
-/** Shows the answer with its gaps, or why there is none. After an error, the last answer stays, marked as old. */
+/**
+ * Shows an answer with its gaps, or else a placeholder or the error. After an error, the last answer stays, marked as out of
+ * date.
+ */
 export function Loaded<Data extends object | null>(props: {
   readonly from: Polled<Data>;
   readonly children: (data: Data) => ComponentChildren;

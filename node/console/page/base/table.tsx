@@ -8,9 +8,9 @@ const ROWS_MAX = 500;
 
 export interface Column<Row> {
   readonly title: string;
-  /** Null if it is not known. A column of nothing else is left out. */
+  /** Returns the content of a cell, or null if it is unknown. A column in which all cells are null is left out. */
   readonly cell: (row: Row) => ComponentChildren;
-  /** Makes it a column of numbers, which sorts with the largest first. */
+  /** Returns the number to sort by, largest first. Only columns that have this function can be sorted. */
   readonly number?: (row: Row) => number | null;
   /** Takes a whole line on a narrow screen, as the first column does. */
   readonly isWide?: boolean;
@@ -32,7 +32,7 @@ export function Table<Row>(props: {
   readonly columns: readonly Column<Row>[];
   readonly rows: readonly Row[];
   readonly idOf: (row: Row) => string;
-  /** What is wrong with a row, for a line below it. */
+  /** Returns what is wrong with a row, which is shown in a line below it. An empty string shows no line. */
   readonly problemOf?: (row: Row) => string;
 }): VNode {
   const [sortedBy, setSortedBy] = useState<string | null>(null);

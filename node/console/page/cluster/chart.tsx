@@ -11,7 +11,7 @@ const SPAN_MS_MIN = 30_000;
 export interface Line {
   readonly name: string;
   readonly color: string;
-  /** One for each time. Null breaks the line. */
+  /** One value for each of the chart's `times`. Null breaks the line. */
   readonly values: (number | null)[];
 }
 
@@ -126,7 +126,7 @@ function optionsOf(
   };
 }
 
-/** A value between two holes has no line to show it. */
+/** Returns the indexes of the values that have no neighbors. These are drawn as points, because no line would show them. */
 function lonePoints({ data }: Plot, series: number): number[] {
   const isKnown = Array.from(data[series] ?? [], (value) => typeof value === "number");
   return isKnown.flatMap((is, at) => (is && !isKnown[at - 1] && !isKnown[at + 1] ? at : []));

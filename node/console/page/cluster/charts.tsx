@@ -8,7 +8,7 @@ import type { Answer } from "../base/server.ts";
 import { Chart, type Unit } from "./chart.tsx";
 import type { Member, Overview, Pulse, Sample, Vitals } from "./pulse.ts";
 
-/** Samples that are further apart, as after the tab was hidden, are not joined. */
+/** A line breaks between two samples that are further apart than this, for example after the tab was hidden. */
 const HOLE_MS = 20_000;
 
 const RATE: Unit = { format: rough, topMin: 4 };
@@ -76,7 +76,7 @@ const VITAL_FIGURES: readonly Figure<Report>[] = [
 
 const LAG = statusFigure("Lag in entries", ENTRIES, "lag");
 
-/** For etcd and older releases, which tell only their status. */
+/** The charts for etcd and older releases. These report only their status, and no vitals (counters of calls, disk, and CPU). */
 const STATUS_FIGURES: readonly Figure<Overview>[] = [
   {
     title: "Revisions per second",
@@ -145,7 +145,7 @@ function statusFigure(title: string, unit: Unit, field: "lag" | "storeBytes"): F
   };
 }
 
-/** Each member's vitals with its earlier ones. A restart resets its counters. */
+/** Pairs each member's vitals with its previous ones. Leaves out a member that has restarted, since that resets its counters. */
 function pairsOf(now: Report, before: Report | undefined): (readonly [Vitals, Vitals])[] {
   return now.vitals.flatMap((a) => {
     const b = before?.vitals.find(({ memberId }) => memberId === a.memberId);
@@ -153,7 +153,7 @@ function pairsOf(now: Report, before: Report | undefined): (readonly [Vitals, Vi
   });
 }
 
-/** Per second, of all members together. */
+/** Returns the counter's increase per second, summed over all members, or null if no member has two samples. */
 function rateOf(counter: keyof Traffic, now: Report, before: Report | undefined): number | null {
   const rates = pairsOf(now, before).map(
     ([a, b]) => ((a.traffic[counter] - b.traffic[counter]) * 1000) / (a.unixMs - b.unixMs),

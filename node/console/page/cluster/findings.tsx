@@ -9,10 +9,13 @@ import { Failed, Loading } from "../base/states.tsx";
 import { type Finding, healthOf, troublesOf } from "./health.ts";
 import type { Pulse } from "./pulse.ts";
 
-/** They end the first line of the summary, and have a row of their own here. */
+/**
+ * Matches the "Not checked" sentences in the doctor's summary. They are cut from it, because the page has a separate row for
+ * them.
+ */
 const UNCHECKED_SENTENCES = / Not checked: .*/;
 
-/** The worst of what is still wrong, for the top of the other pages. */
+/** Shows the worst ongoing finding, at the top of all pages except the cluster page. */
 export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {
   const [worst, ...others] = troublesOf(pulse).filter(({ isOngoing }) => isOngoing);
   if (worst === undefined) return null;
@@ -31,7 +34,7 @@ export function Headline({ pulse }: { readonly pulse: Pulse }): VNode | null {
   );
 }
 
-/** For the navigation. It also counts what is over. */
+/** Shows the number of problems and warnings in the navigation, including those that have ended. */
 export function FindingCount({ pulse }: { readonly pulse: Pulse }): VNode | null {
   const troubles = troublesOf(pulse);
   const [worst] = troubles;
@@ -119,7 +122,7 @@ function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
   );
 }
 
-/** The doctor puts commands between backticks. */
+/** Renders text between backticks as code. The doctor marks commands that way. */
 function withCode(text: string): ComponentChildren {
   return text
     .split(/`([^`]+)`/)

@@ -15,7 +15,7 @@ export interface Health {
   readonly note: string;
 }
 
-/** Problems first, then warnings. */
+/** Returns the findings that are not "ok": problems first, then warnings. */
 export function troublesOf({ diagnosis }: Pulse): Finding[] {
   return diagnosis.data?.findings.filter(({ severity }) => severity !== "ok") ?? [];
 }
@@ -42,7 +42,7 @@ export function healthOf(pulse: Pulse): Health {
   if (diagnosis.data === undefined || diagnosis.isStale)
     return { tone: "info", title: "Checking", note };
   const { gaps, notChecked } = diagnosis.data;
-  // Comparing the members' data reads whole stores, so the console always leaves that to the command.
+  // The unchecked subject "data" does not count. The console never compares the members' data, because that reads whole stores.
   if (gaps.length > 0 || notChecked.some(({ subject }) => subject !== "data"))
     return { tone: "info", title: "Partly checked", note };
   return { tone: "ok", title: "Available", note };

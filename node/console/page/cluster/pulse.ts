@@ -22,14 +22,16 @@ export interface Sample<Data> {
 export interface Pulse {
   readonly overview: Polled<Overview>;
   readonly diagnosis: Asked<Answer<"findings">>;
-  /** Changes with the role or the alarms of a member. The findings and events then tell why at once. */
+  /**
+   * Changes when a member's role or alarms change. Findings and events are then reloaded at once, so that they show the cause.
+   */
   readonly version: string | undefined;
   /** Oldest first. */
   readonly overviews: readonly Sample<Overview>[];
   readonly vitals: readonly Sample<Answer<"vitals">>[];
 }
 
-/** The findings reach `backMs` into the past. */
+/** Polls the cluster's overview, its members' figures, and the findings. The findings reach `backMs` into the past. */
 export function usePulse(backMs: number): Pulse {
   const overview = useAnswer("overview", {}, { everyMs: EVERY_MS, isCheap: true });
   const vitals = useAnswer("vitals", {}, { everyMs: EVERY_MS, isCheap: true });
@@ -51,7 +53,7 @@ function useSamples<Data>(data: Data | undefined): readonly Sample<Data>[] {
   return useMemo(() => {
     if (data === undefined) return kept.current;
     const unixMs = Date.now();
-    // The clock may have been set back, and a chart needs ascending times.
+    // Samples from the future are dropped too, because the clock may have been set back, and a chart needs ascending times.
     const recent = kept.current.filter(
       (old) => old.unixMs < unixMs && old.unixMs > unixMs - WINDOW_MS,
     );

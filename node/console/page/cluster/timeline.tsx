@@ -62,7 +62,10 @@ export function Timeline({ backMs, version, query, members }: TimelineProps): VN
   );
 }
 
-/** From the first event until now. The list has the same facts for those who cannot see or point. */
+/**
+ * Draws a lane for each member, from the first event until now. The list below has the same facts, for users of screen readers
+ * and keyboards.
+ */
 function Lanes(
   props: Pick<TimelineProps, "members" | "backMs"> & { readonly events: readonly MemberEvent[] },
 ): VNode {

@@ -20,7 +20,7 @@ export const CHANGE_TONES: Readonly<Record<Change["kind"], Tone>> = {
 interface Seen {
   /** Newest first. */
   readonly changes: readonly Change[];
-  /** Also those that are no longer listed. */
+  /** The number of all changes seen, including those that are no longer listed. */
   readonly total: number;
   /** How often a watch has begun. Changes between two watches are missed. */
   readonly watches: number;

@@ -10,7 +10,7 @@ export function Command({ lead, text }: { readonly lead: string; readonly text: 
       await navigator.clipboard.writeText(text);
       setCopied(text);
     } catch {
-      // A browser may deny access to the clipboard.
+      // A browser may deny access to the clipboard. Select the text instead, so that the user can copy it.
       if (code.current !== null) getSelection()?.selectAllChildren(code.current);
     }
   };

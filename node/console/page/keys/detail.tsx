@@ -97,7 +97,8 @@ function Versions({
   newest,
 }: DetailProps & { readonly newest: number | undefined }): VNode {
   const [isHeld, setIsHeld] = useState(false);
-  // The versions of a busy key would move away under the reader's eyes.
+  // The list stops following new versions once the user clicks in it or pages back. Otherwise a busy key's list would keep
+  // moving.
   const isFollowing = before === undefined && !isHeld;
   const [followed, setFollowed] = useState(newest);
   const history = useAnswer("history", { key: name, before }, { version: followed });

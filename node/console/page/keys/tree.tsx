@@ -9,9 +9,12 @@ import { type Answer, useAnswer } from "../base/server.ts";
 import { Empty, Loaded } from "../base/states.tsx";
 
 const EVERY_MS = 3_000;
-/** There may be many open folders. */
+/** Open folders are refreshed less often, because there may be many of them. */
 const FOLDER_EVERY_MS = 10_000;
-/** A lone folder opens by itself down to this level. A key may have any number of slashes, and each level is a request. */
+/**
+ * A folder that is the only entry of its parent opens by itself, down to this depth. The limit is needed because a key may have
+ * any number of slashes, and each level takes a request.
+ */
 const OPENED_LEVEL_MAX = 8;
 
 type Level = Answer<"keys">;
@@ -77,7 +80,10 @@ function NoKeys({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-/** Looking for versions makes etcd read the history of all keys, which is too costly for each letter of a search. */
+/**
+ * A link that looks for the versions of a deleted key. The search box does not look for them by itself, because etcd has to read
+ * the history of all keys for that, which is too costly for each typed letter.
+ */
 function DeletedLink({ name }: { readonly name: string }): VNode {
   return (
     <a href={linkWith({ key: name, before: undefined })}>Look for a deleted key with this name</a>
@@ -166,7 +172,7 @@ function Contents(place: Place): VNode {
   );
 }
 
-/** What follows the prefix's last slash. A key that ends with a slash has nothing there. */
+/** Shows the part of an entry's name after the prefix's last slash. If that part is empty, shows the whole key. */
 function Name({ entry, prefix }: { readonly entry: Entry; readonly prefix: string }): VNode {
   const name = entry.text
     .split("/")
@@ -179,7 +185,7 @@ function Name({ entry, prefix }: { readonly entry: Entry; readonly prefix: strin
   );
 }
 
-/** The keys of a tree view in the ARIA Authoring Practices. */
+/** Handles the keyboard as the ARIA Authoring Practices describe it for a tree view. */
 function onTreeKey(event: KeyboardEvent & { readonly currentTarget: HTMLElement }): void {
   if (event.altKey || event.ctrlKey || event.metaKey) return;
   const items = [...event.currentTarget.querySelectorAll<HTMLElement>("[role=treeitem]")];

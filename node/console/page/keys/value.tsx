@@ -6,7 +6,7 @@ import type { ShownValue, ValueFormat } from "../../../../src/reports/shown-valu
 import { bytes } from "../base/format.ts";
 import { Gaps } from "../base/states.tsx";
 
-/** A longer value is one text node, without colors and line numbers. */
+/** A value with more lines than this is rendered as one text node, without colors and line numbers. */
 const COLORED_LINES_MAX = 2_000;
 /** The indentation, and the name of a field in JSON or YAML. */
 const FIELD = /^([ -]{0,200})("[^"]{0,200}"|[\w./-]{1,200})(?=:(?: |$))/;

@@ -16,7 +16,7 @@ export interface Scan extends Polled<UsageReport> {
 
 const NOT_STARTED = { data: undefined, error: null, isRunning: false };
 
-/** Leaving the page or the query ends the scan. */
+/** Returns the state of a scan, and a function that starts it. Leaving the page, or changing `prefix` or `by`, ends the scan. */
 export function useScan(prefix: string, by: UsageBy | undefined): Scan {
   const abort = useMemo(() => new AbortController(), [prefix, by]);
   const [state, setState] = useState<Omit<Scan, "start"> & { of?: AbortController }>(NOT_STARTED);

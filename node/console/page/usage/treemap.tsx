@@ -8,12 +8,12 @@ import { useRef } from "preact/hooks";
 import { useSize } from "../base/size.ts";
 
 const GAP = 3;
-/** Smaller tiles have only a tooltip. */
+/** The sizes that a label needs, in pixels. Smaller tiles have only a tooltip. */
 const LABEL = { widthMin: 64, heightMin: 30, noteHeight: 19 };
 
 export interface Tile {
   readonly name: string;
-  /** As many lines as fit are shown. */
+  /** Lines of text below the name. Only those that fit are shown. */
   readonly notes: readonly string[];
   readonly value: number;
   /** The part of the tile that is hatched, between 0 and 1. */

@@ -33,7 +33,7 @@ import { type Tile, Treemap } from "./treemap.tsx";
 import { NearlyFull, Writers } from "./writers.tsx";
 import "./usage.css";
 
-/** The server accepts a count of this age, so asking more often would bring nothing new. */
+/** The console's server reuses a count until it is this old, so asking more often would bring nothing new. */
 const EVERY_MS = 30_000;
 const WRITERS_EVERY_MS = 5_000;
 const OTHER_COLOR = "#8892a4";
@@ -197,7 +197,7 @@ function tileOf(row: Row): Tile {
   const { name, keys, historyBytes, color, href } = row;
   const value = sizeOf(row);
   const notes = [bytes(value), counted(keys, "key")];
-  // The path above the map has the rest of the name.
+  // A tile shows only the last part of its name, because the path above the treemap shows the rest.
   const short = /[^/]+\/?$/.exec(name)?.[0] ?? name;
   return {
     name: short,
