@@ -101,7 +101,7 @@ spec:
               description: What to back up, and where to store it. Cannot be updated.
               properties:
                 activeDeadlineSeconds:
-                  description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
+                  description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy.
                   format: int32
                   maximum: 86400
                   minimum: 30
@@ -110,7 +110,7 @@ spec:
                   description: The QuorateCluster to back up.
                   properties:
                     name:
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -123,14 +123,14 @@ spec:
                   x-kubernetes-map-type: atomic
                 compression:
                   default: Gzip
-                  description: Compression of the stored file.
+                  description: 'Compression of the snapshot file: Gzip or None. Defaults to "Gzip".'
                   enum:
                     - Gzip
                     - None
                   type: string
                 deletionPolicy:
                   default: Retain
-                  description: What happens to the stored file or VolumeSnapshot when this object is deleted.
+                  description: What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and Delete deletes it. Defaults to "Retain".
                   enum:
                     - Retain
                     - Delete
@@ -139,7 +139,7 @@ spec:
                   description: Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot.
                   properties:
                     path:
-                      description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
+                      description: Directory in the bucket, such as "prod/kv". Each backup gets a subdirectory. Valid only with storeRef. Defaults to the root of the bucket.
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -176,7 +176,7 @@ spec:
                       description: The QuorateBackupStore to write the snapshot to.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -208,7 +208,7 @@ spec:
                       rule: "!has(self.path) || has(self.storeRef)"
                 source:
                   default: PreferFollower
-                  description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
+                  description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader, unless no follower is up to date. Leader uses only the leader. Any uses any voting member that is up to date. Defaults to "PreferFollower".
                   enum:
                     - PreferFollower
                     - Leader
@@ -216,7 +216,7 @@ spec:
                   type: string
                 verify:
                   default: true
-                  description: Whether to read the stored file back and verify it before the backup is marked complete.
+                  description: Whether to read the snapshot file back and verify it before the backup completes. Defaults to true.
                   type: boolean
               required:
                 - clusterRef
@@ -234,11 +234,11 @@ spec:
                   description: Whether authentication was enabled when the snapshot was taken. If so, a restored cluster has the passwords from that time.
                   type: boolean
                 clusterID:
-                  description: ID of the cluster, in hexadecimal.
+                  description: ID of the cluster that was backed up, in hexadecimal.
                   maxLength: 253
                   type: string
                 clusterUID:
-                  description: UID of the QuorateCluster.
+                  description: UID of the QuorateCluster that was backed up.
                   maxLength: 253
                   type: string
                 completedAt:
@@ -251,7 +251,7 @@ spec:
                     description: One condition of the object.
                     properties:
                       lastTransitionTime:
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                         format: date-time
                         type: string
                       message:
@@ -259,7 +259,7 @@ spec:
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                         format: int64
                         minimum: 0
                         type: integer
@@ -269,14 +269,14 @@ spec:
                         minLength: 1
                         type: string
                       status:
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                         type: string
                       type:
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -297,21 +297,21 @@ spec:
                   maxLength: 253
                   type: string
                 jobTemplate:
-                  description: A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the file after the cluster is gone.
+                  description: The cluster's Job settings at the time the backup started. The operator needs them to delete the snapshot file after the cluster is gone.
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
                 lastCheck:
                   description: The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked.
                   properties:
                     error:
-                      description: Why this check could not reach the storage.
+                      description: Why the most recent check could not reach the storage, if it could not.
                       maxLength: 32768
                       type: string
                     missing:
                       description: Whether the snapshot was missing at the most recent check that reached the storage.
                       type: boolean
                     time:
-                      description: When the check ended.
+                      description: When the most recent check for the snapshot ended.
                       format: date-time
                       type: string
                   required:
@@ -327,12 +327,12 @@ spec:
                   maxLength: 32768
                   type: string
                 observedGeneration:
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                   format: int64
                   minimum: 0
                   type: integer
                 phase:
-                  description: Phase of the backup.
+                  description: "Phase of the backup: Pending, Running, Complete, Failed, or Deleting."
                   enum:
                     - Pending
                     - Running
@@ -341,12 +341,12 @@ spec:
                     - Deleting
                   type: string
                 revision:
-                  description: Revision of the snapshot.
+                  description: The etcd revision of the snapshot.
                   format: int64
                   minimum: 0
                   type: integer
                 serverVersion:
-                  description: Version of the member.
+                  description: Version of the member that the snapshot was taken from.
                   maxLength: 253
                   type: string
                 sha256:
@@ -354,7 +354,7 @@ spec:
                   maxLength: 64
                   type: string
                 sizeBytes:
-                  description: Size of the snapshot, before compression.
+                  description: Size of the snapshot in bytes, before compression.
                   format: int64
                   minimum: 0
                   type: integer
@@ -363,7 +363,7 @@ spec:
                   format: date-time
                   type: string
                 storedBytes:
-                  description: Size of the stored file, or of the volume in a VolumeSnapshot.
+                  description: Size in bytes of the stored file, or of the volume in a VolumeSnapshot.
                   format: int64
                   minimum: 0
                   type: integer
@@ -488,7 +488,7 @@ spec:
                       description: Spec of the backups.
                       properties:
                         activeDeadlineSeconds:
-                          description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
+                          description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy.
                           format: int32
                           maximum: 86400
                           minimum: 30
@@ -497,7 +497,7 @@ spec:
                           description: The QuorateCluster to back up.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -510,14 +510,14 @@ spec:
                           x-kubernetes-map-type: atomic
                         compression:
                           default: Gzip
-                          description: Compression of the stored file.
+                          description: 'Compression of the snapshot file: Gzip or None. Defaults to "Gzip".'
                           enum:
                             - Gzip
                             - None
                           type: string
                         deletionPolicy:
                           default: Retain
-                          description: What happens to the stored file or VolumeSnapshot when this object is deleted.
+                          description: What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and Delete deletes it. Defaults to "Retain".
                           enum:
                             - Retain
                             - Delete
@@ -526,7 +526,7 @@ spec:
                           description: Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot.
                           properties:
                             path:
-                              description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
+                              description: Directory in the bucket, such as "prod/kv". Each backup gets a subdirectory. Valid only with storeRef. Defaults to the root of the bucket.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -563,7 +563,7 @@ spec:
                               description: The QuorateBackupStore to write the snapshot to.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -595,7 +595,7 @@ spec:
                               rule: "!has(self.path) || has(self.storeRef)"
                         source:
                           default: PreferFollower
-                          description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
+                          description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader, unless no follower is up to date. Leader uses only the leader. Any uses any voting member that is up to date. Defaults to "PreferFollower".
                           enum:
                             - PreferFollower
                             - Leader
@@ -603,7 +603,7 @@ spec:
                           type: string
                         verify:
                           default: true
-                          description: Whether to read the stored file back and verify it before the backup is marked complete.
+                          description: Whether to read the snapshot file back and verify it before the backup completes. Defaults to true.
                           type: boolean
                       required:
                         - clusterRef
@@ -614,17 +614,17 @@ spec:
                   type: object
                 concurrencyPolicy:
                   default: Forbid
-                  description: What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the previous one.
+                  description: What to do if a backup is due while the previous one is still running. Forbid waits for the previous one, and skips the new backup after startingDeadlineSeconds. Replace deletes the previous one. Defaults to "Forbid".
                   enum:
                     - Forbid
                     - Replace
                   type: string
                 immediate:
                   default: false
-                  description: If true, the first backup starts immediately instead of at the first scheduled time.
+                  description: If true, the first backup starts immediately instead of at the first scheduled time. Defaults to false.
                   type: boolean
                 retention:
-                  description: Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all backups are kept. A backup is deleted only after a newer one has been verified.
+                  description: Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.
                   properties:
                     daily:
                       description: Keeps the newest backup of each day, for this many days. Days without a backup do not count.
@@ -673,18 +673,18 @@ spec:
                       rule: "!self.matches('^[^ ]+ +[^ ]+ +(3[01](,3[01])* +(0?2|FEB)(,(0?2|FEB))*|31(,31)* +(0?2|FEB|0?4|0?6|0?9|11|APR|JUN|SEP|NOV)(,(0?2|FEB|0?4|0?6|0?9|11|APR|JUN|SEP|NOV))*) +\\\\*$')"
                 startingDeadlineSeconds:
                   default: 1800
-                  description: How many seconds after its scheduled time a backup can still start. A later backup is skipped.
+                  description: How many seconds after its scheduled time a backup can still start. After that, it is skipped. Defaults to 1800.
                   format: int32
                   maximum: 604800
                   minimum: 10
                   type: integer
                 suspend:
                   default: false
-                  description: If true, no new backups are started.
+                  description: If true, no new backups are started. Defaults to false.
                   type: boolean
                 timeZone:
                   default: Etc/UTC
-                  description: IANA name of the time zone of the schedule.
+                  description: IANA name of the time zone of the schedule, such as "Europe/Berlin". Defaults to "Etc/UTC".
                   maxLength: 64
                   type: string
                   x-kubernetes-validations:
@@ -714,7 +714,7 @@ spec:
                     description: One condition of the object.
                     properties:
                       lastTransitionTime:
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                         format: date-time
                         type: string
                       message:
@@ -722,7 +722,7 @@ spec:
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                         format: int64
                         minimum: 0
                         type: integer
@@ -732,14 +732,14 @@ spec:
                         minLength: 1
                         type: string
                       status:
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                         type: string
                       type:
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -756,7 +756,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 kept:
-                  description: Number of complete backups of this schedule.
+                  description: Number of complete backups of this schedule that currently exist.
                   format: int32
                   minimum: 0
                   type: integer
@@ -765,7 +765,7 @@ spec:
                   maxLength: 253
                   type: string
                 lastRevision:
-                  description: Revision of the newest complete backup.
+                  description: The etcd revision of the newest complete backup.
                   format: int64
                   minimum: 0
                   type: integer
@@ -782,7 +782,7 @@ spec:
                   maxLength: 32768
                   type: string
                 missed:
-                  description: Number of scheduled times that have passed without a backup since the last one.
+                  description: Number of scheduled backups that were skipped since the last backup. Stops counting at 100.
                   format: int32
                   minimum: 0
                   type: integer
@@ -791,7 +791,7 @@ spec:
                   format: date-time
                   type: string
                 observedGeneration:
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                   format: int64
                   minimum: 0
                   type: integer
@@ -854,7 +854,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: A bucket for backups, with its credentials.
+          description: An object storage bucket for backups and archives, with its credentials.
           properties:
             apiVersion:
               type: string
@@ -885,10 +885,10 @@ spec:
                         - message: "must be the name of a container: lowercase letters, digits and single hyphens"
                           rule: self.matches('^[a-z0-9]+(-[a-z0-9]+)*$')
                     credentialsSecretRef:
-                      description: A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
+                      description: A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, backup and restore Jobs authenticate as the ServiceAccount in serviceAccountName.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -907,7 +907,7 @@ spec:
                         - message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
                           rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                     serviceAccountName:
-                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.
+                      description: Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -930,10 +930,10 @@ spec:
                         - message: "must be the name of a bucket, without gs://: lowercase letters, digits, hyphens, underscores and dots"
                           rule: self.matches('^[a-z0-9][a-z0-9._-]*[a-z0-9]$')
                     credentialsSecretRef:
-                      description: A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
+                      description: A Secret with the key of a Google service account in credentials.json. If omitted, backup and restore Jobs authenticate as the ServiceAccount in serviceAccountName.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -952,7 +952,7 @@ spec:
                         - message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
                           rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                     serviceAccountName:
-                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.
+                      description: Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -960,7 +960,7 @@ spec:
                         - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                     workloadIdentityProvider:
-                      description: The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE.
+                      description: The Workload Identity Federation provider that trusts this Kubernetes cluster, as projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER. Requires serviceAccountName. Not needed on GKE.
                       maxLength: 256
                       type: string
                       x-kubernetes-validations:
@@ -985,10 +985,10 @@ spec:
                         - message: "must be the name of a bucket: lowercase letters, digits, hyphens and dots"
                           rule: self.matches('^[a-z0-9][a-z0-9.-]*[a-z0-9]$')
                     caSecretRef:
-                      description: A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate authorities.
+                      description: A Secret with the CA certificates that verify the endpoint, in the key ca.crt. Defaults to the public CAs.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1001,16 +1001,16 @@ spec:
                       x-kubernetes-map-type: atomic
                     checksums:
                       default: WhenRequired
-                      description: Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends CRC32, as Amazon's own clients do.
+                      description: Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends CRC32, as Amazon's own clients do. Defaults to "WhenRequired".
                       enum:
                         - WhenRequired
                         - WhenSupported
                       type: string
                     credentialsSecretRef:
-                      description: A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, the Job uses the credentials from its environment.
+                      description: A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, backup and restore Jobs use the credentials in their environment, such as those of serviceAccountName.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1026,7 +1026,7 @@ spec:
                       properties:
                         algorithm:
                           default: aws:kms
-                          description: Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key management service.
+                          description: Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key management service. Defaults to "aws:kms".
                           enum:
                             - AES256
                             - aws:kms
@@ -1043,7 +1043,7 @@ spec:
                           message: "encryption.kmsKeyID is for aws:kms: with AES256, remove it"
                           rule: "!has(self.kmsKeyID) || self.algorithm != 'AES256'"
                     endpoint:
-                      description: URL of the store. Defaults to Amazon's endpoint for the region.
+                      description: URL of the S3 service, such as "https://minio.storage:9000". Defaults to the Amazon S3 endpoint of the region.
                       maxLength: 512
                       type: string
                       x-kubernetes-validations:
@@ -1051,7 +1051,7 @@ spec:
                           rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                     forcePathStyle:
                       default: false
-                      description: If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this.
+                      description: If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this. Defaults to false.
                       type: boolean
                     objectLock:
                       description: Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's setting.
@@ -1064,7 +1064,7 @@ spec:
                           type: integer
                         mode:
                           default: Governance
-                          description: Retention mode. With Governance, users who have a special permission can still delete the files. With Compliance, nobody can.
+                          description: Object Lock retention mode. With Governance, users who have a special permission can still delete locked files. With Compliance, no user can. Defaults to "Governance".
                           enum:
                             - Governance
                             - Compliance
@@ -1074,7 +1074,7 @@ spec:
                       type: object
                     region:
                       default: us-east-1
-                      description: Region of the bucket. Stores that have no regions ignore this field.
+                      description: Region of the bucket. Stores that have no regions ignore this field. Defaults to "us-east-1".
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -1082,7 +1082,7 @@ spec:
                         - message: must be a region, such as eu-central-1
                           rule: self.matches('^[A-Za-z0-9-]+$')
                     serviceAccountName:
-                      description: Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an account without permissions.
+                      description: Name of the ServiceAccount that backup and restore Jobs run as, if that account provides the credentials. Defaults to an account without permissions.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -1090,7 +1090,7 @@ spec:
                         - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                     storageClass:
-                      description: Storage class of the uploaded files. Defaults to the store's standard class.
+                      description: S3 storage class of the uploaded files, such as STANDARD_IA. GLACIER and DEEP_ARCHIVE are not allowed. Defaults to the store's standard class.
                       maxLength: 64
                       minLength: 1
                       type: string
@@ -1117,7 +1117,7 @@ spec:
                     description: One condition of the object.
                     properties:
                       lastTransitionTime:
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                         format: date-time
                         type: string
                       message:
@@ -1125,7 +1125,7 @@ spec:
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                         format: int64
                         minimum: 0
                         type: integer
@@ -1135,14 +1135,14 @@ spec:
                         minLength: 1
                         type: string
                       status:
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                         type: string
                       type:
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -1163,7 +1163,7 @@ spec:
                   maxLength: 32768
                   type: string
                 observedGeneration:
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                   format: int64
                   minimum: 0
                   type: integer
@@ -1269,11 +1269,11 @@ spec:
                   type: array
                   x-kubernetes-list-type: atomic
                 archive:
-                  description: Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster has no archive.
+                  description: Continuous backup for point-in-time recovery. An archiver pod writes full snapshots and every change to a bucket or a volume. If omitted, the cluster has no archive.
                   properties:
                     baseEvery:
                       default: 6h
-                      description: Time between two full snapshots. A longer time makes a restore slower.
+                      description: Time between two full snapshots in the archive, as a duration from "1m" to "168h". A restore replays the changes since a snapshot, so a longer time makes it slower. Defaults to "6h".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -1282,10 +1282,10 @@ spec:
                         - message: must be from 1m to 168h
                           rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (duration(self) >= duration('1m') && duration(self) <= duration('168h'))"
                     encryptionKeySecretRef:
-                      description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
+                      description: A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1298,7 +1298,7 @@ spec:
                       x-kubernetes-map-type: atomic
                     interval:
                       default: 5s
-                      description: How often changes are written to the archive. If the cluster is lost, newer changes are lost too.
+                      description: Time between two writes of new changes to the archive, as a duration from "1s" to "5m". If the cluster is lost, the changes since the last write are lost too. Defaults to "5s".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -1307,7 +1307,7 @@ spec:
                         - message: must be from 1s to 5m
                           rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (duration(self) >= duration('1s') && duration(self) <= duration('5m'))"
                     path:
-                      description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
+                      description: Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the cluster's name. Defaults to the name of the namespace.
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -1318,7 +1318,7 @@ spec:
                           rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                     prove:
                       default: Daily
-                      description: How often a Job verifies the archive, by restoring it and comparing the result with the cluster.
+                      description: "How often to test the archive: Daily, Weekly, or Never. For the test, a Job restores the archive to temporary storage, and compares the result with the cluster's data. Defaults to \"Daily\"."
                       enum:
                         - Never
                         - Daily
@@ -1339,10 +1339,10 @@ spec:
                         - claimName
                       type: object
                     storeRef:
-                      description: The QuorateBackupStore that holds the archive.
+                      description: The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1355,7 +1355,7 @@ spec:
                       x-kubernetes-map-type: atomic
                     window:
                       default: 168h
-                      description: How far back the cluster can be restored. Older files are deleted.
+                      description: How far back in time the cluster can be restored, as a duration from "10m" to "8760h". Must be at least baseEvery. Older files are deleted. Defaults to "168h".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -1371,13 +1371,13 @@ spec:
                       message: "archive.window must be at least archive.baseEvery, since every restore begins with a full snapshot: raise it, or lower baseEvery"
                       rule: "!self.window.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || !self.baseEvery.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.window) >= duration(self.baseEvery)"
                 auth:
-                  description: Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged.
+                  description: Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's authentication settings unchanged.
                   properties:
                     rootSecretRef:
                       description: A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.
                       properties:
                         name:
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           maxLength: 253
                           minLength: 1
                           type: string
@@ -1395,21 +1395,21 @@ spec:
                   description: Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.
                   properties:
                     restoreFrom:
-                      description: The snapshot to start the cluster from, instead of an empty store.
+                      description: The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
                       properties:
                         archive:
-                          description: A moment in the archive of a cluster.
+                          description: A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has spec.archive.
                           properties:
                             at:
-                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
+                              description: The point to restore the data to. Set exactly one of time and revision. Defaults to the latest point in the archive.
                               properties:
                                 revision:
-                                  description: The last revision to restore.
+                                  description: The etcd revision to restore the data to. Later writes are left out.
                                   format: int64
                                   minimum: 1
                                   type: integer
                                 time:
-                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
+                                  description: The time to restore the data to, such as "2026-12-19T10:14:59Z". Later writes are left out.
                                   format: date-time
                                   type: string
                               type: object
@@ -1425,17 +1425,17 @@ spec:
                                 - message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                                   rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             clusterID:
-                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
+                              description: ID of the archived cluster, in hexadecimal. Limits the restore to the data of that cluster and of the earlier clusters that it replaced. When a cluster is restored from its own archive, defaults to its status.clusterID. Otherwise, defaults to any cluster in the directory.
                               maxLength: 16
                               type: string
                               x-kubernetes-validations:
                                 - message: must be a hexadecimal number, as in status.clusterID
                                   rule: self.matches('^[0-9a-f]+$')
                             encryptionKeySecretRef:
-                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
+                              description: A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -1447,7 +1447,7 @@ spec:
                               type: object
                               x-kubernetes-map-type: atomic
                             path:
-                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
+                              description: Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the cluster's name. Defaults to the name of the namespace.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -1471,10 +1471,10 @@ spec:
                                 - claimName
                               type: object
                             storeRef:
-                              description: The QuorateBackupStore that holds the archive.
+                              description: The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -1490,10 +1490,10 @@ spec:
                             - message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
                               rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                         backupRef:
-                          description: A QuorateBackup that has completed.
+                          description: A completed QuorateBackup to restore.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -1505,7 +1505,7 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         pvc:
-                          description: A snapshot file on a volume.
+                          description: A snapshot file on a PersistentVolumeClaim in the same namespace.
                           properties:
                             claimName:
                               description: Name of the PersistentVolumeClaim.
@@ -1516,7 +1516,7 @@ spec:
                                 - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                                   rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                             path:
-                              description: Path of the snapshot on the volume.
+                              description: Path of the snapshot file, relative to the root of the volume.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -1526,7 +1526,7 @@ spec:
                                 - message: 'must not have "." or ".." as a part: write the path out'
                                   rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                             sha256:
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -1537,15 +1537,15 @@ spec:
                             - path
                           type: object
                         store:
-                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
+                          description: A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                           properties:
                             key:
-                              description: Key of the snapshot in the bucket.
+                              description: Object key of the snapshot file, which is its full path in the bucket.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             sha256:
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -1555,7 +1555,7 @@ spec:
                               description: The QuorateBackupStore that holds the snapshot.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -1574,7 +1574,7 @@ spec:
                           description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -1595,14 +1595,14 @@ spec:
                 clientService:
                   default:
                     type: ClusterIP
-                  description: Settings for the Service <name>-client, which clients connect to.
+                  description: Settings for the Service <cluster>-client, which clients connect to.
                   properties:
                     annotations:
                       additionalProperties:
                         description: Value of the annotation.
                         maxLength: 4096
                         type: string
-                      description: Annotations to add.
+                      description: Annotations to add to the Service.
                       maxProperties: 32
                       type: object
                     labels:
@@ -1613,7 +1613,7 @@ spec:
                         x-kubernetes-validations:
                           - message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
                             rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
-                      description: Labels of the Service.
+                      description: Labels to add to the Service.
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -1622,11 +1622,11 @@ spec:
                         - message: "these labels belong to the operator: quorate.io/, app.kubernetes.io/name, app.kubernetes.io/instance, app.kubernetes.io/managed-by, app.kubernetes.io/component. Use others"
                           rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                     spec:
-                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+                      description: A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator defines.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                     trafficDistribution:
-                      description: Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.
+                      description: Which members the Service prefers for a client. PreferSameZone and its older name PreferClose prefer members in the client's zone. PreferSameNode prefers a member on the client's node. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.
                       enum:
                         - PreferClose
                         - PreferSameZone
@@ -1634,7 +1634,7 @@ spec:
                       type: string
                     type:
                       default: ClusterIP
-                      description: Type of the Service.
+                      description: 'Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "ClusterIP".'
                       enum:
                         - ClusterIP
                         - NodePort
@@ -1648,23 +1648,23 @@ spec:
                   properties:
                     podDisruptionBudget:
                       default: Auto
-                      description: With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has a budget only while its claim is being deleted.
+                      description: 'Whether the operator creates a PodDisruptionBudget that keeps evictions from breaking the quorum: Auto or Disabled. With Auto, a cluster of one member has a budget only while its PersistentVolumeClaim is being deleted. Defaults to "Auto".'
                       enum:
                         - Auto
                         - Disabled
                       type: string
                   type: object
                 follow:
-                  description: Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from the source. If this field is set, bootstrap has no effect.
+                  description: Makes a new cluster a read-only copy of another cluster, called the source. The copy receives every change until you make it writable, for example with kubectl quorate switch. Set exactly one of etcd and cluster. If this field is set, bootstrap has no effect.
                   properties:
                     cluster:
-                      description: Follows a Quorate cluster.
+                      description: A Quorate cluster to copy, as a standby or a read replica. Set exactly one of clusterRef and endpoints.
                       properties:
                         clusterRef:
-                          description: A QuorateCluster in the same namespace. The operator finds its addresses and certificates.
+                          description: The QuorateCluster to copy, in the same namespace. The operator finds its addresses and certificates, so omit tlsSecretRef, serverName, and userSecretRef.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -1676,9 +1676,9 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         endpoints:
-                          description: Client URLs of the source cluster's members.
+                          description: Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379".
                           items:
-                            description: A client URL.
+                            description: Client URL of one member of the source cluster.
                             maxLength: 512
                             minLength: 1
                             type: string
@@ -1691,7 +1691,7 @@ spec:
                           x-kubernetes-list-type: atomic
                         maxStaleness:
                           default: 0s
-                          description: For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s, or 0s for no limit.
+                          description: How far this copy can lag behind the source cluster before it rejects serializable reads, as a duration such as "5s". Use at least "2s", or "0s" for no limit. Defaults to "0s".
                           maxLength: 32
                           type: string
                           x-kubernetes-validations:
@@ -1706,10 +1706,10 @@ spec:
                             - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                         tlsSecretRef:
-                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
+                          description: A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the source requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -1724,7 +1724,7 @@ spec:
                           description: A Secret with the keys username and password, for a user of the source cluster who has the root role.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -1742,12 +1742,12 @@ spec:
                         - message: "follow.cluster.clusterRef needs no certificate, name or user: remove tlsSecretRef, serverName and userSecretRef, or set endpoints instead"
                           rule: "!has(self.clusterRef) || !(has(self.tlsSecretRef) || has(self.serverName) || has(self.userSecretRef))"
                     etcd:
-                      description: Follows an etcd cluster of version 3.4 or later.
+                      description: An etcd cluster to copy, for example to migrate from it. Requires etcd 3.4 or later.
                       properties:
                         endpoints:
-                          description: Client URLs of the source cluster's members.
+                          description: Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379".
                           items:
-                            description: A client URL.
+                            description: Client URL of one member of the source cluster.
                             maxLength: 512
                             minLength: 1
                             type: string
@@ -1767,10 +1767,10 @@ spec:
                             - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                               rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                         tlsSecretRef:
-                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
+                          description: A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the source requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -1785,7 +1785,7 @@ spec:
                           description: A Secret with the keys username and password, for a user of the source cluster who has the root role.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -1808,14 +1808,14 @@ spec:
                   description: The container image of the members. Its tag is spec.version.
                   properties:
                     digest:
-                      description: Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together.
+                      description: "Digest of the image, as sha256: and 64 hexadecimal digits. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together."
                       maxLength: 71
                       type: string
                       x-kubernetes-validations:
                         - message: "must be sha256: and 64 lowercase hexadecimal digits, as the registry shows it"
                           rule: self.matches('^sha256:[0-9a-f]{64}$')
                     pullPolicy:
-                      description: Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not own, it defaults to Never.
+                      description: "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository ghcr.io/quorate/quorate, which the Quorate project does not own."
                       enum:
                         - IfNotPresent
                         - Always
@@ -1827,7 +1827,7 @@ spec:
                         description: A Secret of type kubernetes.io/dockerconfigjson.
                         properties:
                           name:
-                            description: Name of the object, in the same namespace.
+                            description: Name of the referenced object, which must be in the same namespace.
                             maxLength: 253
                             minLength: 1
                             type: string
@@ -1844,7 +1844,7 @@ spec:
                         - name
                       x-kubernetes-list-type: map
                     repository:
-                      description: Image repository, without a tag. Defaults to the operator's repository.
+                      description: Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the operator is configured with.
                       maxLength: 512
                       minLength: 1
                       type: string
@@ -1886,7 +1886,7 @@ spec:
                           rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                   type: object
                 jobTemplate:
-                  description: Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default, these pods have the same node constraints as the members.
+                  description: Settings to merge into the backup, verification, and restore Jobs, and into the pod that writes spec.archive. By default, these pods have the same node constraints as the members.
                   properties:
                     metadata:
                       description: Labels and annotations of the Jobs and their pods.
@@ -1922,12 +1922,12 @@ spec:
                               rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                       type: object
                     spec:
-                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's container is named transfer.
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change the main container, for example its resources, list a container named transfer.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
                 layoutRevision:
-                  description: Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer operator does not restart pods for its layout until you raise this value.
+                  description: "Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
                   maxLength: 8
                   type: string
                   x-kubernetes-validations:
@@ -1943,7 +1943,7 @@ spec:
                           description: Value of the annotation.
                           maxLength: 4096
                           type: string
-                        description: Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and {host} with its host name.
+                        description: Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the number of the member's pod, and {host} with the member's host name.
                         maxProperties: 32
                         type: object
                         x-kubernetes-validations:
@@ -1952,7 +1952,7 @@ spec:
                           - message: "these annotations belong to the operator: quorate.io/. Use others"
                             rule: "!self.exists(key, key.startsWith('quorate.io/'))"
                       gateways:
-                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name.
+                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name. Requires hostNames.
                         items:
                           description: A Gateway API ParentReference, with fields such as name, namespace, and sectionName.
                           type: object
@@ -1961,7 +1961,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       hostNames:
-                        description: Host names by which clients reach the listener. They are added to the members' certificate.
+                        description: DNS names and IP addresses by which clients reach this Service. They are added to the members' certificate.
                         items:
                           description: A DNS name, which may begin with *., or an IP address.
                           maxLength: 253
@@ -1981,7 +1981,7 @@ spec:
                           x-kubernetes-validations:
                             - message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
                               rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
-                        description: Labels of the Service.
+                        description: Labels to add to the Service.
                         maxProperties: 32
                         type: object
                         x-kubernetes-validations:
@@ -1990,14 +1990,14 @@ spec:
                           - message: "these labels belong to the operator: quorate.io/, app.kubernetes.io/name, app.kubernetes.io/instance, app.kubernetes.io/managed-by, app.kubernetes.io/component. Use others"
                             rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                       memberHostName:
-                        description: Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
+                        description: Pattern for the host name of each member, such as "kv-{ordinal}.example.com", for clients that connect to individual members. {ordinal} is replaced with the number of the pod. If set, each member gets a Service named <cluster>-<name>-<ordinal>.
                         maxLength: 200
                         type: string
                         x-kubernetes-validations:
                           - message: must be a DNS name with {ordinal}, such as "kv-{ordinal}.example.com"
                             rule: self.matches('^[a-z0-9.-]*\\{ordinal\\}[a-z0-9.-]*$')
                       name:
-                        description: Name of the listener. Its Service is named <cluster>-<name>.
+                        description: Name of the listener. Its Service is named <cluster>-<name>. Must not be client or peers.
                         maxLength: 15
                         minLength: 1
                         type: string
@@ -2007,12 +2007,12 @@ spec:
                           - message: "must not be client or peers: the cluster has Services of these names"
                             rule: "!(self in ['client', 'peers'])"
                       spec:
-                        description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+                        description: A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator defines.
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
                       type:
                         default: LoadBalancer
-                        description: Type of the Service.
+                        description: 'Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "LoadBalancer".'
                         enum:
                           - ClusterIP
                           - NodePort
@@ -2046,14 +2046,14 @@ spec:
                       type: object
                     podMonitor:
                       default: IfAvailable
-                      description: Whether to create a PodMonitor for the members.
+                      description: Whether to create a PodMonitor for the members. IfAvailable creates one if the PodMonitor CRD is installed, and Disabled never does. Defaults to "IfAvailable".
                       enum:
                         - IfAvailable
                         - Disabled
                       type: string
                     rules:
                       default: IfAvailable
-                      description: Whether to create a PrometheusRule with the cluster's alerts.
+                      description: Whether to create a PrometheusRule with the cluster's alerts. IfAvailable creates one if the PrometheusRule CRD is installed, and Disabled never does. Defaults to "IfAvailable".
                       enum:
                         - IfAvailable
                         - Disabled
@@ -2061,24 +2061,24 @@ spec:
                   type: object
                 networkPolicy:
                   default: Enabled
-                  description: Whether to create a NetworkPolicy that allows only members to reach the peer port.
+                  description: 'Whether the operator creates a NetworkPolicy for the members: Enabled or Disabled. The policy allows only members to reach the peer port, and enforces allowedClients. Defaults to "Enabled".'
                   enum:
                     - Enabled
                     - Disabled
                   type: string
                 paused:
                   default: false
-                  description: If true, the operator makes no changes to the cluster, and only updates its status.
+                  description: If true, the operator makes no changes to the cluster, and only updates its status. Defaults to false.
                   type: boolean
                 peerService:
-                  description: Settings for the headless Service <name>-peers, which gives each member its DNS name.
+                  description: Settings for the headless Service <cluster>-peers, which gives each member its DNS name.
                   properties:
                     annotations:
                       additionalProperties:
                         description: Value of the annotation.
                         maxLength: 4096
                         type: string
-                      description: Annotations of the Service.
+                      description: Annotations to add to the Service.
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -2094,7 +2094,7 @@ spec:
                         x-kubernetes-validations:
                           - message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
                             rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
-                      description: Labels of the Service.
+                      description: Labels to add to the Service.
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -2103,7 +2103,7 @@ spec:
                         - message: "these labels belong to the operator: quorate.io/, app.kubernetes.io/name, app.kubernetes.io/instance, app.kubernetes.io/managed-by, app.kubernetes.io/component. Use others"
                           rule: "!self.exists(key, key.startsWith('quorate.io/') || key in ['app.kubernetes.io/name','app.kubernetes.io/instance','app.kubernetes.io/managed-by','app.kubernetes.io/component'])"
                     spec:
-                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+                      description: A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator defines.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
@@ -2111,14 +2111,14 @@ spec:
                   description: Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the operator sets.
                   properties:
                     metadata:
-                      description: Labels and annotations to add.
+                      description: Labels and annotations to add to the members' pods.
                       properties:
                         annotations:
                           additionalProperties:
                             description: Value of the annotation.
                             maxLength: 4096
                             type: string
-                          description: Annotations to add.
+                          description: Annotations to add to the pods. Keys must not begin with quorate.io/.
                           maxProperties: 64
                           type: object
                           x-kubernetes-validations:
@@ -2129,7 +2129,7 @@ spec:
                             description: Value of the label.
                             maxLength: 63
                             type: string
-                          description: Labels to add.
+                          description: Labels to add to the pods. Keys must not begin with quorate.io/ or app.kubernetes.io/.
                           maxProperties: 64
                           type: object
                           x-kubernetes-validations:
@@ -2137,7 +2137,7 @@ spec:
                               rule: "!self.exists(key, key.startsWith('quorate.io/') || key.startsWith('app.kubernetes.io/'))"
                       type: object
                     spec:
-                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The member's container is named quorate.
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change the member's container, for example its resources, list a container named quorate.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
                   type: object
@@ -2152,21 +2152,21 @@ spec:
                   properties:
                     maxRecreates:
                       default: 3
-                      description: How many times the pod of an unready member is recreated before the member is replaced.
+                      description: How many times the operator recreates the pod of an unready member. If the member still keeps crashing after that, it is treated as having lost its data, and onDataLoss applies. Defaults to 3.
                       format: int32
                       maximum: 10
                       minimum: 0
                       type: integer
                     mode:
                       default: Automatic
-                      description: Whether the operator repairs members. With Manual, the operator only reports problems.
+                      description: Whether the operator repairs the cluster. With Automatic, it recreates unready pods, replaces broken members, and frees space after a NOSPACE alarm. With Manual, it only reports these problems. Defaults to "Automatic".
                       enum:
                         - Automatic
                         - Manual
                       type: string
                     notReadyAfter:
                       default: 5m
-                      description: How long a member can be unready before its pod is recreated. Must be between 30s and 24h.
+                      description: How long a member can be unready before its pod is recreated, as a duration from "30s" to "24h". Defaults to "5m".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -2176,21 +2176,21 @@ spec:
                           rule: "!self.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (duration(self) >= duration('30s') && duration(self) <= duration('24h'))"
                     onDataLoss:
                       default: Replace
-                      description: What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member joins in its place.
+                      description: What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member with an empty volume joins in its place. With Manual, the operator waits for you to create a QuorateTask with replaceMember. Defaults to "Replace".
                       enum:
                         - Replace
                         - Manual
                       type: string
                     onQuorumLoss:
                       default: Manual
-                      description: What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a recoverQuorum QuorateTask.
+                      description: What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a QuorateTask with recoverQuorum. Defaults to "Manual".
                       enum:
                         - Manual
                       type: string
                   type: object
                 replicas:
                   default: 3
-                  description: Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again.
+                  description: Number of members. Must be 1, 3, 5, or 7, unless unsafe.evenReplicas is true. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again. Defaults to 3.
                   format: int32
                   maximum: 7
                   minimum: 0
@@ -2203,7 +2203,7 @@ spec:
                   properties:
                     hosts:
                       default: Preferred
-                      description: Whether members run on different nodes. With Required, a member stays pending until it has a node of its own.
+                      description: Whether members run on different nodes. With Required, a pod stays Pending until it has a node of its own. With Preferred, members share a node if necessary. Ignored sets no rule. Defaults to "Preferred".
                       enum:
                         - Required
                         - Preferred
@@ -2211,7 +2211,7 @@ spec:
                       type: string
                     zones:
                       default: Preferred
-                      description: Whether members are spread evenly across zones.
+                      description: Whether members are spread evenly across zones. With Required, a pod stays Pending if it would make the spread uneven. With Preferred, it is scheduled anyway. Ignored sets no rule. Defaults to "Preferred".
                       enum:
                         - Required
                         - Preferred
@@ -2225,24 +2225,24 @@ spec:
                       retention: 5m
                     electionTimeout: 1s
                     heartbeatInterval: 100ms
-                  description: Settings of the members.
+                  description: Settings of the Quorate server that each member runs.
                   properties:
                     autoCompaction:
                       default:
                         mode: Periodic
                         retention: 5m
-                      description: Automatic compaction, which limits how much history is kept.
+                      description: Automatic compaction, which limits how long old revisions of keys are kept.
                       properties:
                         mode:
                           default: Periodic
-                          description: Whether retention is a time or a number of revisions.
+                          description: How the retention field is interpreted. Periodic keeps history for a length of time, and Revision keeps a number of revisions. Defaults to "Periodic".
                           enum:
                             - Periodic
                             - Revision
                           type: string
                         retention:
                           default: 5m
-                          description: How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number of revisions such as "10000". "0" keeps all history.
+                          description: How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number of revisions such as "10000". "0" keeps all history. Defaults to "5m".
                           maxLength: 32
                           minLength: 1
                           type: string
@@ -2256,7 +2256,7 @@ spec:
                           rule: self.mode != 'Revision' || self.retention.matches('^(0|[1-9][0-9]{0,17})$')
                     electionTimeout:
                       default: 1s
-                      description: How long a follower waits for the leader before it starts an election. Must be at least five times heartbeatInterval, and at most 50s.
+                      description: How long a follower waits for the leader before it starts an election, as a duration such as "2s". Must be at least five times heartbeatInterval, and at most 50s. Defaults to "1s".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -2267,7 +2267,7 @@ spec:
                         description: Value of the flag.
                         maxLength: 1024
                         type: string
-                      description: Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are not allowed.
+                      description: Additional command-line flags for the members. Each key is the name of a flag without the leading hyphens, such as "snapshot-count". Flags that the operator sets are not allowed.
                       maxProperties: 32
                       type: object
                       x-kubernetes-validations:
@@ -2277,14 +2277,14 @@ spec:
                           rule: "!self.exists(flag, flag in ['name','data-dir','wal-dir','listen-client-urls','listen-peer-urls','listen-client-http-urls','listen-metrics-urls','heartbeat-interval','election-timeout','strict-reconfig-check','max-learners','unsafe-no-fsync','initial-advertise-peer-urls','initial-cluster','initial-cluster-state','initial-cluster-token','advertise-client-urls','boot-dir','force-new-cluster','discovery-srv','discovery-endpoints','discovery-token','discovery','cert-file','key-file','client-cert-file','client-key-file','trusted-ca-file','client-cert-auth','client-cert-allowed-hostname','auto-tls','client-allow-plaintext','peer-cert-file','peer-key-file','peer-client-cert-file','peer-client-key-file','peer-trusted-ca-file','peer-client-cert-auth','peer-cert-allowed-cn','peer-cert-allowed-hostname','peer-auto-tls','peer-allow-plaintext','client-cert-allowed-cn','peer-skip-client-san-verification','quota-backend-bytes','prefix-limits','auto-compaction-mode','auto-compaction-retention','follow-endpoints','follow-trusted-ca-file','follow-cert-file','follow-key-file','follow-server-name','follow-user','follow-password-file','follow-max-staleness','config-file','experimental-peer-skip-client-san-verification'])"
                     heartbeatInterval:
                       default: 100ms
-                      description: Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded.
+                      description: Time between two Raft heartbeats from the leader, as a duration such as "250ms". Must be at least 10ms. Defaults to "100ms".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
                         - message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
                           rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                     prefixLimits:
-                      description: Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.
+                      description: Size limits for key prefixes, which keep one prefix from filling the whole database. Requires Quorate 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.
                       items:
                         description: A size limit for one prefix. Above the limit, the cluster rejects writes that add keys under the prefix or make them noticeably larger.
                         properties:
@@ -2300,7 +2300,7 @@ spec:
                             anyOf:
                               - type: integer
                               - type: string
-                            description: Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least 1Ki.
+                            description: Maximum total size of the keys and values under the prefix, such as "512Mi". Old revisions do not count. Must be at least 1Ki.
                             maxLength: 64
                             minimum: 1024
                             pattern: ^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$
@@ -2318,7 +2318,7 @@ spec:
                       anyOf:
                         - type: integer
                         - type: string
-                      description: Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of storage.size.
+                      description: Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.
                       maxLength: 64
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -2341,7 +2341,7 @@ spec:
                   description: The persistent volume of each member.
                   properties:
                     accessMode:
-                      description: Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A cluster keeps the mode that it was created with, which status.accessMode shows.
+                      description: "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others."
                       enum:
                         - ReadWriteOncePod
                         - ReadWriteOnce
@@ -2383,14 +2383,14 @@ spec:
                       properties:
                         onDelete:
                           default: Retain
-                          description: What happens to the volumes when the cluster is deleted.
+                          description: What happens to the PersistentVolumeClaims when the QuorateCluster is deleted. Retain keeps them, and a new cluster with the same name reuses their data. Delete deletes them. Defaults to "Retain".
                           enum:
                             - Retain
                             - Delete
                           type: string
                         onScaleIn:
                           default: Delete
-                          description: What happens to the volume of a member that is removed when the cluster scales down.
+                          description: What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the claim. Retain keeps it, and you must delete it before you scale up again. Defaults to "Delete".
                           enum:
                             - Delete
                             - Retain
@@ -2400,7 +2400,7 @@ spec:
                       anyOf:
                         - type: integer
                         - type: string
-                      description: Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.
+                      description: Size of each volume, such as "8Gi". Must be at least 256Mi, and more than twice server.quotaBackend. If you raise the size, the volumes grow in place. To apply a smaller size, create a QuorateTask with moveVolumes.
                       maxLength: 64
                       x-kubernetes-int-or-string: true
                       x-kubernetes-validations:
@@ -2409,7 +2409,7 @@ spec:
                         - message: "must be at least 256Mi: a smaller volume has no room for the log and snapshots"
                           rule: "!isQuantity(string(self)) || quantity(string(self)).compareTo(quantity('256Mi')) >= 0"
                     storageClassName:
-                      description: StorageClass of the volumes. Defaults to the default class for a new cluster, and to the current class afterward. A change takes effect only through a moveVolumes QuorateTask.
+                      description: StorageClass of the volumes. To apply a change to existing members, create a QuorateTask with moveVolumes. If omitted, a new cluster uses the default class, and an existing cluster keeps its class.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -2436,7 +2436,7 @@ spec:
                   properties:
                     authorityOverlap:
                       default: 24h
-                      description: How long the old and the new certificate authority are both trusted when the authority is replaced. The operator waits this long before members switch to new certificates, and again before it removes the old authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must be at most 720h.
+                      description: How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
                       maxLength: 32
                       type: string
                       x-kubernetes-validations:
@@ -2451,7 +2451,7 @@ spec:
                       description: TLS between clients and members.
                       properties:
                         extraNames:
-                          description: Additional DNS names and IP addresses by which clients reach the members.
+                          description: Additional DNS names and IP addresses by which clients reach the members. They are added to the members' certificate.
                           items:
                             description: A DNS name, which may begin with *., or an IP address.
                             maxLength: 253
@@ -2473,7 +2473,7 @@ spec:
                                   description: A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does not return that certificate.
                                   properties:
                                     name:
-                                      description: Name of the object, in the same namespace.
+                                      description: Name of the referenced object, which must be in the same namespace.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2485,7 +2485,7 @@ spec:
                                   type: object
                                   x-kubernetes-map-type: atomic
                                 commonName:
-                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
+                                  description: Common name (CN) in the certificate's subject, for issuers such as Vault that require one. Must not be root, because a client with this certificate can log in as the etcd user with this name.
                                   maxLength: 64
                                   minLength: 1
                                   type: string
@@ -2493,7 +2493,7 @@ spec:
                                     - message: "must not be root: the certificate could log in as root. Use a host name"
                                       rule: self != 'root'
                                 duration:
-                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
+                                  description: How long the certificate is valid, as a duration such as "720h". Must be at least 1h. Defaults to 90 days, as in cert-manager.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2506,7 +2506,7 @@ spec:
                                   properties:
                                     group:
                                       default: cert-manager.io
-                                      description: API group of the issuer.
+                                      description: API group of the issuer. Defaults to "cert-manager.io".
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2515,7 +2515,7 @@ spec:
                                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                     kind:
                                       default: Issuer
-                                      description: Kind of the issuer.
+                                      description: Kind of the issuer, such as Issuer or ClusterIssuer. Defaults to "Issuer".
                                       maxLength: 63
                                       type: string
                                       x-kubernetes-validations:
@@ -2533,9 +2533,9 @@ spec:
                                     - name
                                   type: object
                                 organizations:
-                                  description: Organizations of the subject.
+                                  description: Organization names (O) in the certificate's subject, for issuers whose policy requires them.
                                   items:
-                                    description: An organization.
+                                    description: An organization name (O) to put in the certificate's subject.
                                     maxLength: 64
                                     minLength: 1
                                     type: string
@@ -2543,17 +2543,17 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 privateKey:
-                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
+                                  description: Settings of the certificate's private key. Defaults to a 256-bit ECDSA key.
                                   properties:
                                     algorithm:
                                       default: ECDSA
-                                      description: Algorithm of the key. Vault roles require RSA by default.
+                                      description: 'Algorithm of the private key: ECDSA or RSA. HashiCorp Vault issuers accept only RSA by default. Defaults to "ECDSA".'
                                       enum:
                                         - ECDSA
                                         - RSA
                                       type: string
                                     size:
-                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
+                                      description: "Size of the private key in bits: 256, 384, or 521 for ECDSA, and 2048 to 8192 for RSA. Defaults to 256 for ECDSA, and to 2048 for RSA."
                                       format: int32
                                       maximum: 8192
                                       minimum: 256
@@ -2563,7 +2563,7 @@ spec:
                                     - message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
                                       rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                 renewBefore:
-                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
+                                  description: How long before expiry to renew the certificate, as a duration such as "240h". Must be at least 5m. Defaults to a third of its lifetime.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2578,13 +2578,13 @@ spec:
                                 - message: renewBefore must be shorter than duration, which is 2160h if absent
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
                               type: object
                             secretRef:
-                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -2601,14 +2601,14 @@ spec:
                               rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
                         mode:
                           default: Mutual
-                          description: Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one.
+                          description: Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one. Defaults to "Mutual".
                           enum:
                             - Mutual
                             - Server
                           type: string
                         names:
                           default: All
-                          description: Which names the members' certificate contains. Every value includes the names from extraNames and listeners. All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must connect by one of your own names.
+                          description: Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds only the full DNS names. ExtraNames adds none, which public (ACME) CAs require, so clients must connect by one of your own names. Defaults to "All".
                           enum:
                             - All
                             - Services
@@ -2631,7 +2631,7 @@ spec:
                                   description: A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does not return that certificate.
                                   properties:
                                     name:
-                                      description: Name of the object, in the same namespace.
+                                      description: Name of the referenced object, which must be in the same namespace.
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2643,7 +2643,7 @@ spec:
                                   type: object
                                   x-kubernetes-map-type: atomic
                                 commonName:
-                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
+                                  description: Common name (CN) in the certificate's subject, for issuers such as Vault that require one. Must not be root, because a client with this certificate can log in as the etcd user with this name.
                                   maxLength: 64
                                   minLength: 1
                                   type: string
@@ -2651,7 +2651,7 @@ spec:
                                     - message: "must not be root: the certificate could log in as root. Use a host name"
                                       rule: self != 'root'
                                 duration:
-                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
+                                  description: How long the certificate is valid, as a duration such as "720h". Must be at least 1h. Defaults to 90 days, as in cert-manager.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2664,7 +2664,7 @@ spec:
                                   properties:
                                     group:
                                       default: cert-manager.io
-                                      description: API group of the issuer.
+                                      description: API group of the issuer. Defaults to "cert-manager.io".
                                       maxLength: 253
                                       minLength: 1
                                       type: string
@@ -2673,7 +2673,7 @@ spec:
                                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                     kind:
                                       default: Issuer
-                                      description: Kind of the issuer.
+                                      description: Kind of the issuer, such as Issuer or ClusterIssuer. Defaults to "Issuer".
                                       maxLength: 63
                                       type: string
                                       x-kubernetes-validations:
@@ -2691,9 +2691,9 @@ spec:
                                     - name
                                   type: object
                                 organizations:
-                                  description: Organizations of the subject.
+                                  description: Organization names (O) in the certificate's subject, for issuers whose policy requires them.
                                   items:
-                                    description: An organization.
+                                    description: An organization name (O) to put in the certificate's subject.
                                     maxLength: 64
                                     minLength: 1
                                     type: string
@@ -2701,17 +2701,17 @@ spec:
                                   type: array
                                   x-kubernetes-list-type: atomic
                                 privateKey:
-                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
+                                  description: Settings of the certificate's private key. Defaults to a 256-bit ECDSA key.
                                   properties:
                                     algorithm:
                                       default: ECDSA
-                                      description: Algorithm of the key. Vault roles require RSA by default.
+                                      description: 'Algorithm of the private key: ECDSA or RSA. HashiCorp Vault issuers accept only RSA by default. Defaults to "ECDSA".'
                                       enum:
                                         - ECDSA
                                         - RSA
                                       type: string
                                     size:
-                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
+                                      description: "Size of the private key in bits: 256, 384, or 521 for ECDSA, and 2048 to 8192 for RSA. Defaults to 256 for ECDSA, and to 2048 for RSA."
                                       format: int32
                                       maximum: 8192
                                       minimum: 256
@@ -2721,7 +2721,7 @@ spec:
                                     - message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
                                       rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                 renewBefore:
-                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
+                                  description: How long before expiry to renew the certificate, as a duration such as "240h". Must be at least 5m. Defaults to a third of its lifetime.
                                   maxLength: 32
                                   type: string
                                   x-kubernetes-validations:
@@ -2736,13 +2736,13 @@ spec:
                                 - message: renewBefore must be shorter than duration, which is 2160h if absent
                                   rule: "!has(self.renewBefore) || !self.renewBefore.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || (has(self.duration) ? !self.duration.matches('^([0-9]+(\\\\.[0-9]+)?(ms|s|m|h))+$') || duration(self.renewBefore) < duration(self.duration) : duration(self.renewBefore) < duration('2160h'))"
                             operatorCA:
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
                               type: object
                             secretRef:
-                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -2768,15 +2768,15 @@ spec:
                   properties:
                     acceptPlaintext:
                       default: false
-                      description: Also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.
+                      description: If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS. Defaults to false.
                       type: boolean
                     evenReplicas:
                       default: false
-                      description: Allows an even number of replicas. Four members tolerate no more failures than three.
+                      description: "If true, spec.replicas can be even. An even number adds no fault tolerance: four members tolerate one failure, as three do. Defaults to false."
                       type: boolean
                     plaintext:
                       default: false
-                      description: Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod restarts twice, one at a time.
+                      description: If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this field on a running cluster, each pod restarts twice, one at a time. Defaults to false.
                       type: boolean
                   type: object
                 update:
@@ -2787,21 +2787,21 @@ spec:
                   properties:
                     strategy:
                       default: Automatic
-                      description: Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it.
+                      description: How a change reaches the pods. With Automatic, the operator restarts them. With Manual, a pod gets the change when you delete it. Defaults to "Automatic".
                       enum:
                         - Automatic
                         - Manual
                       type: string
                     timeZone:
                       default: Etc/UTC
-                      description: IANA name of the time zone of the windows.
+                      description: IANA name of the time zone of update.windows, such as "Europe/Berlin". Defaults to "Etc/UTC".
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
                         - message: must be the IANA name of a time zone, such as "Etc/UTC" or "Europe/Berlin"
                           rule: self.matches('^[A-Z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+){0,2}$')
                     windows:
-                      description: Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time.
+                      description: Weekly time windows in which pods can be restarted to apply a change, such as "Sat 02:00-05:00". If omitted, pods can be restarted at any time.
                       items:
                         description: Days and a time range, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", or "* 03:00-04:00". If the end is earlier than the start, the window ends on the next day.
                         maxLength: 32
@@ -2816,7 +2816,7 @@ spec:
                       x-kubernetes-list-type: set
                   type: object
                 version:
-                  description: Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the cluster was created. You can upgrade by one minor version at a time.
+                  description: Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.
                   maxLength: 64
                   type: string
                   x-kubernetes-validations:
@@ -2850,34 +2850,34 @@ spec:
               description: The observed state of the cluster.
               properties:
                 accessMode:
-                  description: Access mode of the members' volumes.
+                  description: "Access mode of the members' volumes: ReadWriteOncePod or ReadWriteOnce."
                   enum:
                     - ReadWriteOncePod
                     - ReadWriteOnce
                   type: string
                 alarms:
-                  description: The alarms that are active.
+                  description: The etcd alarms that are active.
                   items:
-                    description: The type of the alarm, NOSPACE or CORRUPT, and the member that raised it.
+                    description: The type of the alarm, NOSPACE or CORRUPT, followed by the hexadecimal ID of the member that it is for.
                     maxLength: 253
                     type: string
                   maxItems: 32
                   type: array
                   x-kubernetes-list-type: set
                 archive:
-                  description: The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive for current values.
+                  description: The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl quorate archive for current values.
                   properties:
                     gaps:
-                      description: Periods between restorableFrom and restorableTo that cannot be restored.
+                      description: Time ranges that the cluster cannot be restored to, because their changes are missing from the archive. Lists the latest 16.
                       items:
-                        description: A period that cannot be restored.
+                        description: A gap in the archive.
                         properties:
                           from:
-                            description: The start of the period.
+                            description: When the gap in the archive begins. The cluster cannot be restored to a time inside the gap.
                             format: date-time
                             type: string
                           to:
-                            description: The end of the period.
+                            description: When the gap in the archive ends. The cluster cannot be restored to a time inside the gap.
                             format: date-time
                             type: string
                         required:
@@ -2888,7 +2888,7 @@ spec:
                       type: array
                       x-kubernetes-list-type: atomic
                     lagSeconds:
-                      description: The number of seconds from restorableTo to the last update of this status.
+                      description: How many seconds the archive was behind the cluster when this status was last updated.
                       format: int64
                       minimum: 0
                       type: integer
@@ -2897,19 +2897,19 @@ spec:
                       maxLength: 32768
                       type: string
                     provedAt:
-                      description: When the archive was last verified against the cluster.
+                      description: When a test restore of the archive last matched the cluster's data. spec.archive.prove schedules these tests.
                       format: date-time
                       type: string
                     restorableFrom:
-                      description: The earliest moment that can be restored.
+                      description: The earliest time that the cluster can be restored to from the archive.
                       format: date-time
                       type: string
                     restorableTo:
-                      description: The latest moment that can be restored.
+                      description: The latest time that the cluster can be restored to from the archive.
                       format: date-time
                       type: string
                     revision:
-                      description: The revision at restorableTo.
+                      description: The latest etcd revision that can be restored from the archive.
                       format: int64
                       minimum: 0
                       type: integer
@@ -2926,7 +2926,7 @@ spec:
                       maxLength: 253
                       type: string
                     revision:
-                      description: Revision of the backup.
+                      description: The etcd revision of the backup.
                       format: int64
                       minimum: 0
                       type: integer
@@ -2940,12 +2940,12 @@ spec:
                   maxLength: 253
                   type: string
                 conditions:
-                  description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
+                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), and Following (only with spec.follow)."
                   items:
                     description: One condition of the object.
                     properties:
                       lastTransitionTime:
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                         format: date-time
                         type: string
                       message:
@@ -2953,7 +2953,7 @@ spec:
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                         format: int64
                         minimum: 0
                         type: integer
@@ -2963,14 +2963,14 @@ spec:
                         minLength: 1
                         type: string
                       status:
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                         type: string
                       type:
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -3005,7 +3005,7 @@ spec:
                   maxLength: 512
                   type: string
                 endpoints:
-                  description: Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses the Service. The list is empty if the members' certificates are not valid for these names.
+                  description: Client URL of each voting member. A client that uses these URLs fails over to another member sooner than a client that uses the Service. The list is empty if the members' certificates are not valid for these host names.
                   items:
                     description: URL of one member.
                     maxLength: 512
@@ -3014,27 +3014,27 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 follow:
-                  description: How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for current values.
+                  description: The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl quorate follow for current values.
                   properties:
                     asOf:
-                      description: This cluster has everything that was written to the source up to this time.
+                      description: The time up to which this cluster has every write of the source cluster.
                       format: date-time
                       type: string
                     hashEqualAt:
-                      description: When the data of both clusters were last compared and found equal.
+                      description: When hashes of the data in this cluster and in the source cluster were last found equal.
                       format: date-time
                       type: string
                     lagSeconds:
-                      description: The number of seconds from asOf to the last update of this status.
+                      description: How many seconds this cluster was behind the source cluster when this status was last updated.
                       format: int64
                       minimum: 0
                       type: integer
                     message:
-                      description: A description of the current problem, if there is one.
+                      description: A description of the current problem with replication, if there is one.
                       maxLength: 32768
                       type: string
                     phase:
-                      description: Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed. Diverged means that the two clusters have different data. While Switching, writes are about to move to this cluster. Done means that this cluster accepts writes.
+                      description: "Phase of replication from the source cluster. Seeding: the first member receives a snapshot. Following: the cluster receives changes. TooFarBehind: the source no longer has the next changes, so a new snapshot is needed. Diverged: the two clusters have different data. Switching: writes are about to move to this cluster. Done: this cluster accepts writes."
                       enum:
                         - Seeding
                         - Following
@@ -3044,7 +3044,7 @@ spec:
                         - Done
                       type: string
                     revision:
-                      description: The latest revision that this cluster has received.
+                      description: The latest etcd revision that this cluster has received from the source cluster.
                       format: int64
                       minimum: 0
                       type: integer
@@ -3052,20 +3052,20 @@ spec:
                     - phase
                   type: object
                 image:
-                  description: Desired image of the members.
+                  description: Container image that the members should run.
                   maxLength: 1024
                   type: string
                 incarnation:
-                  description: A counter that starts at 1, and increases each time the cluster is recovered or restored.
+                  description: A counter that starts at 1, and increases each time the cluster is restored from a backup or recovered from the data of one member.
                   format: int32
                   minimum: 0
                   type: integer
                 layoutRevision:
-                  description: Desired layout of the pods.
+                  description: Version of the pod template that the operator generates for the members, such as v2. See spec.layoutRevision.
                   maxLength: 253
                   type: string
                 leader:
-                  description: Name of the leader.
+                  description: Name of the member that is the Raft leader.
                   maxLength: 253
                   type: string
                 members:
@@ -3100,7 +3100,7 @@ spec:
                         maxLength: 253
                         type: string
                       phase:
-                        description: Phase of the member. A Pending member has not started. An AwaitingTicket member has an empty volume, and is waiting for permission to join. A Starting member is loading its data. A Running member is part of the cluster. A Fenced member has data that no longer belongs to the cluster. An Unreachable member does not respond. A Terminating member is being deleted.
+                        description: "Phase of the member. Pending: it has not started. AwaitingTicket: its volume is empty, and it waits for the operator's permission to join. Starting: it is loading its data. Running: it is part of the cluster. Fenced: it serves nothing, because its data no longer belongs to the cluster or because of kubectl quorate fence. Unreachable: it does not respond. Terminating: its pod is being deleted."
                         enum:
                           - Pending
                           - AwaitingTicket
@@ -3115,12 +3115,12 @@ spec:
                         maxLength: 253
                         type: string
                       raftIndex:
-                        description: Index of the member's last log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
+                        description: Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
                         format: int64
                         minimum: 0
                         type: integer
                       raftTerm:
-                        description: Term of the member's last log entry.
+                        description: Term of the member's last Raft log entry. Set only while the cluster has no quorum.
                         format: int64
                         minimum: 0
                         type: integer
@@ -3132,19 +3132,19 @@ spec:
                         maxLength: 32768
                         type: string
                       recreates:
-                        description: How many times the member's pod has been recreated since it was last ready.
+                        description: How many times the operator has recreated the member's pod to repair it. Returns to 0 after the member has recovered.
                         format: int32
                         minimum: 0
                         type: integer
                       role:
-                        description: Role of the member. None means that the pod is not in the cluster's member list.
+                        description: Raft role of the member. A Voter counts toward the quorum. A Learner receives data but does not vote. None means that the pod is not in the cluster's member list.
                         enum:
                           - Voter
                           - Learner
                           - None
                         type: string
                       version:
-                        description: Version that the member runs.
+                        description: Version of Quorate that the member runs.
                         maxLength: 253
                         type: string
                       zone:
@@ -3165,15 +3165,15 @@ spec:
                     - name
                   x-kubernetes-list-type: map
                 observedGeneration:
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                   format: int64
                   minimum: 0
                   type: integer
                 operation:
-                  description: The operation that is in progress.
+                  description: The multi-step change that the operator is making to the cluster, such as a rollout or a restore. Not set if there is none.
                   properties:
                     attempts:
-                      description: How many times the current step has been tried.
+                      description: How many times the operation's current step has been retried.
                       format: int32
                       minimum: 0
                       type: integer
@@ -3186,7 +3186,7 @@ spec:
                       maxLength: 253
                       type: string
                     member:
-                      description: Pod of the member that the operation changes.
+                      description: Name of the member that the operation changes.
                       maxLength: 253
                       type: string
                     message:
@@ -3198,11 +3198,11 @@ spec:
                       format: date-time
                       type: string
                     step:
-                      description: Current step.
+                      description: Name of the operation's current step. While the operation waits, this is the reason for the wait.
                       maxLength: 253
                       type: string
                     type:
-                      description: Type of the operation, such as AddMember, Roll, or Restore.
+                      description: Type of the operation, such as AddMember, Restore, or Roll, which is a rolling update of the pods.
                       maxLength: 253
                       type: string
                   required:
@@ -3213,20 +3213,20 @@ spec:
                     - startedAt
                   type: object
                 operatorLease:
-                  description: Namespace and name of the Lease of the operator that wrote this status. If it has expired, the status may be out of date.
+                  description: Namespace and name of the leader election Lease of the operator that wrote this status. If that Lease has expired, the operator is not running, and the status may be out of date.
                   maxLength: 512
                   type: string
                 orphanedUsers:
-                  description: Users that the operator created and that no longer have a QuorateUser, such as retained users. These users can still log in.
+                  description: The etcd users that the operator created and that no longer have a QuorateUser, for example because its deletionPolicy was Retain. These users can still log in.
                   items:
-                    description: Name of a user.
+                    description: Name of an etcd user.
                     maxLength: 253
                     type: string
                   maxItems: 4096
                   type: array
                   x-kubernetes-list-type: set
                 outdatedVolumes:
-                  description: Members whose volumes have a different StorageClass or a larger size than spec.storage specifies, or are too small and cannot grow. A moveVolumes QuorateTask replaces these volumes.
+                  description: Members that need a new volume to match spec.storage. A volume cannot change its StorageClass or shrink, and some volumes cannot grow. To replace these volumes, create a QuorateTask with moveVolumes.
                   items:
                     description: Name of a member.
                     maxLength: 253
@@ -3239,12 +3239,12 @@ spec:
                   maxLength: 253
                   type: string
                 readyReplicas:
-                  description: Number of ready pods.
+                  description: Number of member pods that are ready.
                   format: int32
                   minimum: 0
                   type: integer
                 replicas:
-                  description: Number of pods.
+                  description: Number of member pods.
                   format: int32
                   minimum: 0
                   type: integer
@@ -3253,20 +3253,20 @@ spec:
                   maxLength: 512
                   type: string
                 storeFormat:
-                  description: Highest store format among the members. Set only if every member reports its format.
+                  description: Highest version of the on-disk database format among the members. Every release of Quorate can read format 1. Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a downgrade. Set only if every member reports its format.
                   format: int32
                   type: integer
                 targetVersion:
-                  description: Desired version of the members.
+                  description: Version of Quorate that the members should run. Differs from version during an upgrade.
                   maxLength: 253
                   type: string
                 updatedReplicas:
-                  description: Number of pods that match the spec.
+                  description: Number of member pods that run with the latest spec.
                   format: int32
                   minimum: 0
                   type: integer
                 version:
-                  description: Lowest version of a running member.
+                  description: Lowest version of Quorate among the running members.
                   maxLength: 253
                   type: string
                 volumeSize:
@@ -3336,7 +3336,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: An action that runs once on a cluster. The action does not run again if a GitOps tool reapplies the task.
+          description: An action that runs once on a QuorateCluster, such as a defragmentation or a restore. Applying an existing task again does not repeat the action.
           properties:
             apiVersion:
               type: string
@@ -3345,13 +3345,13 @@ spec:
             metadata:
               type: object
             spec:
-              description: The task to run. Set exactly one action. Cannot be updated.
+              description: "The task to run. Set exactly one of these actions: defragment, moveLeader, replaceMember, moveVolumes, downgrade, recoverQuorum, restore. Cannot be updated."
               properties:
                 clusterRef:
                   description: The QuorateCluster to act on.
                   properties:
                     name:
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -3384,7 +3384,7 @@ spec:
                   description: Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.
                   properties:
                     version:
-                      description: The version to downgrade to. Must belong to the previous minor version.
+                      description: The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version.
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
@@ -3397,7 +3397,7 @@ spec:
                   description: Transfers leadership to another member.
                   properties:
                     to:
-                      description: Name of the pod that becomes the leader. Defaults to the member with the longest log.
+                      description: Name of the pod that becomes the leader. Defaults to a healthy follower with the longest Raft log.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -3406,19 +3406,19 @@ spec:
                           rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                   type: object
                 moveVolumes:
-                  description: Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member joins on a new volume first. If that member cannot join, the task fails without removing anything.
+                  description: Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. Set this field to {}.
                   type: object
                 recoverQuorum:
                   description: Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members rejoin with empty volumes.
                   properties:
                     acknowledgeDataLoss:
-                      description: Must be true, to confirm that writes which the survivor does not have are lost.
+                      description: Must be true, to confirm that you accept the loss of all writes that the member named in survivor does not have.
                       type: boolean
                       x-kubernetes-validations:
                         - message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
                           rule: self
                     survivor:
-                      description: Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest raftIndex.
+                      description: Name of the pod whose data is kept. In the cluster's status.members, choose the member with the highest raftTerm, and then the highest raftIndex.
                       maxLength: 63
                       minLength: 1
                       type: string
@@ -3447,27 +3447,27 @@ spec:
                   description: Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members and erases their volumes.
                   properties:
                     acknowledgeDataLoss:
-                      description: Must be true, to confirm that writes made after the snapshot are lost.
+                      description: Must be true, to confirm that you accept the loss of all writes made after the restored snapshot or point in time.
                       type: boolean
                       x-kubernetes-validations:
                         - message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
                           rule: self
                     from:
-                      description: The snapshot to restore, or a moment in an archive.
+                      description: The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
                       properties:
                         archive:
-                          description: A moment in the archive of a cluster.
+                          description: A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has spec.archive.
                           properties:
                             at:
-                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
+                              description: The point to restore the data to. Set exactly one of time and revision. Defaults to the latest point in the archive.
                               properties:
                                 revision:
-                                  description: The last revision to restore.
+                                  description: The etcd revision to restore the data to. Later writes are left out.
                                   format: int64
                                   minimum: 1
                                   type: integer
                                 time:
-                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
+                                  description: The time to restore the data to, such as "2026-12-19T10:14:59Z". Later writes are left out.
                                   format: date-time
                                   type: string
                               type: object
@@ -3483,17 +3483,17 @@ spec:
                                 - message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                                   rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             clusterID:
-                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
+                              description: ID of the archived cluster, in hexadecimal. Limits the restore to the data of that cluster and of the earlier clusters that it replaced. When a cluster is restored from its own archive, defaults to its status.clusterID. Otherwise, defaults to any cluster in the directory.
                               maxLength: 16
                               type: string
                               x-kubernetes-validations:
                                 - message: must be a hexadecimal number, as in status.clusterID
                                   rule: self.matches('^[0-9a-f]+$')
                             encryptionKeySecretRef:
-                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
+                              description: A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -3505,7 +3505,7 @@ spec:
                               type: object
                               x-kubernetes-map-type: atomic
                             path:
-                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
+                              description: Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the cluster's name. Defaults to the name of the namespace.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -3529,10 +3529,10 @@ spec:
                                 - claimName
                               type: object
                             storeRef:
-                              description: The QuorateBackupStore that holds the archive.
+                              description: The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -3548,10 +3548,10 @@ spec:
                             - message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
                               rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                         backupRef:
-                          description: A QuorateBackup that has completed.
+                          description: A completed QuorateBackup to restore.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3563,7 +3563,7 @@ spec:
                           type: object
                           x-kubernetes-map-type: atomic
                         pvc:
-                          description: A snapshot file on a volume.
+                          description: A snapshot file on a PersistentVolumeClaim in the same namespace.
                           properties:
                             claimName:
                               description: Name of the PersistentVolumeClaim.
@@ -3574,7 +3574,7 @@ spec:
                                 - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                                   rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                             path:
-                              description: Path of the snapshot on the volume.
+                              description: Path of the snapshot file, relative to the root of the volume.
                               maxLength: 512
                               minLength: 1
                               type: string
@@ -3584,7 +3584,7 @@ spec:
                                 - message: 'must not have "." or ".." as a part: write the path out'
                                   rule: "!self.split('/').exists(part, part == '..' || part == '.')"
                             sha256:
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -3595,15 +3595,15 @@ spec:
                             - path
                           type: object
                         store:
-                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
+                          description: A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                           properties:
                             key:
-                              description: Key of the snapshot in the bucket.
+                              description: Object key of the snapshot file, which is its full path in the bucket.
                               maxLength: 1024
                               minLength: 1
                               type: string
                             sha256:
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               maxLength: 64
                               type: string
                               x-kubernetes-validations:
@@ -3613,7 +3613,7 @@ spec:
                               description: The QuorateBackupStore that holds the snapshot.
                               properties:
                                 name:
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   maxLength: 253
                                   minLength: 1
                                   type: string
@@ -3632,7 +3632,7 @@ spec:
                           description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
                           properties:
                             name:
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               maxLength: 253
                               minLength: 1
                               type: string
@@ -3657,7 +3657,7 @@ spec:
                       rule: "!has(self.from.volumeSnapshot)"
                 ttlSecondsAfterFinished:
                   default: 3600
-                  description: How many seconds to keep the task after it has completed or failed.
+                  description: How many seconds after the task has completed or failed the operator deletes this object. Defaults to 3600.
                   format: int32
                   maximum: 31536000
                   minimum: 0
@@ -3697,7 +3697,7 @@ spec:
                     description: One condition of the object.
                     properties:
                       lastTransitionTime:
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                         format: date-time
                         type: string
                       message:
@@ -3705,7 +3705,7 @@ spec:
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                         format: int64
                         minimum: 0
                         type: integer
@@ -3715,14 +3715,14 @@ spec:
                         minLength: 1
                         type: string
                       status:
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                         type: string
                       type:
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -3743,7 +3743,7 @@ spec:
                   maxLength: 32768
                   type: string
                 observedGeneration:
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                   format: int64
                   minimum: 0
                   type: integer
@@ -3752,7 +3752,7 @@ spec:
                   maxLength: 253
                   type: string
                 phase:
-                  description: Phase of the task. A Pending task is waiting for another operation on the cluster to finish.
+                  description: "Phase of the task: Pending, Running, Complete, or Failed. A Pending task has not started, for example because another operation on the cluster is in progress."
                   enum:
                     - Pending
                     - Running
@@ -3760,7 +3760,7 @@ spec:
                     - Failed
                   type: string
                 revision:
-                  description: Revision of the store after the task.
+                  description: The cluster's etcd revision when the task ended.
                   format: int64
                   minimum: 0
                   type: integer
@@ -3827,7 +3827,7 @@ spec:
       name: v1alpha1
       schema:
         openAPIV3Schema:
-          description: A user of a cluster, with its permissions and a Secret that an application uses to log in.
+          description: An etcd user in a QuorateCluster, with its permissions and a Secret that an application uses to log in.
           properties:
             apiVersion:
               type: string
@@ -3839,10 +3839,10 @@ spec:
               description: The user and its permissions.
               properties:
                 clusterRef:
-                  description: The QuorateCluster that the user belongs to.
+                  description: The QuorateCluster that the user belongs to. Cannot be updated.
                   properties:
                     name:
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -3855,14 +3855,14 @@ spec:
                   x-kubernetes-map-type: atomic
                 credential:
                   default: Certificate
-                  description: How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual.
+                  description: How the user logs in. With Certificate, a client certificate identifies the user, which requires the cluster's tls.client.mode to be Mutual. With Password, the user sends its name and password. Defaults to "Certificate".
                   enum:
                     - Certificate
                     - Password
                   type: string
                 deletionPolicy:
                   default: Delete
-                  description: What happens to the user in the cluster when this object is deleted.
+                  description: What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
                   enum:
                     - Delete
                     - Retain
@@ -3871,7 +3871,7 @@ spec:
                   description: A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid only if credential is Password.
                   properties:
                     name:
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       maxLength: 253
                       minLength: 1
                       type: string
@@ -3884,37 +3884,37 @@ spec:
                   x-kubernetes-map-type: atomic
                 permissions:
                   default: []
-                  description: The keys that the user can access. The operator creates a role for these permissions.
+                  description: The keys that the user can access. The operator creates an etcd role with these permissions, and grants it to the user.
                   items:
-                    description: Access to a key, a prefix, or a range. Set exactly one of them.
+                    description: Access to a key, a prefix, or a range. Set exactly one of key, prefix, and range.
                     properties:
                       access:
                         default: ReadWrite
-                        description: What the user can do with these keys.
+                        description: What the user can do with the keys. Read allows gets and watches, Write allows puts and deletes, and ReadWrite allows both. Defaults to "ReadWrite".
                         enum:
                           - Read
                           - Write
                           - ReadWrite
                         type: string
                       key:
-                        description: A single key.
+                        description: A single etcd key that the user can access.
                         maxLength: 1024
                         minLength: 1
                         type: string
                       prefix:
-                        description: All keys that begin with this prefix. An empty prefix matches every key.
+                        description: Grants access to all keys that begin with this prefix. An empty prefix matches every key.
                         maxLength: 1024
                         type: string
                       range:
-                        description: A range of keys, which includes `from` and excludes `end`.
+                        description: Grants access to a range of keys, which includes `from` and excludes `end`.
                         properties:
                           end:
-                            description: The first key after the range.
+                            description: The end of the range. This key is not included.
                             maxLength: 1024
                             minLength: 1
                             type: string
                           from:
-                            description: The first key.
+                            description: The first key in the range.
                             maxLength: 1024
                             minLength: 1
                             type: string
@@ -3931,9 +3931,9 @@ spec:
                   x-kubernetes-list-type: atomic
                 roles:
                   default: []
-                  description: Additional roles to grant to the user. You must create these roles yourself.
+                  description: Additional etcd roles to grant to the user, such as root. The operator does not create these roles.
                   items:
-                    description: Name of a role.
+                    description: Name of an etcd role.
                     maxLength: 253
                     minLength: 1
                     type: string
@@ -3941,7 +3941,7 @@ spec:
                   type: array
                   x-kubernetes-list-type: set
                 secretName:
-                  description: Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of this object.
+                  description: Name of the Secret that the operator creates for applications. It has the keys endpoints and username, plus ca.crt, tls.crt, and tls.key with TLS, and password if the user has one. Defaults to the name of this object.
                   maxLength: 253
                   minLength: 1
                   type: string
@@ -3949,7 +3949,7 @@ spec:
                     - message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                       rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                 userName:
-                  description: Name of the user in the cluster. Defaults to the name of this object.
+                  description: Name of the etcd user. Must not be root, and cannot be updated. Defaults to the name of this object.
                   maxLength: 64
                   minLength: 1
                   type: string
@@ -3985,7 +3985,7 @@ spec:
                     description: One condition of the object.
                     properties:
                       lastTransitionTime:
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                         format: date-time
                         type: string
                       message:
@@ -3993,7 +3993,7 @@ spec:
                         maxLength: 32768
                         type: string
                       observedGeneration:
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                         format: int64
                         minimum: 0
                         type: integer
@@ -4003,14 +4003,14 @@ spec:
                         minLength: 1
                         type: string
                       status:
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                         enum:
                           - "True"
                           - "False"
                           - Unknown
                         type: string
                       type:
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                         maxLength: 316
                         minLength: 1
                         type: string
@@ -4027,7 +4027,7 @@ spec:
                     - type
                   x-kubernetes-list-type: map
                 credentialID:
-                  description: Identifies the credential that is currently set in the cluster. The operator uses this value to detect that the credential has changed.
+                  description: An opaque ID of the credential that the user currently has in the cluster. The operator uses it to detect that a password must be updated.
                   maxLength: 253
                   type: string
                 message:
@@ -4035,7 +4035,7 @@ spec:
                   maxLength: 32768
                   type: string
                 observedGeneration:
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                   format: int64
                   minimum: 0
                   type: integer
@@ -4044,7 +4044,7 @@ spec:
                   maxLength: 253
                   type: string
                 userName:
-                  description: Name of the user in the cluster.
+                  description: Name of the etcd user.
                   maxLength: 253
                   type: string
               type: object

@@ -89,7 +89,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -100,7 +100,7 @@ spec:
                     - PreferFollower
                     - Leader
                     - Any
-                  description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
+                  description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader, unless no follower is up to date. Leader uses only the leader. Any uses any voting member that is up to date. Defaults to "PreferFollower".
                   default: PreferFollower
                 destination:
                   type: object
@@ -115,7 +115,7 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -124,7 +124,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 512
-                      description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
+                      description: Directory in the bucket, such as "prod/kv". Each backup gets a subdirectory. Valid only with storeRef. Defaults to the root of the bucket.
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                           message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -178,25 +178,25 @@ spec:
                   enum:
                     - Gzip
                     - None
-                  description: Compression of the stored file.
+                  description: 'Compression of the snapshot file: Gzip or None. Defaults to "Gzip".'
                   default: Gzip
                 verify:
                   type: boolean
-                  description: Whether to read the stored file back and verify it before the backup is marked complete.
+                  description: Whether to read the snapshot file back and verify it before the backup completes. Defaults to true.
                   default: true
                 deletionPolicy:
                   type: string
                   enum:
                     - Retain
                     - Delete
-                  description: What happens to the stored file or VolumeSnapshot when this object is deleted.
+                  description: What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and Delete deletes it. Defaults to "Retain".
                   default: Retain
                 activeDeadlineSeconds:
                   type: integer
                   format: int32
                   minimum: 30
                   maximum: 86400
-                  description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
+                  description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy.
               description: What to back up, and where to store it. Cannot be updated.
               x-kubernetes-validations:
                 - rule: has(self.clusterRef) == has(oldSelf.clusterRef) && (!has(self.clusterRef) || self.clusterRef == oldSelf.clusterRef) && has(self.source) == has(oldSelf.source) && (!has(self.source) || self.source == oldSelf.source) && has(self.destination) == has(oldSelf.destination) && (!has(self.destination) || self.destination == oldSelf.destination) && has(self.compression) == has(oldSelf.compression) && (!has(self.compression) || self.compression == oldSelf.compression) && has(self.verify) == has(oldSelf.verify) && (!has(self.verify) || self.verify == oldSelf.verify) && has(self.deletionPolicy) == has(oldSelf.deletionPolicy) && (!has(self.deletionPolicy) || self.deletionPolicy == oldSelf.deletionPolicy) && (has(self.activeDeadlineSeconds) == has(oldSelf.activeDeadlineSeconds) && (!has(self.activeDeadlineSeconds) || self.activeDeadlineSeconds == oldSelf.activeDeadlineSeconds) || !has(self.activeDeadlineSeconds) && oldSelf.activeDeadlineSeconds == 900)
@@ -208,7 +208,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                 phase:
                   type: string
                   enum:
@@ -217,7 +217,7 @@ spec:
                     - Complete
                     - Failed
                     - Deleting
-                  description: Phase of the backup.
+                  description: "Phase of the backup: Pending, Running, Complete, Failed, or Deleting."
                 message:
                   type: string
                   maxLength: 32768
@@ -234,29 +234,29 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Revision of the snapshot.
+                  description: The etcd revision of the snapshot.
                 clusterID:
                   type: string
                   maxLength: 253
-                  description: ID of the cluster, in hexadecimal.
+                  description: ID of the cluster that was backed up, in hexadecimal.
                 clusterUID:
                   type: string
                   maxLength: 253
-                  description: UID of the QuorateCluster.
+                  description: UID of the QuorateCluster that was backed up.
                 serverVersion:
                   type: string
                   maxLength: 253
-                  description: Version of the member.
+                  description: Version of the member that the snapshot was taken from.
                 sizeBytes:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Size of the snapshot, before compression.
+                  description: Size of the snapshot in bytes, before compression.
                 storedBytes:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Size of the stored file, or of the volume in a VolumeSnapshot.
+                  description: Size in bytes of the stored file, or of the volume in a VolumeSnapshot.
                 sha256:
                   type: string
                   maxLength: 64
@@ -280,19 +280,19 @@ spec:
                     time:
                       type: string
                       format: date-time
-                      description: When the check ended.
+                      description: When the most recent check for the snapshot ended.
                     missing:
                       type: boolean
                       description: Whether the snapshot was missing at the most recent check that reached the storage.
                     error:
                       type: string
                       maxLength: 32768
-                      description: Why this check could not reach the storage.
+                      description: Why the most recent check could not reach the storage, if it could not.
                   description: The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked.
                 jobTemplate:
                   type: object
                   x-kubernetes-preserve-unknown-fields: true
-                  description: A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the file after the cluster is gone.
+                  description: The cluster's Job settings at the time the backup started. The operator needs them to delete the snapshot file after the cluster is gone.
                 startedAt:
                   type: string
                   format: date-time
@@ -324,23 +324,23 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 316
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                       reason:
                         type: string
                         minLength: 1

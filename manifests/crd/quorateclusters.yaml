@@ -106,12 +106,12 @@ spec:
                   format: int32
                   minimum: 0
                   maximum: 7
-                  description: Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again.
+                  description: Number of members. Must be 1, 3, 5, or 7, unless unsafe.evenReplicas is true. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again. Defaults to 3.
                   default: 3
                 version:
                   type: string
                   maxLength: 64
-                  description: Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the cluster was created. You can upgrade by one minor version at a time.
+                  description: Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.
                   x-kubernetes-validations:
                     - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                       message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
@@ -122,14 +122,14 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 512
-                      description: Image repository, without a tag. Defaults to the operator's repository.
+                      description: Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the operator is configured with.
                       x-kubernetes-validations:
                         - rule: self.matches('^([a-z0-9.-]+(:[0-9]+)?/)?[a-z0-9._-]+(/[a-z0-9._-]+)*$')
                           message: 'must be a repository without a tag or digest, such as "registry.example/quorate": the tag is spec.version, and the digest is image.digest'
                     digest:
                       type: string
                       maxLength: 71
-                      description: Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together.
+                      description: "Digest of the image, as sha256: and 64 hexadecimal digits. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together."
                       x-kubernetes-validations:
                         - rule: self.matches('^sha256:[0-9a-f]{64}$')
                           message: "must be sha256: and 64 lowercase hexadecimal digits, as the registry shows it"
@@ -139,7 +139,7 @@ spec:
                         - IfNotPresent
                         - Always
                         - Never
-                      description: Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not own, it defaults to Never.
+                      description: "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository ghcr.io/quorate/quorate, which the Quorate project does not own."
                     pullSecrets:
                       type: array
                       x-kubernetes-list-type: map
@@ -156,7 +156,7 @@ spec:
                             type: string
                             minLength: 1
                             maxLength: 253
-                            description: Name of the object, in the same namespace.
+                            description: Name of the referenced object, which must be in the same namespace.
                             x-kubernetes-validations:
                               - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                 message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -167,7 +167,7 @@ spec:
                 layoutRevision:
                   type: string
                   maxLength: 8
-                  description: Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer operator does not restart pods for its layout until you raise this value.
+                  description: "Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created."
                   x-kubernetes-validations:
                     - rule: self.matches('^v[1-9][0-9]*$')
                       message: must be a layout that the operator knows, such as "v1"
@@ -182,7 +182,7 @@ spec:
                         - type: integer
                         - type: string
                       maxLength: 64
-                      description: Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.
+                      description: Size of each volume, such as "8Gi". Must be at least 256Mi, and more than twice server.quotaBackend. If you raise the size, the volumes grow in place. To apply a smaller size, create a QuorateTask with moveVolumes.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self))
                           message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'
@@ -192,7 +192,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: StorageClass of the volumes. Defaults to the default class for a new cluster, and to the current class afterward. A change takes effect only through a moveVolumes QuorateTask.
+                      description: StorageClass of the volumes. To apply a change to existing members, create a QuorateTask with moveVolumes. If omitted, a new cluster uses the default class, and an existing cluster keeps its class.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -209,7 +209,7 @@ spec:
                       enum:
                         - ReadWriteOncePod
                         - ReadWriteOnce
-                      description: Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A cluster keeps the mode that it was created with, which status.accessMode shows.
+                      description: "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others."
                     labels:
                       type: object
                       maxProperties: 32
@@ -247,14 +247,14 @@ spec:
                           enum:
                             - Delete
                             - Retain
-                          description: What happens to the volume of a member that is removed when the cluster scales down.
+                          description: What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the claim. Retain keeps it, and you must delete it before you scale up again. Defaults to "Delete".
                           default: Delete
                         onDelete:
                           type: string
                           enum:
                             - Retain
                             - Delete
-                          description: What happens to the volumes when the cluster is deleted.
+                          description: What happens to the PersistentVolumeClaims when the QuorateCluster is deleted. Retain keeps them, and a new cluster with the same name reuses their data. Delete deletes them. Defaults to "Retain".
                           default: Retain
                       description: What happens to volumes that are no longer needed.
                       default:
@@ -274,7 +274,7 @@ spec:
                         - type: integer
                         - type: string
                       maxLength: 64
-                      description: Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of storage.size.
+                      description: Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.
                       x-kubernetes-validations:
                         - rule: isQuantity(string(self))
                           message: 'must be a quantity, such as "8Gi": a number and Ki, Mi, Gi or Ti'
@@ -308,9 +308,9 @@ spec:
                             maxLength: 64
                             minimum: 1024
                             pattern: ^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE])|[eE]([+-]?\d{1,3}))?$
-                            description: Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least 1Ki.
+                            description: Maximum total size of the keys and values under the prefix, such as "512Mi". Old revisions do not count. Must be at least 1Ki.
                         description: A size limit for one prefix. Above the limit, the cluster rejects writes that add keys under the prefix or make them noticeably larger.
-                      description: Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.
+                      description: Size limits for key prefixes, which keep one prefix from filling the whole database. Requires Quorate 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.
                     autoCompaction:
                       type: object
                       properties:
@@ -319,15 +319,15 @@ spec:
                           enum:
                             - Periodic
                             - Revision
-                          description: Whether retention is a time or a number of revisions.
+                          description: How the retention field is interpreted. Periodic keeps history for a length of time, and Revision keeps a number of revisions. Defaults to "Periodic".
                           default: Periodic
                         retention:
                           type: string
                           minLength: 1
                           maxLength: 32
-                          description: How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number of revisions such as "10000". "0" keeps all history.
+                          description: How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number of revisions such as "10000". "0" keeps all history. Defaults to "5m".
                           default: 5m
-                      description: Automatic compaction, which limits how much history is kept.
+                      description: Automatic compaction, which limits how long old revisions of keys are kept.
                       default:
                         mode: Periodic
                         retention: 5m
@@ -341,7 +341,7 @@ spec:
                     heartbeatInterval:
                       type: string
                       maxLength: 32
-                      description: Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded.
+                      description: Time between two Raft heartbeats from the leader, as a duration such as "250ms". Must be at least 10ms. Defaults to "100ms".
                       default: 100ms
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -349,7 +349,7 @@ spec:
                     electionTimeout:
                       type: string
                       maxLength: 32
-                      description: How long a follower waits for the leader before it starts an election. Must be at least five times heartbeatInterval, and at most 50s.
+                      description: How long a follower waits for the leader before it starts an election, as a duration such as "2s". Must be at least five times heartbeatInterval, and at most 50s. Defaults to "1s".
                       default: 1s
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -361,13 +361,13 @@ spec:
                         type: string
                         maxLength: 1024
                         description: Value of the flag.
-                      description: Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are not allowed.
+                      description: Additional command-line flags for the members. Each key is the name of a flag without the leading hyphens, such as "snapshot-count". Flags that the operator sets are not allowed.
                       x-kubernetes-validations:
                         - rule: self.all(flag, flag.matches('^[a-z][a-z0-9-]{0,63}$'))
                           message: names of flags are written without leading hyphens, such as "snapshot-count"
                         - rule: "!self.exists(flag, flag in ['name','data-dir','wal-dir','listen-client-urls','listen-peer-urls','listen-client-http-urls','listen-metrics-urls','heartbeat-interval','election-timeout','strict-reconfig-check','max-learners','unsafe-no-fsync','initial-advertise-peer-urls','initial-cluster','initial-cluster-state','initial-cluster-token','advertise-client-urls','boot-dir','force-new-cluster','discovery-srv','discovery-endpoints','discovery-token','discovery','cert-file','key-file','client-cert-file','client-key-file','trusted-ca-file','client-cert-auth','client-cert-allowed-hostname','auto-tls','client-allow-plaintext','peer-cert-file','peer-key-file','peer-client-cert-file','peer-client-key-file','peer-trusted-ca-file','peer-client-cert-auth','peer-cert-allowed-cn','peer-cert-allowed-hostname','peer-auto-tls','peer-allow-plaintext','client-cert-allowed-cn','peer-skip-client-san-verification','quota-backend-bytes','prefix-limits','auto-compaction-mode','auto-compaction-retention','follow-endpoints','follow-trusted-ca-file','follow-cert-file','follow-key-file','follow-server-name','follow-user','follow-password-file','follow-max-staleness','config-file','experimental-peer-skip-client-san-verification'])"
                           message: "the operator sets names, addresses, membership, TLS, quota, compaction, timing and data directories: remove these flags and use the fields of the spec"
-                  description: Settings of the members.
+                  description: Settings of the Quorate server that each member runs.
                   default:
                     autoCompaction:
                       mode: Periodic
@@ -395,14 +395,14 @@ spec:
                           enum:
                             - Mutual
                             - Server
-                          description: Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one.
+                          description: Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one. Defaults to "Mutual".
                           default: Mutual
                         issuer:
                           type: object
                           properties:
                             operatorCA:
                               type: object
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
                             certManager:
                               type: object
                               required:
@@ -424,7 +424,7 @@ spec:
                                     kind:
                                       type: string
                                       maxLength: 63
-                                      description: Kind of the issuer.
+                                      description: Kind of the issuer, such as Issuer or ClusterIssuer. Defaults to "Issuer".
                                       default: Issuer
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
@@ -433,7 +433,7 @@ spec:
                                       type: string
                                       minLength: 1
                                       maxLength: 253
-                                      description: API group of the issuer.
+                                      description: API group of the issuer. Defaults to "cert-manager.io".
                                       default: cert-manager.io
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
@@ -443,7 +443,7 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 64
-                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
+                                  description: Common name (CN) in the certificate's subject, for issuers such as Vault that require one. Must not be root, because a client with this certificate can log in as the etcd user with this name.
                                   x-kubernetes-validations:
                                     - rule: self != 'root'
                                       message: "must not be root: the certificate could log in as root. Use a host name"
@@ -455,12 +455,12 @@ spec:
                                     type: string
                                     minLength: 1
                                     maxLength: 64
-                                    description: An organization.
-                                  description: Organizations of the subject.
+                                    description: An organization name (O) to put in the certificate's subject.
+                                  description: Organization names (O) in the certificate's subject, for issuers whose policy requires them.
                                 duration:
                                   type: string
                                   maxLength: 32
-                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
+                                  description: How long the certificate is valid, as a duration such as "720h". Must be at least 1h. Defaults to 90 days, as in cert-manager.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -469,7 +469,7 @@ spec:
                                 renewBefore:
                                   type: string
                                   maxLength: 32
-                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
+                                  description: How long before expiry to renew the certificate, as a duration such as "240h". Must be at least 5m. Defaults to a third of its lifetime.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -483,15 +483,15 @@ spec:
                                       enum:
                                         - ECDSA
                                         - RSA
-                                      description: Algorithm of the key. Vault roles require RSA by default.
+                                      description: 'Algorithm of the private key: ECDSA or RSA. HashiCorp Vault issuers accept only RSA by default. Defaults to "ECDSA".'
                                       default: ECDSA
                                     size:
                                       type: integer
                                       format: int32
                                       minimum: 256
                                       maximum: 8192
-                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
-                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
+                                      description: "Size of the private key in bits: 256, 384, or 521 for ECDSA, and 2048 to 8192 for RSA. Defaults to 256 for ECDSA, and to 2048 for RSA."
+                                  description: Settings of the certificate's private key. Defaults to a 256-bit ECDSA key.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                       message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
@@ -505,7 +505,7 @@ spec:
                                       type: string
                                       minLength: 1
                                       maxLength: 253
-                                      description: Name of the object, in the same namespace.
+                                      description: Name of the referenced object, which must be in the same namespace.
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -524,11 +524,11 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
                           description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           x-kubernetes-validations:
                             - rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
@@ -539,7 +539,7 @@ spec:
                             - All
                             - Services
                             - ExtraNames
-                          description: Which names the members' certificate contains. Every value includes the names from extraNames and listeners. All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must connect by one of your own names.
+                          description: Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds only the full DNS names. ExtraNames adds none, which public (ACME) CAs require, so clients must connect by one of your own names. Defaults to "All".
                           default: All
                         extraNames:
                           type: array
@@ -553,7 +553,7 @@ spec:
                             x-kubernetes-validations:
                               - rule: self.matches('^(\\*\\.)?[A-Za-z0-9:]([A-Za-z0-9:.-]*[A-Za-z0-9:])?$')
                                 message: must be a DNS name or an IP address, such as "kv.example.com", "*.kv.example.com" or "10.0.0.7"
-                          description: Additional DNS names and IP addresses by which clients reach the members.
+                          description: Additional DNS names and IP addresses by which clients reach the members. They are added to the members' certificate.
                       description: TLS between clients and members.
                       default:
                         mode: Mutual
@@ -569,7 +569,7 @@ spec:
                           properties:
                             operatorCA:
                               type: object
-                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.
+                              description: Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.
                             certManager:
                               type: object
                               required:
@@ -591,7 +591,7 @@ spec:
                                     kind:
                                       type: string
                                       maxLength: 63
-                                      description: Kind of the issuer.
+                                      description: Kind of the issuer, such as Issuer or ClusterIssuer. Defaults to "Issuer".
                                       default: Issuer
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[A-Z][A-Za-z0-9]*$')
@@ -600,7 +600,7 @@ spec:
                                       type: string
                                       minLength: 1
                                       maxLength: 253
-                                      description: API group of the issuer.
+                                      description: API group of the issuer. Defaults to "cert-manager.io".
                                       default: cert-manager.io
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
@@ -610,7 +610,7 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 64
-                                  description: Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.
+                                  description: Common name (CN) in the certificate's subject, for issuers such as Vault that require one. Must not be root, because a client with this certificate can log in as the etcd user with this name.
                                   x-kubernetes-validations:
                                     - rule: self != 'root'
                                       message: "must not be root: the certificate could log in as root. Use a host name"
@@ -622,12 +622,12 @@ spec:
                                     type: string
                                     minLength: 1
                                     maxLength: 64
-                                    description: An organization.
-                                  description: Organizations of the subject.
+                                    description: An organization name (O) to put in the certificate's subject.
+                                  description: Organization names (O) in the certificate's subject, for issuers whose policy requires them.
                                 duration:
                                   type: string
                                   maxLength: 32
-                                  description: How long the certificate is valid. Defaults to cert-manager's default of 90 days.
+                                  description: How long the certificate is valid, as a duration such as "720h". Must be at least 1h. Defaults to 90 days, as in cert-manager.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -636,7 +636,7 @@ spec:
                                 renewBefore:
                                   type: string
                                   maxLength: 32
-                                  description: How long before expiry to renew the certificate. Defaults to a third of its lifetime.
+                                  description: How long before expiry to renew the certificate, as a duration such as "240h". Must be at least 5m. Defaults to a third of its lifetime.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                                       message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
@@ -650,15 +650,15 @@ spec:
                                       enum:
                                         - ECDSA
                                         - RSA
-                                      description: Algorithm of the key. Vault roles require RSA by default.
+                                      description: 'Algorithm of the private key: ECDSA or RSA. HashiCorp Vault issuers accept only RSA by default. Defaults to "ECDSA".'
                                       default: ECDSA
                                     size:
                                       type: integer
                                       format: int32
                                       minimum: 256
                                       maximum: 8192
-                                      description: Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.
-                                  description: Settings of the private key. Defaults to a 256-bit ECDSA key.
+                                      description: "Size of the private key in bits: 256, 384, or 521 for ECDSA, and 2048 to 8192 for RSA. Defaults to 256 for ECDSA, and to 2048 for RSA."
+                                  description: Settings of the certificate's private key. Defaults to a 256-bit ECDSA key.
                                   x-kubernetes-validations:
                                     - rule: "!has(self.size) || (has(self.algorithm) && self.algorithm == 'RSA' ? self.size >= 2048 : self.size in [256, 384, 521])"
                                       message: size must be 256, 384 or 521 for ECDSA, and at least 2048 for RSA
@@ -672,7 +672,7 @@ spec:
                                       type: string
                                       minLength: 1
                                       maxLength: 253
-                                      description: Name of the object, in the same namespace.
+                                      description: Name of the referenced object, which must be in the same namespace.
                                       x-kubernetes-validations:
                                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -691,11 +691,11 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.
+                              description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
                           description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           x-kubernetes-validations:
                             - rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
@@ -704,7 +704,7 @@ spec:
                     authorityOverlap:
                       type: string
                       maxLength: 32
-                      description: How long the old and the new certificate authority are both trusted when the authority is replaced. The operator waits this long before members switch to new certificates, and again before it removes the old authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must be at most 720h.
+                      description: How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h. Defaults to "24h".
                       default: 24h
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -727,12 +727,12 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                       description: A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.
-                  description: Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged.
+                  description: Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's authentication settings unchanged.
                 scheduling:
                   type: object
                   properties:
@@ -742,7 +742,7 @@ spec:
                         - Required
                         - Preferred
                         - Ignored
-                      description: Whether members run on different nodes. With Required, a member stays pending until it has a node of its own.
+                      description: Whether members run on different nodes. With Required, a pod stays Pending until it has a node of its own. With Preferred, members share a node if necessary. Ignored sets no rule. Defaults to "Preferred".
                       default: Preferred
                     zones:
                       type: string
@@ -750,7 +750,7 @@ spec:
                         - Required
                         - Preferred
                         - Ignored
-                      description: Whether members are spread evenly across zones.
+                      description: Whether members are spread evenly across zones. With Required, a pod stays Pending if it would make the spread uneven. With Preferred, it is scheduled anyway. Ignored sets no rule. Defaults to "Preferred".
                       default: Preferred
                   description: How members are spread over nodes and zones.
                   default:
@@ -769,7 +769,7 @@ spec:
                             type: string
                             maxLength: 63
                             description: Value of the label.
-                          description: Labels to add.
+                          description: Labels to add to the pods. Keys must not begin with quorate.io/ or app.kubernetes.io/.
                           x-kubernetes-validations:
                             - rule: "!self.exists(key, key.startsWith('quorate.io/') || key.startsWith('app.kubernetes.io/'))"
                               message: "labels that begin with quorate.io/ or app.kubernetes.io/ belong to the operator: use another prefix"
@@ -780,15 +780,15 @@ spec:
                             type: string
                             maxLength: 4096
                             description: Value of the annotation.
-                          description: Annotations to add.
+                          description: Annotations to add to the pods. Keys must not begin with quorate.io/.
                           x-kubernetes-validations:
                             - rule: "!self.exists(key, key.startsWith('quorate.io/'))"
                               message: "annotations that begin with quorate.io/ belong to the operator: use another prefix"
-                      description: Labels and annotations to add.
+                      description: Labels and annotations to add to the members' pods.
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The member's container is named quorate.
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change the member's container, for example its resources, list a container named quorate.
                   description: Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the operator sets.
                 jobTemplate:
                   type: object
@@ -829,8 +829,8 @@ spec:
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's container is named transfer.
-                  description: Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default, these pods have the same node constraints as the members.
+                      description: A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change the main container, for example its resources, list a container named transfer.
+                  description: Settings to merge into the backup, verification, and restore Jobs, and into the pod that writes spec.archive. By default, these pods have the same node constraints as the members.
                 inheritedMetadata:
                   type: object
                   properties:
@@ -872,7 +872,7 @@ spec:
                       enum:
                         - Auto
                         - Disabled
-                      description: With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has a budget only while its claim is being deleted.
+                      description: 'Whether the operator creates a PodDisruptionBudget that keeps evictions from breaking the quorum: Auto or Disabled. With Auto, a cluster of one member has a budget only while its PersistentVolumeClaim is being deleted. Defaults to "Auto".'
                       default: Auto
                   description: Protects the cluster while nodes are drained.
                   default:
@@ -885,7 +885,7 @@ spec:
                       enum:
                         - Automatic
                         - Manual
-                      description: Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it.
+                      description: How a change reaches the pods. With Automatic, the operator restarts them. With Manual, a pod gets the change when you delete it. Defaults to "Automatic".
                       default: Automatic
                     windows:
                       type: array
@@ -900,11 +900,11 @@ spec:
                             message: must be days and a time of day, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00" or "* 03:00-04:00"
                           - rule: "!self.matches('(..:..)-(..:..)$') || self.substring(self.size() - 5) != self.substring(self.size() - 11, self.size() - 6)"
                             message: 'must not end when it begins: move the end, or leave windows away to mean "always"'
-                      description: Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time.
+                      description: Weekly time windows in which pods can be restarted to apply a change, such as "Sat 02:00-05:00". If omitted, pods can be restarted at any time.
                     timeZone:
                       type: string
                       maxLength: 64
-                      description: IANA name of the time zone of the windows.
+                      description: IANA name of the time zone of update.windows, such as "Europe/Berlin". Defaults to "Etc/UTC".
                       default: Etc/UTC
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+){0,2}$')
@@ -921,12 +921,12 @@ spec:
                       enum:
                         - Automatic
                         - Manual
-                      description: Whether the operator repairs members. With Manual, the operator only reports problems.
+                      description: Whether the operator repairs the cluster. With Automatic, it recreates unready pods, replaces broken members, and frees space after a NOSPACE alarm. With Manual, it only reports these problems. Defaults to "Automatic".
                       default: Automatic
                     notReadyAfter:
                       type: string
                       maxLength: 32
-                      description: How long a member can be unready before its pod is recreated. Must be between 30s and 24h.
+                      description: How long a member can be unready before its pod is recreated, as a duration from "30s" to "24h". Defaults to "5m".
                       default: 5m
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -938,20 +938,20 @@ spec:
                       format: int32
                       minimum: 0
                       maximum: 10
-                      description: How many times the pod of an unready member is recreated before the member is replaced.
+                      description: How many times the operator recreates the pod of an unready member. If the member still keeps crashing after that, it is treated as having lost its data, and onDataLoss applies. Defaults to 3.
                       default: 3
                     onDataLoss:
                       type: string
                       enum:
                         - Replace
                         - Manual
-                      description: What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member joins in its place.
+                      description: What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member with an empty volume joins in its place. With Manual, the operator waits for you to create a QuorateTask with replaceMember. Defaults to "Replace".
                       default: Replace
                     onQuorumLoss:
                       type: string
                       enum:
                         - Manual
-                      description: What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a recoverQuorum QuorateTask.
+                      description: What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a QuorateTask with recoverQuorum. Defaults to "Manual".
                       default: Manual
                   description: Controls which failures the operator repairs automatically.
                   default:
@@ -978,11 +978,11 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A QuorateBackup that has completed.
+                          description: A completed QuorateBackup to restore.
                         store:
                           type: object
                           required:
@@ -999,7 +999,7 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -1008,15 +1008,15 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 1024
-                              description: Key of the snapshot in the bucket.
+                              description: Object key of the snapshot file, which is its full path in the bucket.
                             sha256:
                               type: string
                               maxLength: 64
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
+                          description: A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                         pvc:
                           type: object
                           required:
@@ -1035,7 +1035,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: Path of the snapshot on the volume.
+                              description: Path of the snapshot file, relative to the root of the volume.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -1044,11 +1044,11 @@ spec:
                             sha256:
                               type: string
                               maxLength: 64
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: A snapshot file on a volume.
+                          description: A snapshot file on a PersistentVolumeClaim in the same namespace.
                         volumeSnapshot:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -1059,7 +1059,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -1077,11 +1077,11 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: The QuorateBackupStore that holds the archive.
+                              description: The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc.
                             pvc:
                               type: object
                               required:
@@ -1100,7 +1100,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
+                              description: Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the cluster's name. Defaults to the name of the namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -1116,11 +1116,11 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
+                              description: A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                             cluster:
                               type: string
                               minLength: 1
@@ -1132,7 +1132,7 @@ spec:
                             clusterID:
                               type: string
                               maxLength: 16
-                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
+                              description: ID of the archived cluster, in hexadecimal. Limits the restore to the data of that cluster and of the earlier clusters that it replaced. When a cluster is restored from its own archive, defaults to its status.clusterID. Otherwise, defaults to any cluster in the directory.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]+$')
                                   message: must be a hexadecimal number, as in status.clusterID
@@ -1142,21 +1142,21 @@ spec:
                                 time:
                                   type: string
                                   format: date-time
-                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
+                                  description: The time to restore the data to, such as "2026-12-19T10:14:59Z". Later writes are left out.
                                 revision:
                                   type: integer
                                   format: int64
                                   minimum: 1
-                                  description: The last revision to restore.
-                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
+                                  description: The etcd revision to restore the data to. Later writes are left out.
+                              description: The point to restore the data to. Set exactly one of time and revision. Defaults to the latest point in the archive.
                               x-kubernetes-validations:
                                 - rule: "[has(self.time), has(self.revision)].filter(given, given).size() == 1"
                                   message: "exactly one of archive.at.time and archive.at.revision must be set: keep one, or remove at for the last moment"
-                          description: A moment in the archive of a cluster.
+                          description: A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has spec.archive.
                           x-kubernetes-validations:
                             - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                               message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
-                      description: The snapshot to start the cluster from, instead of an empty store.
+                      description: The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
                       x-kubernetes-validations:
                         - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
                           message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
@@ -1174,11 +1174,11 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: The QuorateBackupStore that holds the archive.
+                      description: The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc.
                     pvc:
                       type: object
                       required:
@@ -1197,7 +1197,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 512
-                      description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
+                      description: Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the cluster's name. Defaults to the name of the namespace.
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                           message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -1213,15 +1213,15 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
+                      description: A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                     interval:
                       type: string
                       maxLength: 32
-                      description: How often changes are written to the archive. If the cluster is lost, newer changes are lost too.
+                      description: Time between two writes of new changes to the archive, as a duration from "1s" to "5m". If the cluster is lost, the changes since the last write are lost too. Defaults to "5s".
                       default: 5s
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -1231,7 +1231,7 @@ spec:
                     baseEvery:
                       type: string
                       maxLength: 32
-                      description: Time between two full snapshots. A longer time makes a restore slower.
+                      description: Time between two full snapshots in the archive, as a duration from "1m" to "168h". A restore replays the changes since a snapshot, so a longer time makes it slower. Defaults to "6h".
                       default: 6h
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -1241,7 +1241,7 @@ spec:
                     window:
                       type: string
                       maxLength: 32
-                      description: How far back the cluster can be restored. Older files are deleted.
+                      description: How far back in time the cluster can be restored, as a duration from "10m" to "8760h". Must be at least baseEvery. Older files are deleted. Defaults to "168h".
                       default: 168h
                       x-kubernetes-validations:
                         - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
@@ -1254,9 +1254,9 @@ spec:
                         - Never
                         - Daily
                         - Weekly
-                      description: How often a Job verifies the archive, by restoring it and comparing the result with the cluster.
+                      description: "How often to test the archive: Daily, Weekly, or Never. For the test, a Job restores the archive to temporary storage, and compares the result with the cluster's data. Defaults to \"Daily\"."
                       default: Daily
-                  description: Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster has no archive.
+                  description: Continuous backup for point-in-time recovery. An archiver pod writes full snapshots and every change to a bucket or a volume. If omitted, the cluster has no archive.
                   x-kubernetes-validations:
                     - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                       message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
@@ -1280,11 +1280,11 @@ spec:
                             type: string
                             minLength: 1
                             maxLength: 512
-                            description: A client URL.
+                            description: Client URL of one member of the source cluster.
                             x-kubernetes-validations:
                               - rule: self.matches('^https?://([A-Za-z0-9._-]+|\\[[0-9a-fA-F:]+\\]):[0-9]{1,5}$')
                                 message: must be a client URL with its port, such as "https://10.0.0.5:2379"
-                          description: Client URLs of the source cluster's members.
+                          description: Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379".
                         tlsSecretRef:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -1295,11 +1295,11 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
+                          description: A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the source requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                         serverName:
                           type: string
                           minLength: 1
@@ -1318,12 +1318,12 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                           description: A Secret with the keys username and password, for a user of the source cluster who has the root role.
-                      description: Follows an etcd cluster of version 3.4 or later.
+                      description: An etcd cluster to copy, for example to migrate from it. Requires etcd 3.4 or later.
                     cluster:
                       type: object
                       properties:
@@ -1337,11 +1337,11 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A QuorateCluster in the same namespace. The operator finds its addresses and certificates.
+                          description: The QuorateCluster to copy, in the same namespace. The operator finds its addresses and certificates, so omit tlsSecretRef, serverName, and userSecretRef.
                         endpoints:
                           type: array
                           x-kubernetes-list-type: atomic
@@ -1351,11 +1351,11 @@ spec:
                             type: string
                             minLength: 1
                             maxLength: 512
-                            description: A client URL.
+                            description: Client URL of one member of the source cluster.
                             x-kubernetes-validations:
                               - rule: self.matches('^https?://([A-Za-z0-9._-]+|\\[[0-9a-fA-F:]+\\]):[0-9]{1,5}$')
                                 message: must be a client URL with its port, such as "https://10.0.0.5:2379"
-                          description: Client URLs of the source cluster's members.
+                          description: Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379".
                         tlsSecretRef:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -1366,11 +1366,11 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
+                          description: A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the source requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.
                         serverName:
                           type: string
                           minLength: 1
@@ -1389,7 +1389,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -1397,18 +1397,18 @@ spec:
                         maxStaleness:
                           type: string
                           maxLength: 32
-                          description: For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s, or 0s for no limit.
+                          description: How far this copy can lag behind the source cluster before it rejects serializable reads, as a duration such as "5s". Use at least "2s", or "0s" for no limit. Defaults to "0s".
                           default: 0s
                           x-kubernetes-validations:
                             - rule: self.matches('^([0-9]+(\\.[0-9]+)?(ms|s|m|h))+$')
                               message: must be a duration with its units, such as "100ms", "5m" or "1h30m"
-                      description: Follows a Quorate cluster.
+                      description: A Quorate cluster to copy, as a standby or a read replica. Set exactly one of clusterRef and endpoints.
                       x-kubernetes-validations:
                         - rule: "[has(self.clusterRef), has(self.endpoints)].filter(given, given).size() == 1"
                           message: "exactly one of follow.cluster.clusterRef and follow.cluster.endpoints must be set: keep one and remove the other"
                         - rule: "!has(self.clusterRef) || !(has(self.tlsSecretRef) || has(self.serverName) || has(self.userSecretRef))"
                           message: "follow.cluster.clusterRef needs no certificate, name or user: remove tlsSecretRef, serverName and userSecretRef, or set endpoints instead"
-                  description: Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from the source. If this field is set, bootstrap has no effect.
+                  description: Makes a new cluster a read-only copy of another cluster, called the source. The copy receives every change until you make it writable, for example with kubectl quorate switch. Set exactly one of etcd and cluster. If this field is set, bootstrap has no effect.
                   x-kubernetes-validations:
                     - rule: "[has(self.etcd), has(self.cluster)].filter(given, given).size() == 1"
                       message: "exactly one of follow.etcd and follow.cluster must be set: keep one and remove the other"
@@ -1421,7 +1421,7 @@ spec:
                         - ClusterIP
                         - NodePort
                         - LoadBalancer
-                      description: Type of the Service.
+                      description: 'Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "ClusterIP".'
                       default: ClusterIP
                     labels:
                       type: object
@@ -1433,7 +1433,7 @@ spec:
                         x-kubernetes-validations:
                           - rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
                             message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
-                      description: Labels of the Service.
+                      description: Labels to add to the Service.
                       x-kubernetes-validations:
                         - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                           message: "names of labels have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
@@ -1442,7 +1442,7 @@ spec:
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+                      description: A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator defines.
                     annotations:
                       type: object
                       maxProperties: 32
@@ -1450,15 +1450,15 @@ spec:
                         type: string
                         maxLength: 4096
                         description: Value of the annotation.
-                      description: Annotations to add.
+                      description: Annotations to add to the Service.
                     trafficDistribution:
                       type: string
                       enum:
                         - PreferClose
                         - PreferSameZone
                         - PreferSameNode
-                      description: Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.
-                  description: Settings for the Service <name>-client, which clients connect to.
+                      description: Which members the Service prefers for a client. PreferSameZone and its older name PreferClose prefer members in the client's zone. PreferSameNode prefers a member on the client's node. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.
+                  description: Settings for the Service <cluster>-client, which clients connect to.
                   default:
                     type: ClusterIP
                 listeners:
@@ -1476,7 +1476,7 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 15
-                        description: Name of the listener. Its Service is named <cluster>-<name>.
+                        description: Name of the listener. Its Service is named <cluster>-<name>. Must not be client or peers.
                         x-kubernetes-validations:
                           - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                             message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
@@ -1488,7 +1488,7 @@ spec:
                           - ClusterIP
                           - NodePort
                           - LoadBalancer
-                        description: Type of the Service.
+                        description: 'Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "LoadBalancer".'
                         default: LoadBalancer
                       hostNames:
                         type: array
@@ -1502,11 +1502,11 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^(\\*\\.)?[A-Za-z0-9:]([A-Za-z0-9:.-]*[A-Za-z0-9:])?$')
                               message: must be a DNS name or an IP address, such as "kv.example.com", "*.kv.example.com" or "10.0.0.7"
-                        description: Host names by which clients reach the listener. They are added to the members' certificate.
+                        description: DNS names and IP addresses by which clients reach this Service. They are added to the members' certificate.
                       memberHostName:
                         type: string
                         maxLength: 200
-                        description: Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
+                        description: Pattern for the host name of each member, such as "kv-{ordinal}.example.com", for clients that connect to individual members. {ordinal} is replaced with the number of the pod. If set, each member gets a Service named <cluster>-<name>-<ordinal>.
                         x-kubernetes-validations:
                           - rule: self.matches('^[a-z0-9.-]*\\{ordinal\\}[a-z0-9.-]*$')
                             message: must be a DNS name with {ordinal}, such as "kv-{ordinal}.example.com"
@@ -1518,7 +1518,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           description: A Gateway API ParentReference, with fields such as name, namespace, and sectionName.
-                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name.
+                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name. Requires hostNames.
                       annotations:
                         type: object
                         maxProperties: 32
@@ -1526,7 +1526,7 @@ spec:
                           type: string
                           maxLength: 4096
                           description: Value of the annotation.
-                        description: Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and {host} with its host name.
+                        description: Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the number of the member's pod, and {host} with the member's host name.
                         x-kubernetes-validations:
                           - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                             message: "names of annotations have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
@@ -1542,7 +1542,7 @@ spec:
                           x-kubernetes-validations:
                             - rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
                               message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
-                        description: Labels of the Service.
+                        description: Labels to add to the Service.
                         x-kubernetes-validations:
                           - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                             message: "names of labels have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
@@ -1551,7 +1551,7 @@ spec:
                       spec:
                         type: object
                         x-kubernetes-preserve-unknown-fields: true
-                        description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+                        description: A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator defines.
                     description: An additional Service. If memberHostName is set, each member also gets a Service of its own.
                     x-kubernetes-validations:
                       - rule: "!has(self.gateways) || self.gateways.size() == 0 || (has(self.hostNames) && self.hostNames.size() > 0)"
@@ -1580,7 +1580,7 @@ spec:
                         x-kubernetes-validations:
                           - rule: self.matches('^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$')
                             message: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends"
-                      description: Labels of the Service.
+                      description: Labels to add to the Service.
                       x-kubernetes-validations:
                         - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                           message: "names of labels have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
@@ -1589,7 +1589,7 @@ spec:
                     spec:
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
-                      description: A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+                      description: A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator defines.
                     annotations:
                       type: object
                       maxProperties: 32
@@ -1597,13 +1597,13 @@ spec:
                         type: string
                         maxLength: 4096
                         description: Value of the annotation.
-                      description: Annotations of the Service.
+                      description: Annotations to add to the Service.
                       x-kubernetes-validations:
                         - rule: self.all(key, key.matches('^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$'))
                           message: "names of annotations have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team"
                         - rule: "!self.exists(key, key.startsWith('quorate.io/'))"
                           message: "these annotations belong to the operator: quorate.io/. Use others"
-                  description: Settings for the headless Service <name>-peers, which gives each member its DNS name.
+                  description: Settings for the headless Service <cluster>-peers, which gives each member its DNS name.
                 monitoring:
                   type: object
                   properties:
@@ -1612,14 +1612,14 @@ spec:
                       enum:
                         - IfAvailable
                         - Disabled
-                      description: Whether to create a PodMonitor for the members.
+                      description: Whether to create a PodMonitor for the members. IfAvailable creates one if the PodMonitor CRD is installed, and Disabled never does. Defaults to "IfAvailable".
                       default: IfAvailable
                     rules:
                       type: string
                       enum:
                         - IfAvailable
                         - Disabled
-                      description: Whether to create a PrometheusRule with the cluster's alerts.
+                      description: Whether to create a PrometheusRule with the cluster's alerts. IfAvailable creates one if the PrometheusRule CRD is installed, and Disabled never does. Defaults to "IfAvailable".
                       default: IfAvailable
                     labels:
                       type: object
@@ -1638,22 +1638,22 @@ spec:
                   enum:
                     - Enabled
                     - Disabled
-                  description: Whether to create a NetworkPolicy that allows only members to reach the peer port.
+                  description: 'Whether the operator creates a NetworkPolicy for the members: Enabled or Disabled. The policy allows only members to reach the peer port, and enforces allowedClients. Defaults to "Enabled".'
                   default: Enabled
                 unsafe:
                   type: object
                   properties:
                     evenReplicas:
                       type: boolean
-                      description: Allows an even number of replicas. Four members tolerate no more failures than three.
+                      description: "If true, spec.replicas can be even. An even number adds no fault tolerance: four members tolerate one failure, as three do. Defaults to false."
                       default: false
                     plaintext:
                       type: boolean
-                      description: Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod restarts twice, one at a time.
+                      description: If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this field on a running cluster, each pod restarts twice, one at a time. Defaults to false.
                       default: false
                     acceptPlaintext:
                       type: boolean
-                      description: Also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.
+                      description: If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS. Defaults to false.
                       default: false
                   description: Allows settings that are unsafe in production.
                   default:
@@ -1662,7 +1662,7 @@ spec:
                     acceptPlaintext: false
                 paused:
                   type: boolean
-                  description: If true, the operator makes no changes to the cluster, and only updates its status.
+                  description: If true, the operator makes no changes to the cluster, and only updates its status. Defaults to false.
                   default: false
               description: The desired state of the cluster.
               x-kubernetes-validations:
@@ -1691,11 +1691,11 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                 operatorLease:
                   type: string
                   maxLength: 512
-                  description: Namespace and name of the Lease of the operator that wrote this status. If it has expired, the status may be out of date.
+                  description: Namespace and name of the leader election Lease of the operator that wrote this status. If that Lease has expired, the operator is not running, and the status may be out of date.
                 clusterID:
                   type: string
                   maxLength: 16
@@ -1704,17 +1704,17 @@ spec:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: A counter that starts at 1, and increases each time the cluster is recovered or restored.
+                  description: A counter that starts at 1, and increases each time the cluster is restored from a backup or recovered from the data of one member.
                 replicas:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: Number of pods.
+                  description: Number of member pods.
                 readyReplicas:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: Number of ready pods.
+                  description: Number of member pods that are ready.
                 readyMembers:
                   type: string
                   maxLength: 253
@@ -1723,7 +1723,7 @@ spec:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: Number of pods that match the spec.
+                  description: Number of member pods that run with the latest spec.
                 selector:
                   type: string
                   maxLength: 512
@@ -1731,7 +1731,7 @@ spec:
                 version:
                   type: string
                   maxLength: 253
-                  description: Lowest version of a running member.
+                  description: Lowest version of Quorate among the running members.
                 commit:
                   type: string
                   maxLength: 253
@@ -1739,23 +1739,23 @@ spec:
                 storeFormat:
                   type: integer
                   format: int32
-                  description: Highest store format among the members. Set only if every member reports its format.
+                  description: Highest version of the on-disk database format among the members. Every release of Quorate can read format 1. Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a downgrade. Set only if every member reports its format.
                 targetVersion:
                   type: string
                   maxLength: 253
-                  description: Desired version of the members.
+                  description: Version of Quorate that the members should run. Differs from version during an upgrade.
                 image:
                   type: string
                   maxLength: 1024
-                  description: Desired image of the members.
+                  description: Container image that the members should run.
                 layoutRevision:
                   type: string
                   maxLength: 253
-                  description: Desired layout of the pods.
+                  description: Version of the pod template that the operator generates for the members, such as v2. See spec.layoutRevision.
                 leader:
                   type: string
                   maxLength: 253
-                  description: Name of the leader.
+                  description: Name of the member that is the Raft leader.
                 endpoint:
                   type: string
                   maxLength: 512
@@ -1768,7 +1768,7 @@ spec:
                     type: string
                     maxLength: 512
                     description: URL of one member.
-                  description: Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses the Service. The list is empty if the members' certificates are not valid for these names.
+                  description: Client URL of each voting member. A client that uses these URLs fails over to another member sooner than a client that uses the Service. The list is empty if the members' certificates are not valid for these host names.
                 dbSize:
                   x-kubernetes-int-or-string: true
                   anyOf:
@@ -1798,13 +1798,13 @@ spec:
                     type: string
                     maxLength: 253
                     description: Name of a member.
-                  description: Members whose volumes have a different StorageClass or a larger size than spec.storage specifies, or are too small and cannot grow. A moveVolumes QuorateTask replaces these volumes.
+                  description: Members that need a new volume to match spec.storage. A volume cannot change its StorageClass or shrink, and some volumes cannot grow. To replace these volumes, create a QuorateTask with moveVolumes.
                 accessMode:
                   type: string
                   enum:
                     - ReadWriteOncePod
                     - ReadWriteOnce
-                  description: Access mode of the members' volumes.
+                  description: "Access mode of the members' volumes: ReadWriteOncePod or ReadWriteOnce."
                 alarms:
                   type: array
                   x-kubernetes-list-type: set
@@ -1812,8 +1812,8 @@ spec:
                   items:
                     type: string
                     maxLength: 253
-                    description: The type of the alarm, NOSPACE or CORRUPT, and the member that raised it.
-                  description: The alarms that are active.
+                    description: The type of the alarm, NOSPACE or CORRUPT, followed by the hexadecimal ID of the member that it is for.
+                  description: The etcd alarms that are active.
                 operation:
                   type: object
                   required:
@@ -1830,15 +1830,15 @@ spec:
                     type:
                       type: string
                       maxLength: 253
-                      description: Type of the operation, such as AddMember, Roll, or Restore.
+                      description: Type of the operation, such as AddMember, Restore, or Roll, which is a rolling update of the pods.
                     member:
                       type: string
                       maxLength: 253
-                      description: Pod of the member that the operation changes.
+                      description: Name of the member that the operation changes.
                     step:
                       type: string
                       maxLength: 253
-                      description: Current step.
+                      description: Name of the operation's current step. While the operation waits, this is the reason for the wait.
                     message:
                       type: string
                       maxLength: 32768
@@ -1847,7 +1847,7 @@ spec:
                       type: integer
                       format: int32
                       minimum: 0
-                      description: How many times the current step has been tried.
+                      description: How many times the operation's current step has been retried.
                     startedAt:
                       type: string
                       format: date-time
@@ -1856,7 +1856,7 @@ spec:
                       type: string
                       format: date-time
                       description: If the current step has not finished by this time, the Stalled condition becomes True.
-                  description: The operation that is in progress.
+                  description: The multi-step change that the operator is making to the cluster, such as a rollout or a restore. Not set if there is none.
                 members:
                   type: array
                   x-kubernetes-list-type: map
@@ -1887,7 +1887,7 @@ spec:
                           - Voter
                           - Learner
                           - None
-                        description: Role of the member. None means that the pod is not in the cluster's member list.
+                        description: Raft role of the member. A Voter counts toward the quorum. A Learner receives data but does not vote. None means that the pod is not in the cluster's member list.
                       phase:
                         type: string
                         enum:
@@ -1898,7 +1898,7 @@ spec:
                           - Running
                           - Unreachable
                           - Terminating
-                        description: Phase of the member. A Pending member has not started. An AwaitingTicket member has an empty volume, and is waiting for permission to join. A Starting member is loading its data. A Running member is part of the cluster. A Fenced member has data that no longer belongs to the cluster. An Unreachable member does not respond. A Terminating member is being deleted.
+                        description: "Phase of the member. Pending: it has not started. AwaitingTicket: its volume is empty, and it waits for the operator's permission to join. Starting: it is loading its data. Running: it is part of the cluster. Fenced: it serves nothing, because its data no longer belongs to the cluster or because of kubectl quorate fence. Unreachable: it does not respond. Terminating: its pod is being deleted."
                       ready:
                         type: boolean
                         description: Whether the member's pod is ready.
@@ -1912,7 +1912,7 @@ spec:
                       version:
                         type: string
                         maxLength: 253
-                        description: Version that the member runs.
+                        description: Version of Quorate that the member runs.
                       commit:
                         type: string
                         maxLength: 253
@@ -1940,17 +1940,17 @@ spec:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Index of the member's last log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
+                        description: Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.
                       raftTerm:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Term of the member's last log entry.
+                        description: Term of the member's last Raft log entry. Set only while the cluster has no quorum.
                       recreates:
                         type: integer
                         format: int32
                         minimum: 0
-                        description: How many times the member's pod has been recreated since it was last ready.
+                        description: How many times the operator has recreated the member's pod to repair it. Returns to 0 after the member has recovered.
                     description: A pod and its member.
                   description: The members, in the order of their pods' numbers.
                 backup:
@@ -1968,7 +1968,7 @@ spec:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: Revision of the backup.
+                      description: The etcd revision of the backup.
                   description: The newest complete backup of this cluster.
                 orphanedUsers:
                   type: array
@@ -1977,29 +1977,29 @@ spec:
                   items:
                     type: string
                     maxLength: 253
-                    description: Name of a user.
-                  description: Users that the operator created and that no longer have a QuorateUser, such as retained users. These users can still log in.
+                    description: Name of an etcd user.
+                  description: The etcd users that the operator created and that no longer have a QuorateUser, for example because its deletionPolicy was Retain. These users can still log in.
                 archive:
                   type: object
                   properties:
                     restorableFrom:
                       type: string
                       format: date-time
-                      description: The earliest moment that can be restored.
+                      description: The earliest time that the cluster can be restored to from the archive.
                     restorableTo:
                       type: string
                       format: date-time
-                      description: The latest moment that can be restored.
+                      description: The latest time that the cluster can be restored to from the archive.
                     revision:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The revision at restorableTo.
+                      description: The latest etcd revision that can be restored from the archive.
                     lagSeconds:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The number of seconds from restorableTo to the last update of this status.
+                      description: How many seconds the archive was behind the cluster when this status was last updated.
                     gaps:
                       type: array
                       x-kubernetes-list-type: atomic
@@ -2013,22 +2013,22 @@ spec:
                           from:
                             type: string
                             format: date-time
-                            description: The start of the period.
+                            description: When the gap in the archive begins. The cluster cannot be restored to a time inside the gap.
                           to:
                             type: string
                             format: date-time
-                            description: The end of the period.
-                        description: A period that cannot be restored.
-                      description: Periods between restorableFrom and restorableTo that cannot be restored.
+                            description: When the gap in the archive ends. The cluster cannot be restored to a time inside the gap.
+                        description: A gap in the archive.
+                      description: Time ranges that the cluster cannot be restored to, because their changes are missing from the archive. Lists the latest 16.
                     provedAt:
                       type: string
                       format: date-time
-                      description: When the archive was last verified against the cluster.
+                      description: When a test restore of the archive last matched the cluster's data. spec.archive.prove schedules these tests.
                     message:
                       type: string
                       maxLength: 32768
                       description: A description of the archive's current problem, if it has one.
-                  description: The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive for current values.
+                  description: The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl quorate archive for current values.
                 follow:
                   type: object
                   required:
@@ -2043,30 +2043,30 @@ spec:
                         - Diverged
                         - Switching
                         - Done
-                      description: Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed. Diverged means that the two clusters have different data. While Switching, writes are about to move to this cluster. Done means that this cluster accepts writes.
+                      description: "Phase of replication from the source cluster. Seeding: the first member receives a snapshot. Following: the cluster receives changes. TooFarBehind: the source no longer has the next changes, so a new snapshot is needed. Diverged: the two clusters have different data. Switching: writes are about to move to this cluster. Done: this cluster accepts writes."
                     revision:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The latest revision that this cluster has received.
+                      description: The latest etcd revision that this cluster has received from the source cluster.
                     asOf:
                       type: string
                       format: date-time
-                      description: This cluster has everything that was written to the source up to this time.
+                      description: The time up to which this cluster has every write of the source cluster.
                     lagSeconds:
                       type: integer
                       format: int64
                       minimum: 0
-                      description: The number of seconds from asOf to the last update of this status.
+                      description: How many seconds this cluster was behind the source cluster when this status was last updated.
                     hashEqualAt:
                       type: string
                       format: date-time
-                      description: When the data of both clusters were last compared and found equal.
+                      description: When hashes of the data in this cluster and in the source cluster were last found equal.
                     message:
                       type: string
                       maxLength: 32768
-                      description: A description of the current problem, if there is one.
-                  description: How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for current values.
+                      description: A description of the current problem with replication, if there is one.
+                  description: The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl quorate follow for current values.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -2086,23 +2086,23 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 316
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                       reason:
                         type: string
                         minLength: 1
@@ -2113,7 +2113,7 @@ spec:
                         maxLength: 32768
                         description: A human-readable description of the cause, and of what to do about it.
                     description: One condition of the object.
-                  description: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
+                  description: "Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), and Following (only with spec.follow)."
               description: The observed state of the cluster.
               default:
                 observedGeneration: 0

@@ -51,7 +51,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A user of a cluster, with its permissions and a Secret that an application uses to log in.
+          description: An etcd user in a QuorateCluster, with its permissions and a Secret that an application uses to log in.
           required:
             - spec
           x-kubernetes-validations:
@@ -81,16 +81,16 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                  description: The QuorateCluster that the user belongs to.
+                  description: The QuorateCluster that the user belongs to. Cannot be updated.
                 userName:
                   type: string
                   minLength: 1
                   maxLength: 64
-                  description: Name of the user in the cluster. Defaults to the name of this object.
+                  description: Name of the etcd user. Must not be root, and cannot be updated. Defaults to the name of this object.
                   x-kubernetes-validations:
                     - rule: self.matches('^[A-Za-z0-9]([A-Za-z0-9._@/-]*[A-Za-z0-9])?$')
                       message: must consist of letters, digits, dots, slashes, underscores, hyphens and at signs, such as "team-a@example.com"
@@ -107,11 +107,11 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 1024
-                        description: A single key.
+                        description: A single etcd key that the user can access.
                       prefix:
                         type: string
                         maxLength: 1024
-                        description: All keys that begin with this prefix. An empty prefix matches every key.
+                        description: Grants access to all keys that begin with this prefix. An empty prefix matches every key.
                       range:
                         type: object
                         required:
@@ -122,26 +122,26 @@ spec:
                             type: string
                             minLength: 1
                             maxLength: 1024
-                            description: The first key.
+                            description: The first key in the range.
                           end:
                             type: string
                             minLength: 1
                             maxLength: 1024
-                            description: The first key after the range.
-                        description: A range of keys, which includes `from` and excludes `end`.
+                            description: The end of the range. This key is not included.
+                        description: Grants access to a range of keys, which includes `from` and excludes `end`.
                       access:
                         type: string
                         enum:
                           - Read
                           - Write
                           - ReadWrite
-                        description: What the user can do with these keys.
+                        description: What the user can do with the keys. Read allows gets and watches, Write allows puts and deletes, and ReadWrite allows both. Defaults to "ReadWrite".
                         default: ReadWrite
-                    description: Access to a key, a prefix, or a range. Set exactly one of them.
+                    description: Access to a key, a prefix, or a range. Set exactly one of key, prefix, and range.
                     x-kubernetes-validations:
                       - rule: "[has(self.key), has(self.prefix), has(self.range)].filter(given, given).size() == 1"
                         message: "exactly one of key, prefix and range must be set: use one item for each of them"
-                  description: The keys that the user can access. The operator creates a role for these permissions.
+                  description: The keys that the user can access. The operator creates an etcd role with these permissions, and grants it to the user.
                   default: []
                 roles:
                   type: array
@@ -151,15 +151,15 @@ spec:
                     type: string
                     minLength: 1
                     maxLength: 253
-                    description: Name of a role.
-                  description: Additional roles to grant to the user. You must create these roles yourself.
+                    description: Name of an etcd role.
+                  description: Additional etcd roles to grant to the user, such as root. The operator does not create these roles.
                   default: []
                 credential:
                   type: string
                   enum:
                     - Certificate
                     - Password
-                  description: How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual.
+                  description: How the user logs in. With Certificate, a client certificate identifies the user, which requires the cluster's tls.client.mode to be Mutual. With Password, the user sends its name and password. Defaults to "Certificate".
                   default: Certificate
                 passwordSecretRef:
                   type: object
@@ -171,7 +171,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -180,7 +180,7 @@ spec:
                   type: string
                   minLength: 1
                   maxLength: 253
-                  description: Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of this object.
+                  description: Name of the Secret that the operator creates for applications. It has the keys endpoints and username, plus ca.crt, tls.crt, and tls.key with TLS, and password if the user has one. Defaults to the name of this object.
                   x-kubernetes-validations:
                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -189,7 +189,7 @@ spec:
                   enum:
                     - Delete
                     - Retain
-                  description: What happens to the user in the cluster when this object is deleted.
+                  description: What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
                   default: Delete
               description: The user and its permissions.
               x-kubernetes-validations:
@@ -208,11 +208,11 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                 userName:
                   type: string
                   maxLength: 253
-                  description: Name of the user in the cluster.
+                  description: Name of the etcd user.
                 secretName:
                   type: string
                   maxLength: 253
@@ -220,7 +220,7 @@ spec:
                 credentialID:
                   type: string
                   maxLength: 253
-                  description: Identifies the credential that is currently set in the cluster. The operator uses this value to detect that the credential has changed.
+                  description: An opaque ID of the credential that the user currently has in the cluster. The operator uses it to detect that a password must be updated.
                 certificateExpires:
                   type: string
                   format: date-time
@@ -248,23 +248,23 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 316
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                       reason:
                         type: string
                         minLength: 1

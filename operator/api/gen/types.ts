@@ -4,22 +4,25 @@ import type { KubeObject } from "../../kube/api.ts";
 import type { JsonObject } from "../schema/node.ts";
 
 export interface LocalReference {
-  /** Name of the object, in the same namespace. */
+  /** Name of the referenced object, which must be in the same namespace. */
   readonly name: string;
 }
 
 /** The container image of the members. Its tag is spec.version. */
 export interface ImageSpec {
-  /** Image repository, without a tag. Defaults to the operator's repository. */
+  /**
+   * Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the
+   * operator is configured with.
+   */
   readonly repository?: string;
   /**
-   * Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you
-   * must change both together.
+   * Digest of the image, as sha256: and 64 hexadecimal digits. If set, nodes pull the image by digest instead of
+   * by tag. Requires spec.version, and you must change both together.
    */
   readonly digest?: string;
   /**
-   * Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not
-   * own, it defaults to Never.
+   * Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder
+   * repository ghcr.io/quorate/quorate, which the Quorate project does not own.
    */
   readonly pullPolicy?: "IfNotPresent" | "Always" | "Never";
   /** Secrets for pulling the image. */
@@ -28,22 +31,28 @@ export interface ImageSpec {
 
 /** What happens to volumes that are no longer needed. */
 export interface RetentionSpec {
-  /** What happens to the volume of a member that is removed when the cluster scales down. */
+  /**
+   * What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the
+   * claim. Retain keeps it, and you must delete it before you scale up again. Defaults to "Delete".
+   */
   readonly onScaleIn?: "Delete" | "Retain";
-  /** What happens to the volumes when the cluster is deleted. */
+  /**
+   * What happens to the PersistentVolumeClaims when the QuorateCluster is deleted. Retain keeps them, and a new
+   * cluster with the same name reuses their data. Delete deletes them. Defaults to "Retain".
+   */
   readonly onDelete?: "Retain" | "Delete";
 }
 
 /** The persistent volume of each member. */
 export interface StorageSpec {
   /**
-   * Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in
-   * place. A smaller size takes effect only through a moveVolumes QuorateTask.
+   * Size of each volume, such as "8Gi". Must be at least 256Mi, and more than twice server.quotaBackend. If you
+   * raise the size, the volumes grow in place. To apply a smaller size, create a QuorateTask with moveVolumes.
    */
   readonly size: string | number;
   /**
-   * StorageClass of the volumes. Defaults to the default class for a new cluster, and to the current class
-   * afterward. A change takes effect only through a moveVolumes QuorateTask.
+   * StorageClass of the volumes. To apply a change to existing members, create a QuorateTask with moveVolumes. If
+   * omitted, a new cluster uses the default class, and an existing cluster keeps its class.
    */
   readonly storageClassName?: string;
   /**
@@ -52,8 +61,9 @@ export interface StorageSpec {
    */
   readonly volumeAttributesClassName?: string;
   /**
-   * Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A
-   * cluster keeps the mode that it was created with, which status.accessMode shows.
+   * Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created
+   * with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for
+   * others.
    */
   readonly accessMode?: "ReadWriteOncePod" | "ReadWriteOnce";
   /** Labels to add to the PersistentVolumeClaims. */
@@ -72,52 +82,61 @@ export interface PrefixLimit {
   /** The key prefix, such as "/registry/example.com/widgets/". */
   readonly prefix: string;
   /**
-   * Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least
-   * 1Ki.
+   * Maximum total size of the keys and values under the prefix, such as "512Mi". Old revisions do not count. Must
+   * be at least 1Ki.
    */
   readonly size: string | number;
 }
 
-/** Automatic compaction, which limits how much history is kept. */
+/** Automatic compaction, which limits how long old revisions of keys are kept. */
 export interface AutoCompactionSpec {
-  /** Whether retention is a time or a number of revisions. */
+  /**
+   * How the retention field is interpreted. Periodic keeps history for a length of time, and Revision keeps a
+   * number of revisions. Defaults to "Periodic".
+   */
   readonly mode?: "Periodic" | "Revision";
   /**
    * How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number
-   * of revisions such as "10000". "0" keeps all history.
+   * of revisions such as "10000". "0" keeps all history. Defaults to "5m".
    */
   readonly retention?: string;
 }
 
-/** Settings of the members. */
+/** Settings of the Quorate server that each member runs. */
 export interface ServerSpec {
   /**
-   * Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of
-   * storage.size.
+   * Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at
+   * least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.
    */
   readonly quotaBackend?: string | number;
   /**
-   * Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or
+   * Size limits for key prefixes, which keep one prefix from filling the whole database. Requires Quorate 0.2 or
    * later. A change restarts the members one at a time, within update.windows if you have set any.
    */
   readonly prefixLimits?: readonly PrefixLimit[];
-  /** Automatic compaction, which limits how much history is kept. */
+  /** Automatic compaction, which limits how long old revisions of keys are kept. */
   readonly autoCompaction?: AutoCompactionSpec;
-  /** Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded. */
+  /**
+   * Time between two Raft heartbeats from the leader, as a duration such as "250ms". Must be at least 10ms.
+   * Defaults to "100ms".
+   */
   readonly heartbeatInterval?: string;
   /**
-   * How long a follower waits for the leader before it starts an election. Must be at least five times
-   * heartbeatInterval, and at most 50s.
+   * How long a follower waits for the leader before it starts an election, as a duration such as "2s". Must be at
+   * least five times heartbeatInterval, and at most 50s. Defaults to "1s".
    */
   readonly electionTimeout?: string;
   /**
-   * Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are
-   * not allowed.
+   * Additional command-line flags for the members. Each key is the name of a flag without the leading hyphens,
+   * such as "snapshot-count". Flags that the operator sets are not allowed.
    */
   readonly extraArgs?: Readonly<Record<string, string>>;
 }
 
-/** Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca. */
+/**
+ * Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca.
+ * To choose it, set this field to {}.
+ */
 export interface OperatorCASpec {
 }
 
@@ -125,17 +144,23 @@ export interface OperatorCASpec {
 export interface IssuerReference {
   /** Name of the issuer. */
   readonly name: string;
-  /** Kind of the issuer. */
+  /** Kind of the issuer, such as Issuer or ClusterIssuer. Defaults to "Issuer". */
   readonly kind?: string;
-  /** API group of the issuer. */
+  /** API group of the issuer. Defaults to "cert-manager.io". */
   readonly group?: string;
 }
 
-/** Settings of the private key. Defaults to a 256-bit ECDSA key. */
+/** Settings of the certificate's private key. Defaults to a 256-bit ECDSA key. */
 export interface CertificateKeySpec {
-  /** Algorithm of the key. Vault roles require RSA by default. */
+  /**
+   * Algorithm of the private key: ECDSA or RSA. HashiCorp Vault issuers accept only RSA by default. Defaults to
+   * "ECDSA".
+   */
   readonly algorithm?: "ECDSA" | "RSA";
-  /** Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA. */
+  /**
+   * Size of the private key in bits: 256, 384, or 521 for ECDSA, and 2048 to 8192 for RSA. Defaults to 256 for
+   * ECDSA, and to 2048 for RSA.
+   */
   readonly size?: number;
 }
 
@@ -144,17 +169,23 @@ export interface CertManagerSpec {
   /** The cert-manager issuer that signs the certificate. */
   readonly issuerRef: IssuerReference;
   /**
-   * Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the
-   * user with this name.
+   * Common name (CN) in the certificate's subject, for issuers such as Vault that require one. Must not be root,
+   * because a client with this certificate can log in as the etcd user with this name.
    */
   readonly commonName?: string;
-  /** Organizations of the subject. */
+  /** Organization names (O) in the certificate's subject, for issuers whose policy requires them. */
   readonly organizations?: readonly string[];
-  /** How long the certificate is valid. Defaults to cert-manager's default of 90 days. */
+  /**
+   * How long the certificate is valid, as a duration such as "720h". Must be at least 1h. Defaults to 90 days, as
+   * in cert-manager.
+   */
   readonly duration?: string;
-  /** How long before expiry to renew the certificate. Defaults to a third of its lifetime. */
+  /**
+   * How long before expiry to renew the certificate, as a duration such as "240h". Must be at least 5m. Defaults
+   * to a third of its lifetime.
+   */
   readonly renewBefore?: string;
-  /** Settings of the private key. Defaults to a 256-bit ECDSA key. */
+  /** Settings of the certificate's private key. Defaults to a 256-bit ECDSA key. */
   readonly privateKey?: CertificateKeySpec;
   /**
    * A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does
@@ -168,21 +199,27 @@ export interface CertManagerSpec {
  * to operatorCA.
  */
 export interface IssuerSpec {
-  /** Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca. */
+  /**
+   * Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca.
+   * To choose it, set this field to {}.
+   */
   readonly operatorCA?: OperatorCASpec;
   /** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
   readonly certManager?: CertManagerSpec;
   /**
    * Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes.
-   * The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port
-   * must also be valid for <name>-client.<namespace>.svc.
+   * The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client
+   * port must also be valid for <cluster>-client.<namespace>.svc.
    */
   readonly secretRef?: LocalReference;
 }
 
 /** TLS between clients and members. */
 export interface ClientTLSSpec {
-  /** Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one. */
+  /**
+   * Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one.
+   * Defaults to "Mutual".
+   */
   readonly mode?: "Mutual" | "Server";
   /**
    * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
@@ -190,13 +227,16 @@ export interface ClientTLSSpec {
    */
   readonly issuer?: IssuerSpec;
   /**
-   * Which names the members' certificate contains. Every value includes the names from extraNames and listeners.
-   * All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully
-   * qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must
-   * connect by one of your own names.
+   * Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds
+   * the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds
+   * only the full DNS names. ExtraNames adds none, which public (ACME) CAs require, so clients must connect by one
+   * of your own names. Defaults to "All".
    */
   readonly names?: "All" | "Services" | "ExtraNames";
-  /** Additional DNS names and IP addresses by which clients reach the members. */
+  /**
+   * Additional DNS names and IP addresses by which clients reach the members. They are added to the members'
+   * certificate.
+   */
   readonly extraNames?: readonly string[];
 }
 
@@ -219,15 +259,18 @@ export interface TLSSpec {
   /** TLS between members, which is always mutual. */
   readonly peer?: PeerTLSSpec;
   /**
-   * How long the old and the new certificate authority are both trusted when the authority is replaced. The
-   * operator waits this long before members switch to new certificates, and again before it removes the old
-   * authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must
-   * be at most 720h.
+   * How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as
+   * "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the
+   * old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart
+   * once during each wait. Must be at most 720h. Defaults to "24h".
    */
   readonly authorityOverlap?: string;
 }
 
-/** Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged. */
+/**
+ * Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's
+ * authentication settings unchanged.
+ */
 export interface AuthSpec {
   /**
    * A Secret with the password of the root user in the key password. The operator updates the password when the
@@ -238,17 +281,23 @@ export interface AuthSpec {
 
 /** How members are spread over nodes and zones. */
 export interface SchedulingSpec {
-  /** Whether members run on different nodes. With Required, a member stays pending until it has a node of its own. */
+  /**
+   * Whether members run on different nodes. With Required, a pod stays Pending until it has a node of its own.
+   * With Preferred, members share a node if necessary. Ignored sets no rule. Defaults to "Preferred".
+   */
   readonly hosts?: "Required" | "Preferred" | "Ignored";
-  /** Whether members are spread evenly across zones. */
+  /**
+   * Whether members are spread evenly across zones. With Required, a pod stays Pending if it would make the spread
+   * uneven. With Preferred, it is scheduled anyway. Ignored sets no rule. Defaults to "Preferred".
+   */
   readonly zones?: "Required" | "Preferred" | "Ignored";
 }
 
-/** Labels and annotations to add. */
+/** Labels and annotations to add to the members' pods. */
 export interface PodTemplateMetadata {
-  /** Labels to add. */
+  /** Labels to add to the pods. Keys must not begin with quorate.io/ or app.kubernetes.io/. */
   readonly labels?: Readonly<Record<string, string>>;
-  /** Annotations to add. */
+  /** Annotations to add to the pods. Keys must not begin with quorate.io/. */
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
@@ -257,11 +306,11 @@ export interface PodTemplateMetadata {
  * operator sets.
  */
 export interface PodTemplateSpec {
-  /** Labels and annotations to add. */
+  /** Labels and annotations to add to the members' pods. */
   readonly metadata?: PodTemplateMetadata;
   /**
-   * A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The
-   * member's container is named quorate.
+   * A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change
+   * the member's container, for example its resources, list a container named quorate.
    */
   readonly spec?: JsonObject;
 }
@@ -274,15 +323,15 @@ export interface AddedMetadata {
 }
 
 /**
- * Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default,
- * these pods have the same node constraints as the members.
+ * Settings to merge into the backup, verification, and restore Jobs, and into the pod that writes spec.archive.
+ * By default, these pods have the same node constraints as the members.
  */
 export interface JobTemplateSpec {
   /** Labels and annotations of the Jobs and their pods. */
   readonly metadata?: AddedMetadata;
   /**
-   * A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's
-   * container is named transfer.
+   * A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change
+   * the main container, for example its resources, list a container named transfer.
    */
   readonly spec?: JsonObject;
 }
@@ -290,59 +339,85 @@ export interface JobTemplateSpec {
 /** Protects the cluster while nodes are drained. */
 export interface DisruptionSpec {
   /**
-   * With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has
-   * a budget only while its claim is being deleted.
+   * Whether the operator creates a PodDisruptionBudget that keeps evictions from breaking the quorum: Auto or
+   * Disabled. With Auto, a cluster of one member has a budget only while its PersistentVolumeClaim is being
+   * deleted. Defaults to "Auto".
    */
   readonly podDisruptionBudget?: "Auto" | "Disabled";
 }
 
 /** Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last. */
 export interface UpdateSpec {
-  /** Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it. */
+  /**
+   * How a change reaches the pods. With Automatic, the operator restarts them. With Manual, a pod gets the change
+   * when you delete it. Defaults to "Automatic".
+   */
   readonly strategy?: "Automatic" | "Manual";
-  /** Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time. */
+  /**
+   * Weekly time windows in which pods can be restarted to apply a change, such as "Sat 02:00-05:00". If omitted,
+   * pods can be restarted at any time.
+   */
   readonly windows?: readonly string[];
-  /** IANA name of the time zone of the windows. */
+  /** IANA name of the time zone of update.windows, such as "Europe/Berlin". Defaults to "Etc/UTC". */
   readonly timeZone?: string;
 }
 
 /** Controls which failures the operator repairs automatically. */
 export interface RepairSpec {
-  /** Whether the operator repairs members. With Manual, the operator only reports problems. */
+  /**
+   * Whether the operator repairs the cluster. With Automatic, it recreates unready pods, replaces broken members,
+   * and frees space after a NOSPACE alarm. With Manual, it only reports these problems. Defaults to "Automatic".
+   */
   readonly mode?: "Automatic" | "Manual";
-  /** How long a member can be unready before its pod is recreated. Must be between 30s and 24h. */
+  /**
+   * How long a member can be unready before its pod is recreated, as a duration from "30s" to "24h". Defaults to
+   * "5m".
+   */
   readonly notReadyAfter?: string;
-  /** How many times the pod of an unready member is recreated before the member is replaced. */
+  /**
+   * How many times the operator recreates the pod of an unready member. If the member still keeps crashing after
+   * that, it is treated as having lost its data, and onDataLoss applies. Defaults to 3.
+   */
   readonly maxRecreates?: number;
   /**
    * What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace,
-   * a new member joins in its place.
+   * a new member with an empty volume joins in its place. With Manual, the operator waits for you to create a
+   * QuorateTask with replaceMember. Defaults to "Replace".
    */
   readonly onDataLoss?: "Replace" | "Manual";
   /**
    * What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a
-   * recoverQuorum QuorateTask.
+   * QuorateTask with recoverQuorum. Defaults to "Manual".
    */
   readonly onQuorumLoss?: "Manual";
 }
 
-/** A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save. */
+/**
+ * A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from
+ * etcdctl snapshot save.
+ */
 export interface StoredSnapshot {
   /** The QuorateBackupStore that holds the snapshot. */
   readonly storeRef: LocalReference;
-  /** Key of the snapshot in the bucket. */
+  /** Object key of the snapshot file, which is its full path in the bucket. */
   readonly key: string;
-  /** Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified. */
+  /**
+   * Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside
+   * the snapshot is verified.
+   */
   readonly sha256?: string;
 }
 
-/** A snapshot file on a volume. */
+/** A snapshot file on a PersistentVolumeClaim in the same namespace. */
 export interface ClaimedSnapshot {
   /** Name of the PersistentVolumeClaim. */
   readonly claimName: string;
-  /** Path of the snapshot on the volume. */
+  /** Path of the snapshot file, relative to the root of the volume. */
   readonly path: string;
-  /** Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified. */
+  /**
+   * Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside
+   * the snapshot is verified.
+   */
   readonly sha256?: string;
 }
 
@@ -352,53 +427,68 @@ export interface ArchiveClaim {
   readonly claimName: string;
 }
 
-/** The moment to restore, as a time or a revision. Defaults to the latest moment in the archive. */
+/**
+ * The point to restore the data to. Set exactly one of time and revision. Defaults to the latest point in the
+ * archive.
+ */
 export interface MomentSpec {
-  /** The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out. */
+  /** The time to restore the data to, such as "2026-12-19T10:14:59Z". Later writes are left out. */
   readonly time?: string;
-  /** The last revision to restore. */
+  /** The etcd revision to restore the data to. Later writes are left out. */
   readonly revision?: number;
 }
 
-/** A moment in the archive of a cluster. */
+/**
+ * A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has
+ * spec.archive.
+ */
 export interface ArchivedMoment {
-  /** The QuorateBackupStore that holds the archive. */
+  /** The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc. */
   readonly storeRef?: LocalReference;
   /** A PersistentVolumeClaim in the same namespace that holds the archive. */
   readonly pvc?: ArchiveClaim;
   /**
-   * Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name
-   * of the namespace.
+   * Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the
+   * cluster's name. Defaults to the name of the namespace.
    */
   readonly path?: string;
   /**
-   * A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or
-   * hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is
-   * not encrypted.
+   * A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random
+   * bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If
+   * omitted, the archive is not encrypted.
    */
   readonly encryptionKeySecretRef?: LocalReference;
   /** Name of the archived cluster. Defaults to the name of the cluster that is being restored. */
   readonly cluster?: string;
   /**
-   * ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be
-   * restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any
-   * ID in the directory is accepted.
+   * ID of the archived cluster, in hexadecimal. Limits the restore to the data of that cluster and of the earlier
+   * clusters that it replaced. When a cluster is restored from its own archive, defaults to its status.clusterID.
+   * Otherwise, defaults to any cluster in the directory.
    */
   readonly clusterID?: string;
-  /** The moment to restore, as a time or a revision. Defaults to the latest moment in the archive. */
+  /**
+   * The point to restore the data to. Set exactly one of time and revision. Defaults to the latest point in the
+   * archive.
+   */
   readonly at?: MomentSpec;
 }
 
 export interface RestoreSource {
-  /** A QuorateBackup that has completed. */
+  /** A completed QuorateBackup to restore. */
   readonly backupRef?: LocalReference;
-  /** A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save. */
+  /**
+   * A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from
+   * etcdctl snapshot save.
+   */
   readonly store?: StoredSnapshot;
-  /** A snapshot file on a volume. */
+  /** A snapshot file on a PersistentVolumeClaim in the same namespace. */
   readonly pvc?: ClaimedSnapshot;
   /** A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster. */
   readonly volumeSnapshot?: LocalReference;
-  /** A moment in the archive of a cluster. */
+  /**
+   * A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has
+   * spec.archive.
+   */
   readonly archive?: ArchivedMoment;
 }
 
@@ -407,48 +497,63 @@ export interface RestoreSource {
  * existing cluster, create a QuorateTask.
  */
 export interface BootstrapSpec {
-  /** The snapshot to start the cluster from, instead of an empty store. */
+  /**
+   * The backup that the new cluster starts from. Set exactly one of backupRef, store, pvc, volumeSnapshot, and
+   * archive.
+   */
   readonly restoreFrom: RestoreSource;
 }
 
 /**
- * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
- * has no archive.
+ * Continuous backup for point-in-time recovery. An archiver pod writes full snapshots and every change to a
+ * bucket or a volume. If omitted, the cluster has no archive.
  */
 export interface ArchiveSpec {
-  /** The QuorateBackupStore that holds the archive. */
+  /** The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc. */
   readonly storeRef?: LocalReference;
   /** A PersistentVolumeClaim in the same namespace that holds the archive. */
   readonly pvc?: ArchiveClaim;
   /**
-   * Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name
-   * of the namespace.
+   * Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the
+   * cluster's name. Defaults to the name of the namespace.
    */
   readonly path?: string;
   /**
-   * A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or
-   * hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is
-   * not encrypted.
+   * A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random
+   * bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If
+   * omitted, the archive is not encrypted.
    */
   readonly encryptionKeySecretRef?: LocalReference;
-  /** How often changes are written to the archive. If the cluster is lost, newer changes are lost too. */
+  /**
+   * Time between two writes of new changes to the archive, as a duration from "1s" to "5m". If the cluster is
+   * lost, the changes since the last write are lost too. Defaults to "5s".
+   */
   readonly interval?: string;
-  /** Time between two full snapshots. A longer time makes a restore slower. */
+  /**
+   * Time between two full snapshots in the archive, as a duration from "1m" to "168h". A restore replays the
+   * changes since a snapshot, so a longer time makes it slower. Defaults to "6h".
+   */
   readonly baseEvery?: string;
-  /** How far back the cluster can be restored. Older files are deleted. */
+  /**
+   * How far back in time the cluster can be restored, as a duration from "10m" to "8760h". Must be at least
+   * baseEvery. Older files are deleted. Defaults to "168h".
+   */
   readonly window?: string;
-  /** How often a Job verifies the archive, by restoring it and comparing the result with the cluster. */
+  /**
+   * How often to test the archive: Daily, Weekly, or Never. For the test, a Job restores the archive to temporary
+   * storage, and compares the result with the cluster's data. Defaults to "Daily".
+   */
   readonly prove?: "Never" | "Daily" | "Weekly";
 }
 
-/** Follows an etcd cluster of version 3.4 or later. */
+/** An etcd cluster to copy, for example to migrate from it. Requires etcd 3.4 or later. */
 export interface FollowedEtcd {
-  /** Client URLs of the source cluster's members. */
+  /** Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379". */
   readonly endpoints: readonly string[];
   /**
-   * A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates.
-   * If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user
-   * with the root role.
+   * A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the
+   * source requires client certificates. If the source has authentication enabled and userSecretRef is omitted,
+   * the certificate must belong to a user with the root role.
    */
   readonly tlsSecretRef?: LocalReference;
   /** The name to expect in the source cluster's certificates. Defaults to the host of each URL. */
@@ -457,16 +562,19 @@ export interface FollowedEtcd {
   readonly userSecretRef?: LocalReference;
 }
 
-/** Follows a Quorate cluster. */
+/** A Quorate cluster to copy, as a standby or a read replica. Set exactly one of clusterRef and endpoints. */
 export interface FollowedCluster {
-  /** A QuorateCluster in the same namespace. The operator finds its addresses and certificates. */
+  /**
+   * The QuorateCluster to copy, in the same namespace. The operator finds its addresses and certificates, so omit
+   * tlsSecretRef, serverName, and userSecretRef.
+   */
   readonly clusterRef?: LocalReference;
-  /** Client URLs of the source cluster's members. */
+  /** Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379". */
   readonly endpoints?: readonly string[];
   /**
-   * A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates.
-   * If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user
-   * with the root role.
+   * A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the
+   * source requires client certificates. If the source has authentication enabled and userSecretRef is omitted,
+   * the certificate must belong to a user with the root role.
    */
   readonly tlsSecretRef?: LocalReference;
   /** The name to expect in the source cluster's certificates. Defaults to the host of each URL. */
@@ -474,93 +582,105 @@ export interface FollowedCluster {
   /** A Secret with the keys username and password, for a user of the source cluster who has the root role. */
   readonly userSecretRef?: LocalReference;
   /**
-   * For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s,
-   * or 0s for no limit.
+   * How far this copy can lag behind the source cluster before it rejects serializable reads, as a duration such
+   * as "5s". Use at least "2s", or "0s" for no limit. Defaults to "0s".
    */
   readonly maxStaleness?: string;
 }
 
 /**
- * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
- * the source. If this field is set, bootstrap has no effect.
+ * Makes a new cluster a read-only copy of another cluster, called the source. The copy receives every change
+ * until you make it writable, for example with kubectl quorate switch. Set exactly one of etcd and cluster. If
+ * this field is set, bootstrap has no effect.
  */
 export interface FollowSpec {
-  /** Follows an etcd cluster of version 3.4 or later. */
+  /** An etcd cluster to copy, for example to migrate from it. Requires etcd 3.4 or later. */
   readonly etcd?: FollowedEtcd;
-  /** Follows a Quorate cluster. */
+  /** A Quorate cluster to copy, as a standby or a read replica. Set exactly one of clusterRef and endpoints. */
   readonly cluster?: FollowedCluster;
 }
 
-/** Settings for the Service <name>-client, which clients connect to. */
+/** Settings for the Service <cluster>-client, which clients connect to. */
 export interface ClientServiceSpec {
-  /** Type of the Service. */
+  /** Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "ClusterIP". */
   readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Labels of the Service. */
+  /** Labels to add to the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
-   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+   * A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy,
+   * and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator
+   * defines.
    */
   readonly spec?: JsonObject;
-  /** Annotations to add. */
+  /** Annotations to add to the Service. */
   readonly annotations?: Readonly<Record<string, string>>;
   /**
-   * Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no
-   * preference.
+   * Which members the Service prefers for a client. PreferSameZone and its older name PreferClose prefer members
+   * in the client's zone. PreferSameNode prefers a member on the client's node. PreferSameZone and PreferSameNode
+   * require Kubernetes 1.34. Defaults to no preference.
    */
   readonly trafficDistribution?: "PreferClose" | "PreferSameZone" | "PreferSameNode";
 }
 
 /** An additional Service. If memberHostName is set, each member also gets a Service of its own. */
 export interface ListenerSpec {
-  /** Name of the listener. Its Service is named <cluster>-<name>. */
+  /** Name of the listener. Its Service is named <cluster>-<name>. Must not be client or peers. */
   readonly name: string;
-  /** Type of the Service. */
+  /** Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "LoadBalancer". */
   readonly type?: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Host names by which clients reach the listener. They are added to the members' certificate. */
+  /** DNS names and IP addresses by which clients reach this Service. They are added to the members' certificate. */
   readonly hostNames?: readonly string[];
   /**
-   * Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the
-   * number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
+   * Pattern for the host name of each member, such as "kv-{ordinal}.example.com", for clients that connect to
+   * individual members. {ordinal} is replaced with the number of the pod. If set, each member gets a Service named
+   * <cluster>-<name>-<ordinal>.
    */
   readonly memberHostName?: string;
   /**
    * Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for
-   * each host name.
+   * each host name. Requires hostNames.
    */
   readonly gateways?: readonly JsonObject[];
   /**
-   * Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and
-   * {host} with its host name.
+   * Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the number of the
+   * member's pod, and {host} with the member's host name.
    */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** Labels of the Service. */
+  /** Labels to add to the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
-   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+   * A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy,
+   * and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator
+   * defines.
    */
   readonly spec?: JsonObject;
 }
 
-/** Settings for the headless Service <name>-peers, which gives each member its DNS name. */
+/** Settings for the headless Service <cluster>-peers, which gives each member its DNS name. */
 export interface PeerServiceSpec {
-  /** Labels of the Service. */
+  /** Labels to add to the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
-   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+   * A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy,
+   * and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator
+   * defines.
    */
   readonly spec?: JsonObject;
-  /** Annotations of the Service. */
+  /** Annotations to add to the Service. */
   readonly annotations?: Readonly<Record<string, string>>;
 }
 
 /** Objects to create for the Prometheus Operator, if it is installed. */
 export interface MonitoringSpec {
-  /** Whether to create a PodMonitor for the members. */
+  /**
+   * Whether to create a PodMonitor for the members. IfAvailable creates one if the PodMonitor CRD is installed,
+   * and Disabled never does. Defaults to "IfAvailable".
+   */
   readonly podMonitor?: "IfAvailable" | "Disabled";
-  /** Whether to create a PrometheusRule with the cluster's alerts. */
+  /**
+   * Whether to create a PrometheusRule with the cluster's alerts. IfAvailable creates one if the PrometheusRule
+   * CRD is installed, and Disabled never does. Defaults to "IfAvailable".
+   */
   readonly rules?: "IfAvailable" | "Disabled";
   /** Labels to add to the PodMonitor and the PrometheusRule, so that your Prometheus selects them. */
   readonly labels?: Readonly<Record<string, string>>;
@@ -568,16 +688,19 @@ export interface MonitoringSpec {
 
 /** Allows settings that are unsafe in production. */
 export interface UnsafeSpec {
-  /** Allows an even number of replicas. Four members tolerate no more failures than three. */
+  /**
+   * If true, spec.replicas can be even. An even number adds no fault tolerance: four members tolerate one failure,
+   * as three do. Defaults to false.
+   */
   readonly evenReplicas?: boolean;
   /**
-   * Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod
-   * restarts twice, one at a time.
+   * If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this
+   * field on a running cluster, each pod restarts twice, one at a time. Defaults to false.
    */
   readonly plaintext?: boolean;
   /**
-   * Also serves clients that connect without TLS, and therefore without a certificate. Set this field while
-   * clients migrate to or from TLS.
+   * If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate.
+   * Set this field while clients migrate to or from TLS. Defaults to false.
    */
   readonly acceptPlaintext?: boolean;
 }
@@ -585,32 +708,38 @@ export interface UnsafeSpec {
 /** The desired state of the cluster. */
 export interface QuorateClusterSpec {
   /**
-   * Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and
-   * keeps the volumes until you raise the value again.
+   * Number of members. Must be 1, 3, 5, or 7, unless unsafe.evenReplicas is true. A value of 0 hibernates the
+   * cluster, which stops the pods and keeps the volumes until you raise the value again. Defaults to 3.
    */
   readonly replicas?: number;
   /**
-   * Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the
-   * cluster was created. You can upgrade by one minor version at a time.
+   * Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as
+   * "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that
+   * created the cluster.
    */
   readonly version?: string;
   /** The container image of the members. Its tag is spec.version. */
   readonly image?: ImageSpec;
   /**
-   * Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer
-   * operator does not restart pods for its layout until you raise this value.
+   * Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With
+   * v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its
+   * version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members.
+   * Defaults to the newest version at the time the cluster was created.
    */
   readonly layoutRevision?: string;
   /** The persistent volume of each member. */
   readonly storage: StorageSpec;
-  /** Settings of the members. */
+  /** Settings of the Quorate server that each member runs. */
   readonly server?: ServerSpec;
   /**
    * TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You
    * can change these settings while the cluster runs.
    */
   readonly tls?: TLSSpec;
-  /** Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged. */
+  /**
+   * Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's
+   * authentication settings unchanged.
+   */
   readonly auth?: AuthSpec;
   /** How members are spread over nodes and zones. */
   readonly scheduling?: SchedulingSpec;
@@ -620,8 +749,8 @@ export interface QuorateClusterSpec {
    */
   readonly podTemplate?: PodTemplateSpec;
   /**
-   * Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default,
-   * these pods have the same node constraints as the members.
+   * Settings to merge into the backup, verification, and restore Jobs, and into the pod that writes spec.archive.
+   * By default, these pods have the same node constraints as the members.
    */
   readonly jobTemplate?: JobTemplateSpec;
   /**
@@ -641,16 +770,17 @@ export interface QuorateClusterSpec {
    */
   readonly bootstrap?: BootstrapSpec;
   /**
-   * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
-   * has no archive.
+   * Continuous backup for point-in-time recovery. An archiver pod writes full snapshots and every change to a
+   * bucket or a volume. If omitted, the cluster has no archive.
    */
   readonly archive?: ArchiveSpec;
   /**
-   * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
-   * the source. If this field is set, bootstrap has no effect.
+   * Makes a new cluster a read-only copy of another cluster, called the source. The copy receives every change
+   * until you make it writable, for example with kubectl quorate switch. Set exactly one of etcd and cluster. If
+   * this field is set, bootstrap has no effect.
    */
   readonly follow?: FollowSpec;
-  /** Settings for the Service <name>-client, which clients connect to. */
+  /** Settings for the Service <cluster>-client, which clients connect to. */
   readonly clientService?: ClientServiceSpec;
   /** Additional Services through which clients reach the members, for example from outside Kubernetes. */
   readonly listeners?: readonly ListenerSpec[];
@@ -659,30 +789,36 @@ export interface QuorateClusterSpec {
    * operator, and backup Jobs are always allowed. Requires networkPolicy to be Enabled.
    */
   readonly allowedClients?: readonly JsonObject[];
-  /** Settings for the headless Service <name>-peers, which gives each member its DNS name. */
+  /** Settings for the headless Service <cluster>-peers, which gives each member its DNS name. */
   readonly peerService?: PeerServiceSpec;
   /** Objects to create for the Prometheus Operator, if it is installed. */
   readonly monitoring?: MonitoringSpec;
-  /** Whether to create a NetworkPolicy that allows only members to reach the peer port. */
+  /**
+   * Whether the operator creates a NetworkPolicy for the members: Enabled or Disabled. The policy allows only
+   * members to reach the peer port, and enforces allowedClients. Defaults to "Enabled".
+   */
   readonly networkPolicy?: "Enabled" | "Disabled";
   /** Allows settings that are unsafe in production. */
   readonly unsafe?: UnsafeSpec;
-  /** If true, the operator makes no changes to the cluster, and only updates its status. */
+  /** If true, the operator makes no changes to the cluster, and only updates its status. Defaults to false. */
   readonly paused?: boolean;
 }
 
 /** The container image of the members. Its tag is spec.version. */
 export interface DefaultedImageSpec {
-  /** Image repository, without a tag. Defaults to the operator's repository. */
+  /**
+   * Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the
+   * operator is configured with.
+   */
   readonly repository?: string;
   /**
-   * Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you
-   * must change both together.
+   * Digest of the image, as sha256: and 64 hexadecimal digits. If set, nodes pull the image by digest instead of
+   * by tag. Requires spec.version, and you must change both together.
    */
   readonly digest?: string;
   /**
-   * Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not
-   * own, it defaults to Never.
+   * Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder
+   * repository ghcr.io/quorate/quorate, which the Quorate project does not own.
    */
   readonly pullPolicy: "IfNotPresent" | "Always" | "Never";
   /** Secrets for pulling the image. */
@@ -691,22 +827,28 @@ export interface DefaultedImageSpec {
 
 /** What happens to volumes that are no longer needed. */
 export interface DefaultedRetentionSpec {
-  /** What happens to the volume of a member that is removed when the cluster scales down. */
+  /**
+   * What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the
+   * claim. Retain keeps it, and you must delete it before you scale up again. Defaults to "Delete".
+   */
   readonly onScaleIn: "Delete" | "Retain";
-  /** What happens to the volumes when the cluster is deleted. */
+  /**
+   * What happens to the PersistentVolumeClaims when the QuorateCluster is deleted. Retain keeps them, and a new
+   * cluster with the same name reuses their data. Delete deletes them. Defaults to "Retain".
+   */
   readonly onDelete: "Retain" | "Delete";
 }
 
 /** The persistent volume of each member. */
 export interface DefaultedStorageSpec {
   /**
-   * Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in
-   * place. A smaller size takes effect only through a moveVolumes QuorateTask.
+   * Size of each volume, such as "8Gi". Must be at least 256Mi, and more than twice server.quotaBackend. If you
+   * raise the size, the volumes grow in place. To apply a smaller size, create a QuorateTask with moveVolumes.
    */
   readonly size: string | number;
   /**
-   * StorageClass of the volumes. Defaults to the default class for a new cluster, and to the current class
-   * afterward. A change takes effect only through a moveVolumes QuorateTask.
+   * StorageClass of the volumes. To apply a change to existing members, create a QuorateTask with moveVolumes. If
+   * omitted, a new cluster uses the default class, and an existing cluster keeps its class.
    */
   readonly storageClassName?: string;
   /**
@@ -715,8 +857,9 @@ export interface DefaultedStorageSpec {
    */
   readonly volumeAttributesClassName?: string;
   /**
-   * Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A
-   * cluster keeps the mode that it was created with, which status.accessMode shows.
+   * Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created
+   * with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for
+   * others.
    */
   readonly accessMode: "ReadWriteOncePod" | "ReadWriteOnce";
   /** Labels to add to the PersistentVolumeClaims. */
@@ -727,41 +870,47 @@ export interface DefaultedStorageSpec {
   readonly retention: DefaultedRetentionSpec;
 }
 
-/** Automatic compaction, which limits how much history is kept. */
+/** Automatic compaction, which limits how long old revisions of keys are kept. */
 export interface DefaultedAutoCompactionSpec {
-  /** Whether retention is a time or a number of revisions. */
+  /**
+   * How the retention field is interpreted. Periodic keeps history for a length of time, and Revision keeps a
+   * number of revisions. Defaults to "Periodic".
+   */
   readonly mode: "Periodic" | "Revision";
   /**
    * How much history to keep. In Periodic mode, this is a duration such as "5m". In Revision mode, it is a number
-   * of revisions such as "10000". "0" keeps all history.
+   * of revisions such as "10000". "0" keeps all history. Defaults to "5m".
    */
   readonly retention: string;
 }
 
-/** Settings of the members. */
+/** Settings of the Quorate server that each member runs. */
 export interface DefaultedServerSpec {
   /**
-   * Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of
-   * storage.size.
+   * Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at
+   * least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.
    */
   readonly quotaBackend?: string | number;
   /**
-   * Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or
+   * Size limits for key prefixes, which keep one prefix from filling the whole database. Requires Quorate 0.2 or
    * later. A change restarts the members one at a time, within update.windows if you have set any.
    */
   readonly prefixLimits?: readonly PrefixLimit[];
-  /** Automatic compaction, which limits how much history is kept. */
+  /** Automatic compaction, which limits how long old revisions of keys are kept. */
   readonly autoCompaction: DefaultedAutoCompactionSpec;
-  /** Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded. */
+  /**
+   * Time between two Raft heartbeats from the leader, as a duration such as "250ms". Must be at least 10ms.
+   * Defaults to "100ms".
+   */
   readonly heartbeatInterval: string;
   /**
-   * How long a follower waits for the leader before it starts an election. Must be at least five times
-   * heartbeatInterval, and at most 50s.
+   * How long a follower waits for the leader before it starts an election, as a duration such as "2s". Must be at
+   * least five times heartbeatInterval, and at most 50s. Defaults to "1s".
    */
   readonly electionTimeout: string;
   /**
-   * Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are
-   * not allowed.
+   * Additional command-line flags for the members. Each key is the name of a flag without the leading hyphens,
+   * such as "snapshot-count". Flags that the operator sets are not allowed.
    */
   readonly extraArgs?: Readonly<Record<string, string>>;
 }
@@ -770,17 +919,23 @@ export interface DefaultedServerSpec {
 export interface DefaultedIssuerReference {
   /** Name of the issuer. */
   readonly name: string;
-  /** Kind of the issuer. */
+  /** Kind of the issuer, such as Issuer or ClusterIssuer. Defaults to "Issuer". */
   readonly kind: string;
-  /** API group of the issuer. */
+  /** API group of the issuer. Defaults to "cert-manager.io". */
   readonly group: string;
 }
 
-/** Settings of the private key. Defaults to a 256-bit ECDSA key. */
+/** Settings of the certificate's private key. Defaults to a 256-bit ECDSA key. */
 export interface DefaultedCertificateKeySpec {
-  /** Algorithm of the key. Vault roles require RSA by default. */
+  /**
+   * Algorithm of the private key: ECDSA or RSA. HashiCorp Vault issuers accept only RSA by default. Defaults to
+   * "ECDSA".
+   */
   readonly algorithm: "ECDSA" | "RSA";
-  /** Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA. */
+  /**
+   * Size of the private key in bits: 256, 384, or 521 for ECDSA, and 2048 to 8192 for RSA. Defaults to 256 for
+   * ECDSA, and to 2048 for RSA.
+   */
   readonly size?: number;
 }
 
@@ -789,17 +944,23 @@ export interface DefaultedCertManagerSpec {
   /** The cert-manager issuer that signs the certificate. */
   readonly issuerRef: DefaultedIssuerReference;
   /**
-   * Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the
-   * user with this name.
+   * Common name (CN) in the certificate's subject, for issuers such as Vault that require one. Must not be root,
+   * because a client with this certificate can log in as the etcd user with this name.
    */
   readonly commonName?: string;
-  /** Organizations of the subject. */
+  /** Organization names (O) in the certificate's subject, for issuers whose policy requires them. */
   readonly organizations?: readonly string[];
-  /** How long the certificate is valid. Defaults to cert-manager's default of 90 days. */
+  /**
+   * How long the certificate is valid, as a duration such as "720h". Must be at least 1h. Defaults to 90 days, as
+   * in cert-manager.
+   */
   readonly duration?: string;
-  /** How long before expiry to renew the certificate. Defaults to a third of its lifetime. */
+  /**
+   * How long before expiry to renew the certificate, as a duration such as "240h". Must be at least 5m. Defaults
+   * to a third of its lifetime.
+   */
   readonly renewBefore?: string;
-  /** Settings of the private key. Defaults to a 256-bit ECDSA key. */
+  /** Settings of the certificate's private key. Defaults to a 256-bit ECDSA key. */
   readonly privateKey?: DefaultedCertificateKeySpec;
   /**
    * A Secret with the issuer's CA certificate in the key ca.crt. Needed only for a private CA whose issuer does
@@ -813,21 +974,27 @@ export interface DefaultedCertManagerSpec {
  * to operatorCA.
  */
 export interface DefaultedIssuerSpec {
-  /** Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca. */
+  /**
+   * Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca.
+   * To choose it, set this field to {}.
+   */
   readonly operatorCA?: OperatorCASpec;
   /** Gets the certificate from cert-manager. The operator creates a Certificate resource. */
   readonly certManager?: DefaultedCertManagerSpec;
   /**
    * Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes.
-   * The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port
-   * must also be valid for <name>-client.<namespace>.svc.
+   * The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client
+   * port must also be valid for <cluster>-client.<namespace>.svc.
    */
   readonly secretRef?: LocalReference;
 }
 
 /** TLS between clients and members. */
 export interface DefaultedClientTLSSpec {
-  /** Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one. */
+  /**
+   * Whether clients must present a certificate. With Mutual, they must. With Server, only the members present one.
+   * Defaults to "Mutual".
+   */
   readonly mode: "Mutual" | "Server";
   /**
    * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
@@ -835,13 +1002,16 @@ export interface DefaultedClientTLSSpec {
    */
   readonly issuer: DefaultedIssuerSpec;
   /**
-   * Which names the members' certificate contains. Every value includes the names from extraNames and listeners.
-   * All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully
-   * qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must
-   * connect by one of your own names.
+   * Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds
+   * the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds
+   * only the full DNS names. ExtraNames adds none, which public (ACME) CAs require, so clients must connect by one
+   * of your own names. Defaults to "All".
    */
   readonly names: "All" | "Services" | "ExtraNames";
-  /** Additional DNS names and IP addresses by which clients reach the members. */
+  /**
+   * Additional DNS names and IP addresses by which clients reach the members. They are added to the members'
+   * certificate.
+   */
   readonly extraNames?: readonly string[];
 }
 
@@ -864,101 +1034,139 @@ export interface DefaultedTLSSpec {
   /** TLS between members, which is always mutual. */
   readonly peer: DefaultedPeerTLSSpec;
   /**
-   * How long the old and the new certificate authority are both trusted when the authority is replaced. The
-   * operator waits this long before members switch to new certificates, and again before it removes the old
-   * authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must
-   * be at most 720h.
+   * How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as
+   * "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the
+   * old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart
+   * once during each wait. Must be at most 720h. Defaults to "24h".
    */
   readonly authorityOverlap: string;
 }
 
 /** How members are spread over nodes and zones. */
 export interface DefaultedSchedulingSpec {
-  /** Whether members run on different nodes. With Required, a member stays pending until it has a node of its own. */
+  /**
+   * Whether members run on different nodes. With Required, a pod stays Pending until it has a node of its own.
+   * With Preferred, members share a node if necessary. Ignored sets no rule. Defaults to "Preferred".
+   */
   readonly hosts: "Required" | "Preferred" | "Ignored";
-  /** Whether members are spread evenly across zones. */
+  /**
+   * Whether members are spread evenly across zones. With Required, a pod stays Pending if it would make the spread
+   * uneven. With Preferred, it is scheduled anyway. Ignored sets no rule. Defaults to "Preferred".
+   */
   readonly zones: "Required" | "Preferred" | "Ignored";
 }
 
 /** Protects the cluster while nodes are drained. */
 export interface DefaultedDisruptionSpec {
   /**
-   * With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has
-   * a budget only while its claim is being deleted.
+   * Whether the operator creates a PodDisruptionBudget that keeps evictions from breaking the quorum: Auto or
+   * Disabled. With Auto, a cluster of one member has a budget only while its PersistentVolumeClaim is being
+   * deleted. Defaults to "Auto".
    */
   readonly podDisruptionBudget: "Auto" | "Disabled";
 }
 
 /** Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last. */
 export interface DefaultedUpdateSpec {
-  /** Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it. */
+  /**
+   * How a change reaches the pods. With Automatic, the operator restarts them. With Manual, a pod gets the change
+   * when you delete it. Defaults to "Automatic".
+   */
   readonly strategy: "Automatic" | "Manual";
-  /** Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time. */
+  /**
+   * Weekly time windows in which pods can be restarted to apply a change, such as "Sat 02:00-05:00". If omitted,
+   * pods can be restarted at any time.
+   */
   readonly windows?: readonly string[];
-  /** IANA name of the time zone of the windows. */
+  /** IANA name of the time zone of update.windows, such as "Europe/Berlin". Defaults to "Etc/UTC". */
   readonly timeZone: string;
 }
 
 /** Controls which failures the operator repairs automatically. */
 export interface DefaultedRepairSpec {
-  /** Whether the operator repairs members. With Manual, the operator only reports problems. */
+  /**
+   * Whether the operator repairs the cluster. With Automatic, it recreates unready pods, replaces broken members,
+   * and frees space after a NOSPACE alarm. With Manual, it only reports these problems. Defaults to "Automatic".
+   */
   readonly mode: "Automatic" | "Manual";
-  /** How long a member can be unready before its pod is recreated. Must be between 30s and 24h. */
+  /**
+   * How long a member can be unready before its pod is recreated, as a duration from "30s" to "24h". Defaults to
+   * "5m".
+   */
   readonly notReadyAfter: string;
-  /** How many times the pod of an unready member is recreated before the member is replaced. */
+  /**
+   * How many times the operator recreates the pod of an unready member. If the member still keeps crashing after
+   * that, it is treated as having lost its data, and onDataLoss applies. Defaults to 3.
+   */
   readonly maxRecreates: number;
   /**
    * What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace,
-   * a new member joins in its place.
+   * a new member with an empty volume joins in its place. With Manual, the operator waits for you to create a
+   * QuorateTask with replaceMember. Defaults to "Replace".
    */
   readonly onDataLoss: "Replace" | "Manual";
   /**
    * What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a
-   * recoverQuorum QuorateTask.
+   * QuorateTask with recoverQuorum. Defaults to "Manual".
    */
   readonly onQuorumLoss: "Manual";
 }
 
 /**
- * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
- * has no archive.
+ * Continuous backup for point-in-time recovery. An archiver pod writes full snapshots and every change to a
+ * bucket or a volume. If omitted, the cluster has no archive.
  */
 export interface DefaultedArchiveSpec {
-  /** The QuorateBackupStore that holds the archive. */
+  /** The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc. */
   readonly storeRef?: LocalReference;
   /** A PersistentVolumeClaim in the same namespace that holds the archive. */
   readonly pvc?: ArchiveClaim;
   /**
-   * Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name
-   * of the namespace.
+   * Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the
+   * cluster's name. Defaults to the name of the namespace.
    */
   readonly path?: string;
   /**
-   * A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or
-   * hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is
-   * not encrypted.
+   * A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random
+   * bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If
+   * omitted, the archive is not encrypted.
    */
   readonly encryptionKeySecretRef?: LocalReference;
-  /** How often changes are written to the archive. If the cluster is lost, newer changes are lost too. */
+  /**
+   * Time between two writes of new changes to the archive, as a duration from "1s" to "5m". If the cluster is
+   * lost, the changes since the last write are lost too. Defaults to "5s".
+   */
   readonly interval: string;
-  /** Time between two full snapshots. A longer time makes a restore slower. */
+  /**
+   * Time between two full snapshots in the archive, as a duration from "1m" to "168h". A restore replays the
+   * changes since a snapshot, so a longer time makes it slower. Defaults to "6h".
+   */
   readonly baseEvery: string;
-  /** How far back the cluster can be restored. Older files are deleted. */
+  /**
+   * How far back in time the cluster can be restored, as a duration from "10m" to "8760h". Must be at least
+   * baseEvery. Older files are deleted. Defaults to "168h".
+   */
   readonly window: string;
-  /** How often a Job verifies the archive, by restoring it and comparing the result with the cluster. */
+  /**
+   * How often to test the archive: Daily, Weekly, or Never. For the test, a Job restores the archive to temporary
+   * storage, and compares the result with the cluster's data. Defaults to "Daily".
+   */
   readonly prove: "Never" | "Daily" | "Weekly";
 }
 
-/** Follows a Quorate cluster. */
+/** A Quorate cluster to copy, as a standby or a read replica. Set exactly one of clusterRef and endpoints. */
 export interface DefaultedFollowedCluster {
-  /** A QuorateCluster in the same namespace. The operator finds its addresses and certificates. */
+  /**
+   * The QuorateCluster to copy, in the same namespace. The operator finds its addresses and certificates, so omit
+   * tlsSecretRef, serverName, and userSecretRef.
+   */
   readonly clusterRef?: LocalReference;
-  /** Client URLs of the source cluster's members. */
+  /** Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379". */
   readonly endpoints?: readonly string[];
   /**
-   * A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates.
-   * If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user
-   * with the root role.
+   * A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the
+   * source requires client certificates. If the source has authentication enabled and userSecretRef is omitted,
+   * the certificate must belong to a user with the root role.
    */
   readonly tlsSecretRef?: LocalReference;
   /** The name to expect in the source cluster's certificates. Defaults to the host of each URL. */
@@ -966,80 +1174,91 @@ export interface DefaultedFollowedCluster {
   /** A Secret with the keys username and password, for a user of the source cluster who has the root role. */
   readonly userSecretRef?: LocalReference;
   /**
-   * For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s,
-   * or 0s for no limit.
+   * How far this copy can lag behind the source cluster before it rejects serializable reads, as a duration such
+   * as "5s". Use at least "2s", or "0s" for no limit. Defaults to "0s".
    */
   readonly maxStaleness: string;
 }
 
 /**
- * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
- * the source. If this field is set, bootstrap has no effect.
+ * Makes a new cluster a read-only copy of another cluster, called the source. The copy receives every change
+ * until you make it writable, for example with kubectl quorate switch. Set exactly one of etcd and cluster. If
+ * this field is set, bootstrap has no effect.
  */
 export interface DefaultedFollowSpec {
-  /** Follows an etcd cluster of version 3.4 or later. */
+  /** An etcd cluster to copy, for example to migrate from it. Requires etcd 3.4 or later. */
   readonly etcd?: FollowedEtcd;
-  /** Follows a Quorate cluster. */
+  /** A Quorate cluster to copy, as a standby or a read replica. Set exactly one of clusterRef and endpoints. */
   readonly cluster?: DefaultedFollowedCluster;
 }
 
-/** Settings for the Service <name>-client, which clients connect to. */
+/** Settings for the Service <cluster>-client, which clients connect to. */
 export interface DefaultedClientServiceSpec {
-  /** Type of the Service. */
+  /** Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "ClusterIP". */
   readonly type: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Labels of the Service. */
+  /** Labels to add to the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
-   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+   * A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy,
+   * and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator
+   * defines.
    */
   readonly spec?: JsonObject;
-  /** Annotations to add. */
+  /** Annotations to add to the Service. */
   readonly annotations?: Readonly<Record<string, string>>;
   /**
-   * Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no
-   * preference.
+   * Which members the Service prefers for a client. PreferSameZone and its older name PreferClose prefer members
+   * in the client's zone. PreferSameNode prefers a member on the client's node. PreferSameZone and PreferSameNode
+   * require Kubernetes 1.34. Defaults to no preference.
    */
   readonly trafficDistribution?: "PreferClose" | "PreferSameZone" | "PreferSameNode";
 }
 
 /** An additional Service. If memberHostName is set, each member also gets a Service of its own. */
 export interface DefaultedListenerSpec {
-  /** Name of the listener. Its Service is named <cluster>-<name>. */
+  /** Name of the listener. Its Service is named <cluster>-<name>. Must not be client or peers. */
   readonly name: string;
-  /** Type of the Service. */
+  /** Type of the Service: ClusterIP, NodePort, or LoadBalancer. Defaults to "LoadBalancer". */
   readonly type: "ClusterIP" | "NodePort" | "LoadBalancer";
-  /** Host names by which clients reach the listener. They are added to the members' certificate. */
+  /** DNS names and IP addresses by which clients reach this Service. They are added to the members' certificate. */
   readonly hostNames?: readonly string[];
   /**
-   * Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the
-   * number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.
+   * Pattern for the host name of each member, such as "kv-{ordinal}.example.com", for clients that connect to
+   * individual members. {ordinal} is replaced with the number of the pod. If set, each member gets a Service named
+   * <cluster>-<name>-<ordinal>.
    */
   readonly memberHostName?: string;
   /**
    * Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for
-   * each host name.
+   * each host name. Requires hostNames.
    */
   readonly gateways?: readonly JsonObject[];
   /**
-   * Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and
-   * {host} with its host name.
+   * Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the number of the
+   * member's pod, and {host} with the member's host name.
    */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** Labels of the Service. */
+  /** Labels to add to the Service. */
   readonly labels?: Readonly<Record<string, string>>;
   /**
-   * A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and
-   * loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.
+   * A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy,
+   * and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator
+   * defines.
    */
   readonly spec?: JsonObject;
 }
 
 /** Objects to create for the Prometheus Operator, if it is installed. */
 export interface DefaultedMonitoringSpec {
-  /** Whether to create a PodMonitor for the members. */
+  /**
+   * Whether to create a PodMonitor for the members. IfAvailable creates one if the PodMonitor CRD is installed,
+   * and Disabled never does. Defaults to "IfAvailable".
+   */
   readonly podMonitor: "IfAvailable" | "Disabled";
-  /** Whether to create a PrometheusRule with the cluster's alerts. */
+  /**
+   * Whether to create a PrometheusRule with the cluster's alerts. IfAvailable creates one if the PrometheusRule
+   * CRD is installed, and Disabled never does. Defaults to "IfAvailable".
+   */
   readonly rules: "IfAvailable" | "Disabled";
   /** Labels to add to the PodMonitor and the PrometheusRule, so that your Prometheus selects them. */
   readonly labels?: Readonly<Record<string, string>>;
@@ -1047,16 +1266,19 @@ export interface DefaultedMonitoringSpec {
 
 /** Allows settings that are unsafe in production. */
 export interface DefaultedUnsafeSpec {
-  /** Allows an even number of replicas. Four members tolerate no more failures than three. */
+  /**
+   * If true, spec.replicas can be even. An even number adds no fault tolerance: four members tolerate one failure,
+   * as three do. Defaults to false.
+   */
   readonly evenReplicas: boolean;
   /**
-   * Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod
-   * restarts twice, one at a time.
+   * If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this
+   * field on a running cluster, each pod restarts twice, one at a time. Defaults to false.
    */
   readonly plaintext: boolean;
   /**
-   * Also serves clients that connect without TLS, and therefore without a certificate. Set this field while
-   * clients migrate to or from TLS.
+   * If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate.
+   * Set this field while clients migrate to or from TLS. Defaults to false.
    */
   readonly acceptPlaintext: boolean;
 }
@@ -1064,32 +1286,38 @@ export interface DefaultedUnsafeSpec {
 /** The desired state of the cluster. */
 export interface DefaultedClusterSpec {
   /**
-   * Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and
-   * keeps the volumes until you raise the value again.
+   * Number of members. Must be 1, 3, 5, or 7, unless unsafe.evenReplicas is true. A value of 0 hibernates the
+   * cluster, which stops the pods and keeps the volumes until you raise the value again. Defaults to 3.
    */
   readonly replicas: number;
   /**
-   * Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the
-   * cluster was created. You can upgrade by one minor version at a time.
+   * Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as
+   * "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that
+   * created the cluster.
    */
   readonly version?: string;
   /** The container image of the members. Its tag is spec.version. */
   readonly image: DefaultedImageSpec;
   /**
-   * Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer
-   * operator does not restart pods for its layout until you raise this value.
+   * Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With
+   * v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its
+   * version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members.
+   * Defaults to the newest version at the time the cluster was created.
    */
   readonly layoutRevision?: string;
   /** The persistent volume of each member. */
   readonly storage: DefaultedStorageSpec;
-  /** Settings of the members. */
+  /** Settings of the Quorate server that each member runs. */
   readonly server: DefaultedServerSpec;
   /**
    * TLS settings. By default, clients and members use mutual TLS with certificates that the operator issues. You
    * can change these settings while the cluster runs.
    */
   readonly tls?: DefaultedTLSSpec;
-  /** Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged. */
+  /**
+   * Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's
+   * authentication settings unchanged.
+   */
   readonly auth?: AuthSpec;
   /** How members are spread over nodes and zones. */
   readonly scheduling: DefaultedSchedulingSpec;
@@ -1099,8 +1327,8 @@ export interface DefaultedClusterSpec {
    */
   readonly podTemplate?: PodTemplateSpec;
   /**
-   * Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default,
-   * these pods have the same node constraints as the members.
+   * Settings to merge into the backup, verification, and restore Jobs, and into the pod that writes spec.archive.
+   * By default, these pods have the same node constraints as the members.
    */
   readonly jobTemplate?: JobTemplateSpec;
   /**
@@ -1120,16 +1348,17 @@ export interface DefaultedClusterSpec {
    */
   readonly bootstrap?: BootstrapSpec;
   /**
-   * Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster
-   * has no archive.
+   * Continuous backup for point-in-time recovery. An archiver pod writes full snapshots and every change to a
+   * bucket or a volume. If omitted, the cluster has no archive.
    */
   readonly archive?: DefaultedArchiveSpec;
   /**
-   * Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from
-   * the source. If this field is set, bootstrap has no effect.
+   * Makes a new cluster a read-only copy of another cluster, called the source. The copy receives every change
+   * until you make it writable, for example with kubectl quorate switch. Set exactly one of etcd and cluster. If
+   * this field is set, bootstrap has no effect.
    */
   readonly follow?: DefaultedFollowSpec;
-  /** Settings for the Service <name>-client, which clients connect to. */
+  /** Settings for the Service <cluster>-client, which clients connect to. */
   readonly clientService: DefaultedClientServiceSpec;
   /** Additional Services through which clients reach the members, for example from outside Kubernetes. */
   readonly listeners?: readonly DefaultedListenerSpec[];
@@ -1138,31 +1367,37 @@ export interface DefaultedClusterSpec {
    * operator, and backup Jobs are always allowed. Requires networkPolicy to be Enabled.
    */
   readonly allowedClients?: readonly JsonObject[];
-  /** Settings for the headless Service <name>-peers, which gives each member its DNS name. */
+  /** Settings for the headless Service <cluster>-peers, which gives each member its DNS name. */
   readonly peerService?: PeerServiceSpec;
   /** Objects to create for the Prometheus Operator, if it is installed. */
   readonly monitoring: DefaultedMonitoringSpec;
-  /** Whether to create a NetworkPolicy that allows only members to reach the peer port. */
+  /**
+   * Whether the operator creates a NetworkPolicy for the members: Enabled or Disabled. The policy allows only
+   * members to reach the peer port, and enforces allowedClients. Defaults to "Enabled".
+   */
   readonly networkPolicy: "Enabled" | "Disabled";
   /** Allows settings that are unsafe in production. */
   readonly unsafe: DefaultedUnsafeSpec;
-  /** If true, the operator makes no changes to the cluster, and only updates its status. */
+  /** If true, the operator makes no changes to the cluster, and only updates its status. Defaults to false. */
   readonly paused: boolean;
 }
 
-/** The operation that is in progress. */
+/**
+ * The multi-step change that the operator is making to the cluster, such as a rollout or a restore. Not set if
+ * there is none.
+ */
 export interface OperationStatus {
   /** ID of the operation, which consists of the generation of the spec and a counter. */
   readonly id: string;
-  /** Type of the operation, such as AddMember, Roll, or Restore. */
+  /** Type of the operation, such as AddMember, Restore, or Roll, which is a rolling update of the pods. */
   readonly type: string;
-  /** Pod of the member that the operation changes. */
+  /** Name of the member that the operation changes. */
   readonly member?: string | undefined;
-  /** Current step. */
+  /** Name of the operation's current step. While the operation waits, this is the reason for the wait. */
   readonly step: string;
   /** What the operation is waiting for. */
   readonly message?: string | undefined;
-  /** How many times the current step has been tried. */
+  /** How many times the operation's current step has been retried. */
   readonly attempts: number;
   /** When the operation started. */
   readonly startedAt: string;
@@ -1176,13 +1411,16 @@ export interface MemberStatus {
   readonly name: string;
   /** ID of the member, in hexadecimal. Not set until the member has joined. */
   readonly id?: string | undefined;
-  /** Role of the member. None means that the pod is not in the cluster's member list. */
+  /**
+   * Raft role of the member. A Voter counts toward the quorum. A Learner receives data but does not vote. None
+   * means that the pod is not in the cluster's member list.
+   */
   readonly role: "Voter" | "Learner" | "None";
   /**
-   * Phase of the member. A Pending member has not started. An AwaitingTicket member has an empty volume, and is
-   * waiting for permission to join. A Starting member is loading its data. A Running member is part of the
-   * cluster. A Fenced member has data that no longer belongs to the cluster. An Unreachable member does not
-   * respond. A Terminating member is being deleted.
+   * Phase of the member. Pending: it has not started. AwaitingTicket: its volume is empty, and it waits for the
+   * operator's permission to join. Starting: it is loading its data. Running: it is part of the cluster. Fenced:
+   * it serves nothing, because its data no longer belongs to the cluster or because of kubectl quorate fence.
+   * Unreachable: it does not respond. Terminating: its pod is being deleted.
    */
   readonly phase: "Pending" | "AwaitingTicket" | "Fenced" | "Starting" | "Running" | "Unreachable" | "Terminating";
   /** Whether the member's pod is ready. */
@@ -1191,7 +1429,7 @@ export interface MemberStatus {
   readonly reason?: string | undefined;
   /** Whether the member is the leader. */
   readonly leader: boolean;
-  /** Version that the member runs. */
+  /** Version of Quorate that the member runs. */
   readonly version?: string | undefined;
   /** Git commit of the member's build. Members of version 0.1.0 do not report a commit. */
   readonly commit?: string | undefined;
@@ -1204,13 +1442,16 @@ export interface MemberStatus {
   /** Size of the member's database. */
   readonly dbSize?: string | number | undefined;
   /**
-   * Index of the member's last log entry. Set only while the cluster has no quorum. The member with the highest
-   * raftTerm, and then the highest raftIndex, has the newest data.
+   * Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the
+   * highest raftTerm, and then the highest raftIndex, has the newest data.
    */
   readonly raftIndex?: number | undefined;
-  /** Term of the member's last log entry. */
+  /** Term of the member's last Raft log entry. Set only while the cluster has no quorum. */
   readonly raftTerm?: number | undefined;
-  /** How many times the member's pod has been recreated since it was last ready. */
+  /**
+   * How many times the operator has recreated the member's pod to repair it. Returns to 0 after the member has
+   * recovered.
+   */
   readonly recreates: number;
 }
 
@@ -1220,72 +1461,75 @@ export interface BackupSummary {
   readonly name?: string | undefined;
   /** When the backup completed. */
   readonly lastSuccess?: string | undefined;
-  /** Revision of the backup. */
+  /** The etcd revision of the backup. */
   readonly revision?: number | undefined;
 }
 
-/** A period that cannot be restored. */
+/** A gap in the archive. */
 export interface ArchiveGap {
-  /** The start of the period. */
+  /** When the gap in the archive begins. The cluster cannot be restored to a time inside the gap. */
   readonly from: string;
-  /** The end of the period. */
+  /** When the gap in the archive ends. The cluster cannot be restored to a time inside the gap. */
   readonly to: string;
 }
 
 /**
- * The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive
- * for current values.
+ * The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl
+ * quorate archive for current values.
  */
 export interface ArchiveStatus {
-  /** The earliest moment that can be restored. */
+  /** The earliest time that the cluster can be restored to from the archive. */
   readonly restorableFrom?: string | undefined;
-  /** The latest moment that can be restored. */
+  /** The latest time that the cluster can be restored to from the archive. */
   readonly restorableTo?: string | undefined;
-  /** The revision at restorableTo. */
+  /** The latest etcd revision that can be restored from the archive. */
   readonly revision?: number | undefined;
-  /** The number of seconds from restorableTo to the last update of this status. */
+  /** How many seconds the archive was behind the cluster when this status was last updated. */
   readonly lagSeconds?: number | undefined;
-  /** Periods between restorableFrom and restorableTo that cannot be restored. */
+  /**
+   * Time ranges that the cluster cannot be restored to, because their changes are missing from the archive. Lists
+   * the latest 16.
+   */
   readonly gaps?: readonly ArchiveGap[] | undefined;
-  /** When the archive was last verified against the cluster. */
+  /** When a test restore of the archive last matched the cluster's data. spec.archive.prove schedules these tests. */
   readonly provedAt?: string | undefined;
   /** A description of the archive's current problem, if it has one. */
   readonly message?: string | undefined;
 }
 
 /**
- * How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for
- * current values.
+ * The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl
+ * quorate follow for current values.
  */
 export interface FollowStatus {
   /**
-   * Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives
-   * changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed.
-   * Diverged means that the two clusters have different data. While Switching, writes are about to move to this
-   * cluster. Done means that this cluster accepts writes.
+   * Phase of replication from the source cluster. Seeding: the first member receives a snapshot. Following: the
+   * cluster receives changes. TooFarBehind: the source no longer has the next changes, so a new snapshot is
+   * needed. Diverged: the two clusters have different data. Switching: writes are about to move to this cluster.
+   * Done: this cluster accepts writes.
    */
   readonly phase: "Seeding" | "Following" | "TooFarBehind" | "Diverged" | "Switching" | "Done";
-  /** The latest revision that this cluster has received. */
+  /** The latest etcd revision that this cluster has received from the source cluster. */
   readonly revision?: number | undefined;
-  /** This cluster has everything that was written to the source up to this time. */
+  /** The time up to which this cluster has every write of the source cluster. */
   readonly asOf?: string | undefined;
-  /** The number of seconds from asOf to the last update of this status. */
+  /** How many seconds this cluster was behind the source cluster when this status was last updated. */
   readonly lagSeconds?: number | undefined;
-  /** When the data of both clusters were last compared and found equal. */
+  /** When hashes of the data in this cluster and in the source cluster were last found equal. */
   readonly hashEqualAt?: string | undefined;
-  /** A description of the current problem, if there is one. */
+  /** A description of the current problem with replication, if there is one. */
   readonly message?: string | undefined;
 }
 
 /** One condition of the object. */
 export interface Condition {
-  /** Type of the condition. */
+  /** Type of the condition, in CamelCase. */
   readonly type: string;
-  /** Status of the condition. */
+  /** Status of the condition: True, False, or Unknown. */
   readonly status: "True" | "False" | "Unknown";
-  /** Generation of the spec that the condition describes. */
+  /** The metadata.generation that the condition is based on. */
   readonly observedGeneration?: number | undefined;
-  /** When the status last changed. */
+  /** When the condition last changed from one status to another. */
   readonly lastTransitionTime: string;
   /** A CamelCase identifier for the cause of the condition, for programs to read. */
   readonly reason: string;
@@ -1295,40 +1539,50 @@ export interface Condition {
 
 /** The observed state of the cluster. */
 export interface QuorateClusterStatus {
-  /** Generation of the spec that this status describes. */
+  /**
+   * The metadata.generation that this status is based on. If it is lower than the current generation, the status
+   * does not reflect the latest spec yet.
+   */
   readonly observedGeneration?: number | undefined;
   /**
-   * Namespace and name of the Lease of the operator that wrote this status. If it has expired, the status may be
-   * out of date.
+   * Namespace and name of the leader election Lease of the operator that wrote this status. If that Lease has
+   * expired, the operator is not running, and the status may be out of date.
    */
   readonly operatorLease?: string | undefined;
   /** ID of the cluster, in hexadecimal. */
   readonly clusterID?: string | undefined;
-  /** A counter that starts at 1, and increases each time the cluster is recovered or restored. */
+  /**
+   * A counter that starts at 1, and increases each time the cluster is restored from a backup or recovered from
+   * the data of one member.
+   */
   readonly incarnation?: number | undefined;
-  /** Number of pods. */
+  /** Number of member pods. */
   readonly replicas?: number | undefined;
-  /** Number of ready pods. */
+  /** Number of member pods that are ready. */
   readonly readyReplicas?: number | undefined;
   /** The number of ready pods and the desired number, such as "2/3". Shown by kubectl get. */
   readonly readyMembers?: string | undefined;
-  /** Number of pods that match the spec. */
+  /** Number of member pods that run with the latest spec. */
   readonly updatedReplicas?: number | undefined;
   /** Label selector of the pods, for the scale subresource. */
   readonly selector?: string | undefined;
-  /** Lowest version of a running member. */
+  /** Lowest version of Quorate among the running members. */
   readonly version?: string | undefined;
   /** Git commit of the build that the members run. Not set while members run different builds. */
   readonly commit?: string | undefined;
-  /** Highest store format among the members. Set only if every member reports its format. */
+  /**
+   * Highest version of the on-disk database format among the members. Every release of Quorate can read format 1.
+   * Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a
+   * downgrade. Set only if every member reports its format.
+   */
   readonly storeFormat?: number | undefined;
-  /** Desired version of the members. */
+  /** Version of Quorate that the members should run. Differs from version during an upgrade. */
   readonly targetVersion?: string | undefined;
-  /** Desired image of the members. */
+  /** Container image that the members should run. */
   readonly image?: string | undefined;
-  /** Desired layout of the pods. */
+  /** Version of the pod template that the operator generates for the members, such as v2. See spec.layoutRevision. */
   readonly layoutRevision?: string | undefined;
-  /** Name of the leader. */
+  /** Name of the member that is the Raft leader. */
   readonly leader?: string | undefined;
   /**
    * URL that clients connect to. During a migration to or from TLS, the TLSReady condition says what clients must
@@ -1336,8 +1590,9 @@ export interface QuorateClusterStatus {
    */
   readonly endpoint?: string | undefined;
   /**
-   * Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses
-   * the Service. The list is empty if the members' certificates are not valid for these names.
+   * Client URL of each voting member. A client that uses these URLs fails over to another member sooner than a
+   * client that uses the Service. The list is empty if the members' certificates are not valid for these host
+   * names.
    */
   readonly endpoints?: readonly string[] | undefined;
   /** Size of the largest database among the members, rounded up to two significant digits. */
@@ -1350,38 +1605,42 @@ export interface QuorateClusterStatus {
    */
   readonly volumeSize?: string | number | undefined;
   /**
-   * Members whose volumes have a different StorageClass or a larger size than spec.storage specifies, or are too
-   * small and cannot grow. A moveVolumes QuorateTask replaces these volumes.
+   * Members that need a new volume to match spec.storage. A volume cannot change its StorageClass or shrink, and
+   * some volumes cannot grow. To replace these volumes, create a QuorateTask with moveVolumes.
    */
   readonly outdatedVolumes?: readonly string[] | undefined;
-  /** Access mode of the members' volumes. */
+  /** Access mode of the members' volumes: ReadWriteOncePod or ReadWriteOnce. */
   readonly accessMode?: "ReadWriteOncePod" | "ReadWriteOnce" | undefined;
-  /** The alarms that are active. */
+  /** The etcd alarms that are active. */
   readonly alarms?: readonly string[] | undefined;
-  /** The operation that is in progress. */
+  /**
+   * The multi-step change that the operator is making to the cluster, such as a rollout or a restore. Not set if
+   * there is none.
+   */
   readonly operation?: OperationStatus | undefined;
   /** The members, in the order of their pods' numbers. */
   readonly members?: readonly MemberStatus[] | undefined;
   /** The newest complete backup of this cluster. */
   readonly backup?: BackupSummary | undefined;
   /**
-   * Users that the operator created and that no longer have a QuorateUser, such as retained users. These users can
-   * still log in.
+   * The etcd users that the operator created and that no longer have a QuorateUser, for example because its
+   * deletionPolicy was Retain. These users can still log in.
    */
   readonly orphanedUsers?: readonly string[] | undefined;
   /**
-   * The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive
-   * for current values.
+   * The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl
+   * quorate archive for current values.
    */
   readonly archive?: ArchiveStatus | undefined;
   /**
-   * How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for
-   * current values.
+   * The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl
+   * quorate follow for current values.
    */
   readonly follow?: FollowStatus | undefined;
   /**
-   * Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady, TopologySatisfied,
-   * QuorumLost, MemoryPressure, SpaceLow, ArchiveReady with spec.archive, and Following with spec.follow.
+   * Conditions of the cluster: Ready, Available, Reconciling, Stalled, Degraded, Updated, BackupHealthy, TLSReady,
+   * TopologySatisfied, QuorumLost, MemoryPressure, SpaceLow, ArchiveReady (only with spec.archive), and Following
+   * (only with spec.follow).
    */
   readonly conditions?: readonly Condition[] | undefined;
 }
@@ -1413,7 +1672,10 @@ export interface VolumeSnapshotDestination {
 export interface BackupDestination {
   /** The QuorateBackupStore to write the snapshot to. */
   readonly storeRef?: LocalReference;
-  /** Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef. */
+  /**
+   * Directory in the bucket, such as "prod/kv". Each backup gets a subdirectory. Valid only with storeRef.
+   * Defaults to the root of the bucket.
+   */
   readonly path?: string;
   /** A PersistentVolumeClaim in the same namespace to write the snapshot to. */
   readonly pvc?: ClaimLocation;
@@ -1427,58 +1689,69 @@ export interface BackupDestination {
 export interface QuorateBackupSpec {
   /** The QuorateCluster to back up. */
   readonly clusterRef: LocalReference;
-  /** Which member to take the snapshot from. PreferFollower keeps the load away from the leader. */
+  /**
+   * Which member to take the snapshot from. PreferFollower keeps the load away from the leader, unless no follower
+   * is up to date. Leader uses only the leader. Any uses any voting member that is up to date. Defaults to
+   * "PreferFollower".
+   */
   readonly source?: "PreferFollower" | "Leader" | "Any";
   /** Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot. */
   readonly destination: BackupDestination;
-  /** Compression of the stored file. */
+  /** Compression of the snapshot file: Gzip or None. Defaults to "Gzip". */
   readonly compression?: "Gzip" | "None";
-  /** Whether to read the stored file back and verify it before the backup is marked complete. */
+  /** Whether to read the snapshot file back and verify it before the backup completes. Defaults to true. */
   readonly verify?: boolean;
-  /** What happens to the stored file or VolumeSnapshot when this object is deleted. */
-  readonly deletionPolicy?: "Retain" | "Delete";
   /**
-   * How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job
-   * copies.
+   * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and
+   * Delete deletes it. Defaults to "Retain".
    */
+  readonly deletionPolicy?: "Retain" | "Delete";
+  /** How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy. */
   readonly activeDeadlineSeconds?: number;
 }
 
 export interface DefaultedBackupSpec {
   /** The QuorateCluster to back up. */
   readonly clusterRef: LocalReference;
-  /** Which member to take the snapshot from. PreferFollower keeps the load away from the leader. */
+  /**
+   * Which member to take the snapshot from. PreferFollower keeps the load away from the leader, unless no follower
+   * is up to date. Leader uses only the leader. Any uses any voting member that is up to date. Defaults to
+   * "PreferFollower".
+   */
   readonly source: "PreferFollower" | "Leader" | "Any";
   /** Where to store the snapshot. Set exactly one of storeRef, pvc, and volumeSnapshot. */
   readonly destination: BackupDestination;
-  /** Compression of the stored file. */
+  /** Compression of the snapshot file: Gzip or None. Defaults to "Gzip". */
   readonly compression: "Gzip" | "None";
-  /** Whether to read the stored file back and verify it before the backup is marked complete. */
+  /** Whether to read the snapshot file back and verify it before the backup completes. Defaults to true. */
   readonly verify: boolean;
-  /** What happens to the stored file or VolumeSnapshot when this object is deleted. */
-  readonly deletionPolicy: "Retain" | "Delete";
   /**
-   * How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job
-   * copies.
+   * What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and
+   * Delete deletes it. Defaults to "Retain".
    */
+  readonly deletionPolicy: "Retain" | "Delete";
+  /** How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy. */
   readonly activeDeadlineSeconds?: number;
 }
 
 /** The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked. */
 export interface BackupCheck {
-  /** When the check ended. */
+  /** When the most recent check for the snapshot ended. */
   readonly time: string;
   /** Whether the snapshot was missing at the most recent check that reached the storage. */
   readonly missing: boolean;
-  /** Why this check could not reach the storage. */
+  /** Why the most recent check could not reach the storage, if it could not. */
   readonly error?: string | undefined;
 }
 
 /** The state of the backup. */
 export interface QuorateBackupStatus {
-  /** Generation of the spec that this status describes. */
+  /**
+   * The metadata.generation that this status is based on. If it is lower than the current generation, the status
+   * does not reflect the latest spec yet.
+   */
   readonly observedGeneration?: number | undefined;
-  /** Phase of the backup. */
+  /** Phase of the backup: Pending, Running, Complete, Failed, or Deleting. */
   readonly phase?: "Pending" | "Running" | "Complete" | "Failed" | "Deleting" | undefined;
   /** What the backup is waiting for, or why it failed. */
   readonly message?: string | undefined;
@@ -1486,17 +1759,17 @@ export interface QuorateBackupStatus {
   readonly member?: string | undefined;
   /** Name of the Job that takes the backup. */
   readonly jobName?: string | undefined;
-  /** Revision of the snapshot. */
+  /** The etcd revision of the snapshot. */
   readonly revision?: number | undefined;
-  /** ID of the cluster, in hexadecimal. */
+  /** ID of the cluster that was backed up, in hexadecimal. */
   readonly clusterID?: string | undefined;
-  /** UID of the QuorateCluster. */
+  /** UID of the QuorateCluster that was backed up. */
   readonly clusterUID?: string | undefined;
-  /** Version of the member. */
+  /** Version of the member that the snapshot was taken from. */
   readonly serverVersion?: string | undefined;
-  /** Size of the snapshot, before compression. */
+  /** Size of the snapshot in bytes, before compression. */
   readonly sizeBytes?: number | undefined;
-  /** Size of the stored file, or of the volume in a VolumeSnapshot. */
+  /** Size in bytes of the stored file, or of the volume in a VolumeSnapshot. */
   readonly storedBytes?: number | undefined;
   /** SHA-256 checksum of the stored file, in hexadecimal. */
   readonly sha256?: string | undefined;
@@ -1512,8 +1785,8 @@ export interface QuorateBackupStatus {
   /** The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked. */
   readonly lastCheck?: BackupCheck | undefined;
   /**
-   * A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the
-   * file after the cluster is gone.
+   * The cluster's Job settings at the time the backup started. The operator needs them to delete the snapshot file
+   * after the cluster is gone.
    */
   readonly jobTemplate?: JsonObject | undefined;
   /** When the backup started. */
@@ -1539,8 +1812,9 @@ export interface QuorateBackup extends KubeObject {
 }
 
 /**
- * Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all
- * backups are kept. A backup is deleted only after a newer one has been verified.
+ * Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others
+ * are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is
+ * Delete. If omitted, all backups are kept.
  */
 export interface BackupRetention {
   /** Keeps this many of the newest backups. */
@@ -1578,22 +1852,26 @@ export interface QuorateBackupScheduleSpec {
    * @monthly, or @yearly.
    */
   readonly schedule: string;
-  /** IANA name of the time zone of the schedule. */
+  /** IANA name of the time zone of the schedule, such as "Europe/Berlin". Defaults to "Etc/UTC". */
   readonly timeZone?: string;
-  /** If true, no new backups are started. */
+  /** If true, no new backups are started. Defaults to false. */
   readonly suspend?: boolean;
-  /** If true, the first backup starts immediately instead of at the first scheduled time. */
+  /** If true, the first backup starts immediately instead of at the first scheduled time. Defaults to false. */
   readonly immediate?: boolean;
   /**
-   * What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the
-   * previous one.
+   * What to do if a backup is due while the previous one is still running. Forbid waits for the previous one, and
+   * skips the new backup after startingDeadlineSeconds. Replace deletes the previous one. Defaults to "Forbid".
    */
   readonly concurrencyPolicy?: "Forbid" | "Replace";
-  /** How many seconds after its scheduled time a backup can still start. A later backup is skipped. */
+  /**
+   * How many seconds after its scheduled time a backup can still start. After that, it is skipped. Defaults to
+   * 1800.
+   */
   readonly startingDeadlineSeconds?: number;
   /**
-   * Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all
-   * backups are kept. A backup is deleted only after a newer one has been verified.
+   * Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others
+   * are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is
+   * Delete. If omitted, all backups are kept.
    */
   readonly retention?: BackupRetention;
   /** Template for the QuorateBackups that this schedule creates. */
@@ -1615,22 +1893,26 @@ export interface DefaultedBackupScheduleSpec {
    * @monthly, or @yearly.
    */
   readonly schedule: string;
-  /** IANA name of the time zone of the schedule. */
+  /** IANA name of the time zone of the schedule, such as "Europe/Berlin". Defaults to "Etc/UTC". */
   readonly timeZone: string;
-  /** If true, no new backups are started. */
+  /** If true, no new backups are started. Defaults to false. */
   readonly suspend: boolean;
-  /** If true, the first backup starts immediately instead of at the first scheduled time. */
+  /** If true, the first backup starts immediately instead of at the first scheduled time. Defaults to false. */
   readonly immediate: boolean;
   /**
-   * What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the
-   * previous one.
+   * What to do if a backup is due while the previous one is still running. Forbid waits for the previous one, and
+   * skips the new backup after startingDeadlineSeconds. Replace deletes the previous one. Defaults to "Forbid".
    */
   readonly concurrencyPolicy: "Forbid" | "Replace";
-  /** How many seconds after its scheduled time a backup can still start. A later backup is skipped. */
+  /**
+   * How many seconds after its scheduled time a backup can still start. After that, it is skipped. Defaults to
+   * 1800.
+   */
   readonly startingDeadlineSeconds: number;
   /**
-   * Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all
-   * backups are kept. A backup is deleted only after a newer one has been verified.
+   * Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others
+   * are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is
+   * Delete. If omitted, all backups are kept.
    */
   readonly retention?: BackupRetention;
   /** Template for the QuorateBackups that this schedule creates. */
@@ -1639,7 +1921,10 @@ export interface DefaultedBackupScheduleSpec {
 
 /** The state of the schedule. */
 export interface QuorateBackupScheduleStatus {
-  /** Generation of the spec that this status describes. */
+  /**
+   * The metadata.generation that this status is based on. If it is lower than the current generation, the status
+   * does not reflect the latest spec yet.
+   */
   readonly observedGeneration?: number | undefined;
   /** Scheduled time of the last backup. */
   readonly lastScheduleTime?: string | undefined;
@@ -1649,13 +1934,13 @@ export interface QuorateBackupScheduleStatus {
   readonly lastSuccessTime?: string | undefined;
   /** Name of the newest QuorateBackup. */
   readonly lastBackup?: string | undefined;
-  /** Revision of the newest complete backup. */
+  /** The etcd revision of the newest complete backup. */
   readonly lastRevision?: number | undefined;
   /** Names of the unfinished backups. */
   readonly active?: readonly string[] | undefined;
-  /** Number of complete backups of this schedule. */
+  /** Number of complete backups of this schedule that currently exist. */
   readonly kept?: number | undefined;
-  /** Number of scheduled times that have passed without a backup since the last one. */
+  /** Number of scheduled backups that were skipped since the last backup. Stops counting at 100. */
   readonly missed?: number | undefined;
   /** What the schedule is waiting for, or why the last backup failed. */
   readonly message?: string | undefined;
@@ -1673,7 +1958,7 @@ export interface QuorateBackupSchedule extends KubeObject {
 export interface S3Encryption {
   /**
    * Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key
-   * management service.
+   * management service. Defaults to "aws:kms".
    */
   readonly algorithm?: "AES256" | "aws:kms" | "aws:kms:dsse";
   /** ARN or ID of the KMS key. Defaults to the bucket's key, or else to the key that Amazon manages. */
@@ -1686,8 +1971,8 @@ export interface S3Encryption {
  */
 export interface S3ObjectLock {
   /**
-   * Retention mode. With Governance, users who have a special permission can still delete the files. With
-   * Compliance, nobody can.
+   * Object Lock retention mode. With Governance, users who have a special permission can still delete locked
+   * files. With Compliance, no user can. Defaults to "Governance".
    */
   readonly mode?: "Governance" | "Compliance";
   /** Number of days for which a file is locked after its upload. */
@@ -1698,36 +1983,36 @@ export interface S3ObjectLock {
 export interface S3StoreSpec {
   /** Name of the bucket. */
   readonly bucket: string;
-  /** Region of the bucket. Stores that have no regions ignore this field. */
+  /** Region of the bucket. Stores that have no regions ignore this field. Defaults to "us-east-1". */
   readonly region?: string;
-  /** URL of the store. Defaults to Amazon's endpoint for the region. */
+  /** URL of the S3 service, such as "https://minio.storage:9000". Defaults to the Amazon S3 endpoint of the region. */
   readonly endpoint?: string;
   /**
    * If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3
-   * require this.
+   * require this. Defaults to false.
    */
   readonly forcePathStyle?: boolean;
   /**
    * Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends
-   * CRC32, as Amazon's own clients do.
+   * CRC32, as Amazon's own clients do. Defaults to "WhenRequired".
    */
   readonly checksums?: "WhenRequired" | "WhenSupported";
-  /**
-   * A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate
-   * authorities.
-   */
+  /** A Secret with the CA certificates that verify the endpoint, in the key ca.crt. Defaults to the public CAs. */
   readonly caSecretRef?: LocalReference;
   /**
    * A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted,
-   * the Job uses the credentials from its environment.
+   * backup and restore Jobs use the credentials in their environment, such as those of serviceAccountName.
    */
   readonly credentialsSecretRef?: LocalReference;
   /**
-   * Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an
-   * account without permissions.
+   * Name of the ServiceAccount that backup and restore Jobs run as, if that account provides the credentials.
+   * Defaults to an account without permissions.
    */
   readonly serviceAccountName?: string;
-  /** Storage class of the uploaded files. Defaults to the store's standard class. */
+  /**
+   * S3 storage class of the uploaded files, such as STANDARD_IA. GLACIER and DEEP_ARCHIVE are not allowed.
+   * Defaults to the store's standard class.
+   */
   readonly storageClass?: string;
   /** Server-side encryption of the uploaded files. Defaults to the bucket's setting. */
   readonly encryption?: S3Encryption;
@@ -1748,16 +2033,20 @@ export interface GCSStoreSpec {
   /** URL of the service. Defaults to Google's public endpoint. */
   readonly endpoint?: string;
   /**
-   * A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as
-   * their Kubernetes ServiceAccount.
+   * A Secret with the key of a Google service account in credentials.json. If omitted, backup and restore Jobs
+   * authenticate as the ServiceAccount in serviceAccountName.
    */
   readonly credentialsSecretRef?: LocalReference;
   /**
-   * Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an
-   * account without permissions.
+   * Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the bucket.
+   * Defaults to an account without permissions.
    */
   readonly serviceAccountName?: string;
-  /** The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE. */
+  /**
+   * The Workload Identity Federation provider that trusts this Kubernetes cluster, as
+   * projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER. Requires serviceAccountName.
+   * Not needed on GKE.
+   */
   readonly workloadIdentityProvider?: string;
 }
 
@@ -1773,13 +2062,13 @@ export interface AzureStoreSpec {
   /** URL of the storage account. Defaults to https://ACCOUNT.blob.core.windows.net. */
   readonly endpoint?: string;
   /**
-   * A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as
-   * their Kubernetes ServiceAccount.
+   * A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, backup and restore Jobs
+   * authenticate as the ServiceAccount in serviceAccountName.
    */
   readonly credentialsSecretRef?: LocalReference;
   /**
-   * Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft
-   * Entra Workload ID. Defaults to an account without permissions.
+   * Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the container
+   * through Microsoft Entra Workload ID. Defaults to an account without permissions.
    */
   readonly serviceAccountName?: string;
 }
@@ -1804,7 +2093,7 @@ export interface QuorateBackupStoreSpec {
 export interface DefaultedS3Encryption {
   /**
    * Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key
-   * management service.
+   * management service. Defaults to "aws:kms".
    */
   readonly algorithm: "AES256" | "aws:kms" | "aws:kms:dsse";
   /** ARN or ID of the KMS key. Defaults to the bucket's key, or else to the key that Amazon manages. */
@@ -1817,8 +2106,8 @@ export interface DefaultedS3Encryption {
  */
 export interface DefaultedS3ObjectLock {
   /**
-   * Retention mode. With Governance, users who have a special permission can still delete the files. With
-   * Compliance, nobody can.
+   * Object Lock retention mode. With Governance, users who have a special permission can still delete locked
+   * files. With Compliance, no user can. Defaults to "Governance".
    */
   readonly mode: "Governance" | "Compliance";
   /** Number of days for which a file is locked after its upload. */
@@ -1829,36 +2118,36 @@ export interface DefaultedS3ObjectLock {
 export interface DefaultedS3StoreSpec {
   /** Name of the bucket. */
   readonly bucket: string;
-  /** Region of the bucket. Stores that have no regions ignore this field. */
+  /** Region of the bucket. Stores that have no regions ignore this field. Defaults to "us-east-1". */
   readonly region: string;
-  /** URL of the store. Defaults to Amazon's endpoint for the region. */
+  /** URL of the S3 service, such as "https://minio.storage:9000". Defaults to the Amazon S3 endpoint of the region. */
   readonly endpoint?: string;
   /**
    * If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3
-   * require this.
+   * require this. Defaults to false.
    */
   readonly forcePathStyle: boolean;
   /**
    * Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends
-   * CRC32, as Amazon's own clients do.
+   * CRC32, as Amazon's own clients do. Defaults to "WhenRequired".
    */
   readonly checksums: "WhenRequired" | "WhenSupported";
-  /**
-   * A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate
-   * authorities.
-   */
+  /** A Secret with the CA certificates that verify the endpoint, in the key ca.crt. Defaults to the public CAs. */
   readonly caSecretRef?: LocalReference;
   /**
    * A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted,
-   * the Job uses the credentials from its environment.
+   * backup and restore Jobs use the credentials in their environment, such as those of serviceAccountName.
    */
   readonly credentialsSecretRef?: LocalReference;
   /**
-   * Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an
-   * account without permissions.
+   * Name of the ServiceAccount that backup and restore Jobs run as, if that account provides the credentials.
+   * Defaults to an account without permissions.
    */
   readonly serviceAccountName?: string;
-  /** Storage class of the uploaded files. Defaults to the store's standard class. */
+  /**
+   * S3 storage class of the uploaded files, such as STANDARD_IA. GLACIER and DEEP_ARCHIVE are not allowed.
+   * Defaults to the store's standard class.
+   */
   readonly storageClass?: string;
   /** Server-side encryption of the uploaded files. Defaults to the bucket's setting. */
   readonly encryption?: DefaultedS3Encryption;
@@ -1887,7 +2176,10 @@ export interface DefaultedBackupStoreSpec {
 
 /** Whether the store can be used. */
 export interface QuorateBackupStoreStatus {
-  /** Generation of the spec that this status describes. */
+  /**
+   * The metadata.generation that this status is based on. If it is lower than the current generation, the status
+   * does not reflect the latest spec yet.
+   */
   readonly observedGeneration?: number | undefined;
   /** Why the store cannot be used. */
   readonly message?: string | undefined;
@@ -1895,7 +2187,7 @@ export interface QuorateBackupStoreStatus {
   readonly conditions?: readonly Condition[] | undefined;
 }
 
-/** A bucket for backups, with its credentials. */
+/** An object storage bucket for backups and archives, with its credentials. */
 export interface QuorateBackupStore extends KubeObject {
   spec: QuorateBackupStoreSpec;
   status?: QuorateBackupStoreStatus;
@@ -1912,7 +2204,7 @@ export interface DefragmentAction {
 
 /** Transfers leadership to another member. */
 export interface MoveLeaderAction {
-  /** Name of the pod that becomes the leader. Defaults to the member with the longest log. */
+  /** Name of the pod that becomes the leader. Defaults to a healthy follower with the longest Raft log. */
   readonly to?: string;
 }
 
@@ -1923,8 +2215,9 @@ export interface ReplaceMemberAction {
 }
 
 /**
- * Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member
- * joins on a new volume first. If that member cannot join, the task fails without removing anything.
+ * Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage.
+ * The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if
+ * it cannot, the task fails without removing anything. Set this field to {}.
  */
 export interface MoveVolumesAction {
 }
@@ -1934,7 +2227,7 @@ export interface MoveVolumesAction {
  * spec.version to that version.
  */
 export interface DowngradeAction {
-  /** The version to downgrade to. Must belong to the previous minor version. */
+  /** The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version. */
   readonly version: string;
 }
 
@@ -1944,11 +2237,14 @@ export interface DowngradeAction {
  */
 export interface RecoverQuorumAction {
   /**
-   * Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest
-   * raftIndex.
+   * Name of the pod whose data is kept. In the cluster's status.members, choose the member with the highest
+   * raftTerm, and then the highest raftIndex.
    */
   readonly survivor: string;
-  /** Must be true, to confirm that writes which the survivor does not have are lost. */
+  /**
+   * Must be true, to confirm that you accept the loss of all writes that the member named in survivor does not
+   * have.
+   */
   readonly acknowledgeDataLoss: boolean;
 }
 
@@ -1957,17 +2253,23 @@ export interface RecoverQuorumAction {
  * and erases their volumes.
  */
 export interface RestoreAction {
-  /** The snapshot to restore, or a moment in an archive. */
+  /** The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive. */
   readonly from: RestoreSource;
-  /** Must be true, to confirm that writes made after the snapshot are lost. */
+  /**
+   * Must be true, to confirm that you accept the loss of all writes made after the restored snapshot or point in
+   * time.
+   */
   readonly acknowledgeDataLoss: boolean;
 }
 
-/** The task to run. Set exactly one action. Cannot be updated. */
+/**
+ * The task to run. Set exactly one of these actions: defragment, moveLeader, replaceMember, moveVolumes,
+ * downgrade, recoverQuorum, restore. Cannot be updated.
+ */
 export interface QuorateTaskSpec {
   /** The QuorateCluster to act on. */
   readonly clusterRef: LocalReference;
-  /** How many seconds to keep the task after it has completed or failed. */
+  /** How many seconds after the task has completed or failed the operator deletes this object. Defaults to 3600. */
   readonly ttlSecondsAfterFinished?: number;
   /**
    * Returns unused space in the database files to the file system. Members are defragmented one at a time, and the
@@ -1979,8 +2281,9 @@ export interface QuorateTaskSpec {
   /** Removes a member and its volume, and adds a new member in its place. The other members must have a quorum. */
   readonly replaceMember?: ReplaceMemberAction;
   /**
-   * Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member
-   * joins on a new volume first. If that member cannot join, the task fails without removing anything.
+   * Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage.
+   * The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if
+   * it cannot, the task fails without removing anything. Set this field to {}.
    */
   readonly moveVolumes?: MoveVolumesAction;
   /**
@@ -2000,11 +2303,14 @@ export interface QuorateTaskSpec {
   readonly restore?: RestoreAction;
 }
 
-/** The task to run. Set exactly one action. Cannot be updated. */
+/**
+ * The task to run. Set exactly one of these actions: defragment, moveLeader, replaceMember, moveVolumes,
+ * downgrade, recoverQuorum, restore. Cannot be updated.
+ */
 export interface DefaultedTaskSpec {
   /** The QuorateCluster to act on. */
   readonly clusterRef: LocalReference;
-  /** How many seconds to keep the task after it has completed or failed. */
+  /** How many seconds after the task has completed or failed the operator deletes this object. Defaults to 3600. */
   readonly ttlSecondsAfterFinished: number;
   /**
    * Returns unused space in the database files to the file system. Members are defragmented one at a time, and the
@@ -2016,8 +2322,9 @@ export interface DefaultedTaskSpec {
   /** Removes a member and its volume, and adds a new member in its place. The other members must have a quorum. */
   readonly replaceMember?: ReplaceMemberAction;
   /**
-   * Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member
-   * joins on a new volume first. If that member cannot join, the task fails without removing anything.
+   * Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage.
+   * The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if
+   * it cannot, the task fails without removing anything. Set this field to {}.
    */
   readonly moveVolumes?: MoveVolumesAction;
   /**
@@ -2039,9 +2346,15 @@ export interface DefaultedTaskSpec {
 
 /** The state of the task. */
 export interface QuorateTaskStatus {
-  /** Generation of the spec that this status describes. */
+  /**
+   * The metadata.generation that this status is based on. If it is lower than the current generation, the status
+   * does not reflect the latest spec yet.
+   */
   readonly observedGeneration?: number | undefined;
-  /** Phase of the task. A Pending task is waiting for another operation on the cluster to finish. */
+  /**
+   * Phase of the task: Pending, Running, Complete, or Failed. A Pending task has not started, for example because
+   * another operation on the cluster is in progress.
+   */
   readonly phase?: "Pending" | "Running" | "Complete" | "Failed" | undefined;
   /** What the task is waiting for, or why it failed. */
   readonly message?: string | undefined;
@@ -2051,49 +2364,61 @@ export interface QuorateTaskStatus {
   readonly startedAt?: string | undefined;
   /** When the task completed or failed. */
   readonly completedAt?: string | undefined;
-  /** Revision of the store after the task. */
+  /** The cluster's etcd revision when the task ended. */
   readonly revision?: number | undefined;
   /** Conditions of the task: Complete, Failed, Reconciling, and Stalled. */
   readonly conditions?: readonly Condition[] | undefined;
 }
 
-/** An action that runs once on a cluster. The action does not run again if a GitOps tool reapplies the task. */
+/**
+ * An action that runs once on a QuorateCluster, such as a defragmentation or a restore. Applying an existing
+ * task again does not repeat the action.
+ */
 export interface QuorateTask extends KubeObject {
   spec: QuorateTaskSpec;
   status?: QuorateTaskStatus;
 }
 
-/** A range of keys, which includes `from` and excludes `end`. */
+/** Grants access to a range of keys, which includes `from` and excludes `end`. */
 export interface UserKeyRange {
-  /** The first key. */
+  /** The first key in the range. */
   readonly from: string;
-  /** The first key after the range. */
+  /** The end of the range. This key is not included. */
   readonly end: string;
 }
 
-/** Access to a key, a prefix, or a range. Set exactly one of them. */
+/** Access to a key, a prefix, or a range. Set exactly one of key, prefix, and range. */
 export interface UserPermission {
-  /** A single key. */
+  /** A single etcd key that the user can access. */
   readonly key?: string;
-  /** All keys that begin with this prefix. An empty prefix matches every key. */
+  /** Grants access to all keys that begin with this prefix. An empty prefix matches every key. */
   readonly prefix?: string;
-  /** A range of keys, which includes `from` and excludes `end`. */
+  /** Grants access to a range of keys, which includes `from` and excludes `end`. */
   readonly range?: UserKeyRange;
-  /** What the user can do with these keys. */
+  /**
+   * What the user can do with the keys. Read allows gets and watches, Write allows puts and deletes, and ReadWrite
+   * allows both. Defaults to "ReadWrite".
+   */
   readonly access?: "Read" | "Write" | "ReadWrite";
 }
 
 /** The user and its permissions. */
 export interface QuorateUserSpec {
-  /** The QuorateCluster that the user belongs to. */
+  /** The QuorateCluster that the user belongs to. Cannot be updated. */
   readonly clusterRef: LocalReference;
-  /** Name of the user in the cluster. Defaults to the name of this object. */
+  /** Name of the etcd user. Must not be root, and cannot be updated. Defaults to the name of this object. */
   readonly userName?: string;
-  /** The keys that the user can access. The operator creates a role for these permissions. */
+  /**
+   * The keys that the user can access. The operator creates an etcd role with these permissions, and grants it to
+   * the user.
+   */
   readonly permissions?: readonly UserPermission[];
-  /** Additional roles to grant to the user. You must create these roles yourself. */
+  /** Additional etcd roles to grant to the user, such as root. The operator does not create these roles. */
   readonly roles?: readonly string[];
-  /** How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual. */
+  /**
+   * How the user logs in. With Certificate, a client certificate identifies the user, which requires the cluster's
+   * tls.client.mode to be Mutual. With Password, the user sends its name and password. Defaults to "Certificate".
+   */
   readonly credential?: "Certificate" | "Password";
   /**
    * A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid
@@ -2101,37 +2426,49 @@ export interface QuorateUserSpec {
    */
   readonly passwordSecretRef?: LocalReference;
   /**
-   * Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of
-   * this object.
+   * Name of the Secret that the operator creates for applications. It has the keys endpoints and username, plus
+   * ca.crt, tls.crt, and tls.key with TLS, and password if the user has one. Defaults to the name of this object.
    */
   readonly secretName?: string;
-  /** What happens to the user in the cluster when this object is deleted. */
+  /**
+   * What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the
+   * operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
+   */
   readonly deletionPolicy?: "Delete" | "Retain";
 }
 
-/** Access to a key, a prefix, or a range. Set exactly one of them. */
+/** Access to a key, a prefix, or a range. Set exactly one of key, prefix, and range. */
 export interface DefaultedUserPermission {
-  /** A single key. */
+  /** A single etcd key that the user can access. */
   readonly key?: string;
-  /** All keys that begin with this prefix. An empty prefix matches every key. */
+  /** Grants access to all keys that begin with this prefix. An empty prefix matches every key. */
   readonly prefix?: string;
-  /** A range of keys, which includes `from` and excludes `end`. */
+  /** Grants access to a range of keys, which includes `from` and excludes `end`. */
   readonly range?: UserKeyRange;
-  /** What the user can do with these keys. */
+  /**
+   * What the user can do with the keys. Read allows gets and watches, Write allows puts and deletes, and ReadWrite
+   * allows both. Defaults to "ReadWrite".
+   */
   readonly access: "Read" | "Write" | "ReadWrite";
 }
 
 /** The user and its permissions. */
 export interface DefaultedUserSpec {
-  /** The QuorateCluster that the user belongs to. */
+  /** The QuorateCluster that the user belongs to. Cannot be updated. */
   readonly clusterRef: LocalReference;
-  /** Name of the user in the cluster. Defaults to the name of this object. */
+  /** Name of the etcd user. Must not be root, and cannot be updated. Defaults to the name of this object. */
   readonly userName?: string;
-  /** The keys that the user can access. The operator creates a role for these permissions. */
+  /**
+   * The keys that the user can access. The operator creates an etcd role with these permissions, and grants it to
+   * the user.
+   */
   readonly permissions: readonly DefaultedUserPermission[];
-  /** Additional roles to grant to the user. You must create these roles yourself. */
+  /** Additional etcd roles to grant to the user, such as root. The operator does not create these roles. */
   readonly roles: readonly string[];
-  /** How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual. */
+  /**
+   * How the user logs in. With Certificate, a client certificate identifies the user, which requires the cluster's
+   * tls.client.mode to be Mutual. With Password, the user sends its name and password. Defaults to "Certificate".
+   */
   readonly credential: "Certificate" | "Password";
   /**
    * A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid
@@ -2139,25 +2476,31 @@ export interface DefaultedUserSpec {
    */
   readonly passwordSecretRef?: LocalReference;
   /**
-   * Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of
-   * this object.
+   * Name of the Secret that the operator creates for applications. It has the keys endpoints and username, plus
+   * ca.crt, tls.crt, and tls.key with TLS, and password if the user has one. Defaults to the name of this object.
    */
   readonly secretName?: string;
-  /** What happens to the user in the cluster when this object is deleted. */
+  /**
+   * What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the
+   * operator created for it. Retain keeps both, so the user can still log in. Defaults to "Delete".
+   */
   readonly deletionPolicy: "Delete" | "Retain";
 }
 
 /** The state of the user. */
 export interface QuorateUserStatus {
-  /** Generation of the spec that this status describes. */
+  /**
+   * The metadata.generation that this status is based on. If it is lower than the current generation, the status
+   * does not reflect the latest spec yet.
+   */
   readonly observedGeneration?: number | undefined;
-  /** Name of the user in the cluster. */
+  /** Name of the etcd user. */
   readonly userName?: string | undefined;
   /** Name of the Secret that an application uses to log in. */
   readonly secretName?: string | undefined;
   /**
-   * Identifies the credential that is currently set in the cluster. The operator uses this value to detect that
-   * the credential has changed.
+   * An opaque ID of the credential that the user currently has in the cluster. The operator uses it to detect that
+   * a password must be updated.
    */
   readonly credentialID?: string | undefined;
   /** When the user's certificate expires. The operator renews the certificate before then. */
@@ -2168,7 +2511,7 @@ export interface QuorateUserStatus {
   readonly conditions?: readonly Condition[] | undefined;
 }
 
-/** A user of a cluster, with its permissions and a Secret that an application uses to log in. */
+/** An etcd user in a QuorateCluster, with its permissions and a Secret that an application uses to log in. */
 export interface QuorateUser extends KubeObject {
   spec: QuorateUserSpec;
   status?: QuorateUserStatus;

@@ -15,26 +15,32 @@ function between(least: string, most: string): readonly Rule[] {
 
 export const archive: ObjectNode = object(
   "ArchiveSpec",
-  "Continuously archives every change, so that the cluster can be restored to any moment. If omitted, the cluster has no archive.",
+  "Continuous backup for point-in-time recovery. An archiver pod writes full snapshots and every change to a bucket or a volume. If omitted, the cluster has no archive.",
   {
     ...ARCHIVE_PLACE,
     interval: duration(
-      "How often changes are written to the archive. If the cluster is lost, newer changes are lost too.",
+      'Time between two writes of new changes to the archive, as a duration from "1s" to "5m". If the cluster is lost, the changes since the last write are lost too.',
       {
         value: "5s",
         rules: between("1s", "5m"),
       },
     ),
-    baseEvery: duration("Time between two full snapshots. A longer time makes a restore slower.", {
-      value: "6h",
-      rules: between("1m", "168h"),
-    }),
-    window: duration("How far back the cluster can be restored. Older files are deleted.", {
-      value: "168h",
-      rules: between("10m", "8760h"),
-    }),
+    baseEvery: duration(
+      'Time between two full snapshots in the archive, as a duration from "1m" to "168h". A restore replays the changes since a snapshot, so a longer time makes it slower.',
+      {
+        value: "6h",
+        rules: between("1m", "168h"),
+      },
+    ),
+    window: duration(
+      'How far back in time the cluster can be restored, as a duration from "10m" to "8760h". Must be at least baseEvery. Older files are deleted.',
+      {
+        value: "168h",
+        rules: between("10m", "8760h"),
+      },
+    ),
     prove: choice(
-      "How often a Job verifies the archive, by restoring it and comparing the result with the cluster.",
+      "How often to test the archive: Daily, Weekly, or Never. For the test, a Job restores the archive to temporary storage, and compares the result with the cluster's data.",
       ["Never", "Daily", "Weekly"],
       { value: "Daily" },
     ),
@@ -54,24 +60,34 @@ export const archive: ObjectNode = object(
 
 export const ARCHIVE_STATUS: ObjectNode = object(
   "ArchiveStatus",
-  "The period that can be restored from the archive. Updated at most once a minute. Run kubectl quorate archive for current values.",
+  "The state of the continuous backup that spec.archive configures. Updated at most once a minute. Run kubectl quorate archive for current values.",
   {
-    restorableFrom: time("The earliest moment that can be restored."),
-    restorableTo: time("The latest moment that can be restored."),
-    revision: int64("The revision at restorableTo.", { minimum: 0 }),
+    restorableFrom: time("The earliest time that the cluster can be restored to from the archive."),
+    restorableTo: time("The latest time that the cluster can be restored to from the archive."),
+    revision: int64("The latest etcd revision that can be restored from the archive.", {
+      minimum: 0,
+    }),
     lagSeconds: int64(
-      "The number of seconds from restorableTo to the last update of this status.",
+      "How many seconds the archive was behind the cluster when this status was last updated.",
       { minimum: 0 },
     ),
     gaps: list(
-      "Periods between restorableFrom and restorableTo that cannot be restored.",
-      object("ArchiveGap", "A period that cannot be restored.", {
-        from: time("The start of the period.", { required: true }),
-        to: time("The end of the period.", { required: true }),
+      "Time ranges that the cluster cannot be restored to, because their changes are missing from the archive. Lists the latest 16.",
+      object("ArchiveGap", "A gap in the archive.", {
+        from: time(
+          "When the gap in the archive begins. The cluster cannot be restored to a time inside the gap.",
+          { required: true },
+        ),
+        to: time(
+          "When the gap in the archive ends. The cluster cannot be restored to a time inside the gap.",
+          { required: true },
+        ),
       }),
       { maxItems: 16 },
     ),
-    provedAt: time("When the archive was last verified against the cluster."),
+    provedAt: time(
+      "When a test restore of the archive last matched the cluster's data. spec.archive.prove schedules these tests.",
+    ),
     message: string("A description of the archive's current problem, if it has one.", {
       maxLength: 32768,
     }),

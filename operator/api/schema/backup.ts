@@ -24,7 +24,7 @@ const destination: ObjectNode = object(
   {
     storeRef: localReference("The QuorateBackupStore to write the snapshot to."),
     path: folder(
-      "Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.",
+      'Directory in the bucket, such as "prod/kv". Each backup gets a subdirectory. Valid only with storeRef. Defaults to the root of the bucket.',
     ),
     pvc: object(
       "ClaimLocation",
@@ -61,7 +61,7 @@ const destination: ObjectNode = object(
   },
 );
 
-/** Shared by QuorateBackup and the template of a schedule. */
+/** Returns the spec of a backup, for a QuorateBackup or for the template of a schedule. */
 export function backupSpec(doc: string): ObjectNode {
   return object(
     "QuorateBackupSpec",
@@ -69,25 +69,27 @@ export function backupSpec(doc: string): ObjectNode {
     {
       clusterRef: localReference("The QuorateCluster to back up.", { required: true }),
       source: choice(
-        "Which member to take the snapshot from. PreferFollower keeps the load away from the leader.",
+        "Which member to take the snapshot from. PreferFollower keeps the load away from the leader, unless no follower is up to date. Leader uses only the leader. Any uses any voting member that is up to date.",
         ["PreferFollower", "Leader", "Any"],
         { value: "PreferFollower" },
       ),
       destination,
-      compression: choice("Compression of the stored file.", ["Gzip", "None"], { value: "Gzip" }),
+      compression: choice("Compression of the snapshot file: Gzip or None.", ["Gzip", "None"], {
+        value: "Gzip",
+      }),
       verify: boolean(
-        "Whether to read the stored file back and verify it before the backup is marked complete.",
+        "Whether to read the snapshot file back and verify it before the backup completes.",
         {
           value: true,
         },
       ),
       deletionPolicy: choice(
-        "What happens to the stored file or VolumeSnapshot when this object is deleted.",
+        "What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and Delete deletes it.",
         ["Retain", "Delete"],
         { value: "Retain" },
       ),
       activeDeadlineSeconds: int32(
-        "How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.",
+        "How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy.",
         {
           minimum: 30,
           maximum: 86400,
@@ -125,16 +127,22 @@ export const BACKUP_SPEC: ObjectNode = {
 
 export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The state of the backup.", {
   observedGeneration: observedGeneration(),
-  phase: choice("Phase of the backup.", ["Pending", "Running", "Complete", "Failed", "Deleting"]),
+  phase: choice("Phase of the backup: Pending, Running, Complete, Failed, or Deleting.", [
+    "Pending",
+    "Running",
+    "Complete",
+    "Failed",
+    "Deleting",
+  ]),
   message: string("What the backup is waiting for, or why it failed.", TEXT),
   member: string("The member that the snapshot was taken from.", WORD),
   jobName: string("Name of the Job that takes the backup.", WORD),
-  revision: int64("Revision of the snapshot.", { minimum: 0 }),
-  clusterID: string("ID of the cluster, in hexadecimal.", WORD),
-  clusterUID: string("UID of the QuorateCluster.", WORD),
-  serverVersion: string("Version of the member.", WORD),
-  sizeBytes: int64("Size of the snapshot, before compression.", { minimum: 0 }),
-  storedBytes: int64("Size of the stored file, or of the volume in a VolumeSnapshot.", {
+  revision: int64("The etcd revision of the snapshot.", { minimum: 0 }),
+  clusterID: string("ID of the cluster that was backed up, in hexadecimal.", WORD),
+  clusterUID: string("UID of the QuorateCluster that was backed up.", WORD),
+  serverVersion: string("Version of the member that the snapshot was taken from.", WORD),
+  sizeBytes: int64("Size of the snapshot in bytes, before compression.", { minimum: 0 }),
+  storedBytes: int64("Size in bytes of the stored file, or of the volume in a VolumeSnapshot.", {
     minimum: 0,
   }),
   sha256: string("SHA-256 checksum of the stored file, in hexadecimal.", { maxLength: 64 }),
@@ -150,18 +158,21 @@ export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The stat
     "BackupCheck",
     "The most recent check that the snapshot still exists. Only backups that belong to a schedule are checked.",
     {
-      time: time("When the check ended.", { required: true }),
+      time: time("When the most recent check for the snapshot ended.", { required: true }),
       missing: boolean(
         "Whether the snapshot was missing at the most recent check that reached the storage.",
         {
           required: true,
         },
       ),
-      error: string("Why this check could not reach the storage.", TEXT),
+      error: string(
+        "Why the most recent check could not reach the storage, if it could not.",
+        TEXT,
+      ),
     },
   ),
   jobTemplate: opaque(
-    "A copy of the cluster's Job settings from when the backup started. The operator uses the copy to delete the file after the cluster is gone.",
+    "The cluster's Job settings at the time the backup started. The operator needs them to delete the snapshot file after the cluster is gone.",
   ),
   startedAt: time("When the backup started."),
   takenAt: time(
@@ -177,7 +188,7 @@ function kept(doc: string): ReturnType<typeof int32> {
 
 const retention: ObjectNode = object(
   "BackupRetention",
-  "Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all backups are kept. A backup is deleted only after a newer one has been verified.",
+  "Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.",
   {
     keepLast: kept("Keeps this many of the newest backups."),
     hourly: kept(
@@ -212,7 +223,7 @@ export const SCHEDULE_SPEC: ObjectNode = object(
       'When to take backups, in cron format, such as "0 */6 * * *". You can also use @hourly, @daily, @weekly, @monthly, or @yearly.',
       { required: true, maxLength: 128, pattern: CRON, rules: CRON_RULES },
     ),
-    timeZone: timeZone("IANA name of the time zone of the schedule."),
+    timeZone: timeZone('IANA name of the time zone of the schedule, such as "Europe/Berlin".'),
     suspend: boolean("If true, no new backups are started.", { value: false }),
     immediate: boolean(
       "If true, the first backup starts immediately instead of at the first scheduled time.",
@@ -221,12 +232,12 @@ export const SCHEDULE_SPEC: ObjectNode = object(
       },
     ),
     concurrencyPolicy: choice(
-      "What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the previous one.",
+      "What to do if a backup is due while the previous one is still running. Forbid waits for the previous one, and skips the new backup after startingDeadlineSeconds. Replace deletes the previous one.",
       ["Forbid", "Replace"],
       { value: "Forbid" },
     ),
     startingDeadlineSeconds: int32(
-      "How many seconds after its scheduled time a backup can still start. A later backup is skipped.",
+      "How many seconds after its scheduled time a backup can still start. After that, it is skipped.",
       {
         value: 1800,
         minimum: 10,
@@ -259,14 +270,16 @@ export const SCHEDULE_STATUS: ObjectNode = object(
     nextScheduleTime: time("When the next backup is due."),
     lastSuccessTime: time("When a backup last completed successfully."),
     lastBackup: string("Name of the newest QuorateBackup.", WORD),
-    lastRevision: int64("Revision of the newest complete backup.", { minimum: 0 }),
+    lastRevision: int64("The etcd revision of the newest complete backup.", { minimum: 0 }),
     active: list("Names of the unfinished backups.", string("Name of a QuorateBackup.", WORD), {
       maxItems: 16,
       keys: [],
     }),
-    kept: int32("Number of complete backups of this schedule.", { minimum: 0 }),
+    kept: int32("Number of complete backups of this schedule that currently exist.", {
+      minimum: 0,
+    }),
     missed: int32(
-      "Number of scheduled times that have passed without a backup since the last one.",
+      "Number of scheduled backups that were skipped since the last backup. Stops counting at 100.",
       { minimum: 0 },
     ),
     message: string("What the schedule is waiting for, or why the last backup failed.", TEXT),
@@ -295,10 +308,13 @@ const s3: ObjectNode = object("S3StoreSpec", "A bucket in Amazon S3 or an S3-com
     maxLength: 64,
     pattern: { regex: "^[A-Za-z0-9-]+$", says: "must be a region, such as eu-central-1" },
   }),
-  endpoint: string("URL of the store. Defaults to Amazon's endpoint for the region.", {
-    maxLength: 512,
-    pattern: ENDPOINT,
-  }),
+  endpoint: string(
+    'URL of the S3 service, such as "https://minio.storage:9000". Defaults to the Amazon S3 endpoint of the region.',
+    {
+      maxLength: 512,
+      pattern: ENDPOINT,
+    },
+  ),
   forcePathStyle: boolean(
     "If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this.",
     { value: false },
@@ -309,16 +325,16 @@ const s3: ObjectNode = object("S3StoreSpec", "A bucket in Amazon S3 or an S3-com
     { value: "WhenRequired" },
   ),
   caSecretRef: localReference(
-    "A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate authorities.",
+    "A Secret with the CA certificates that verify the endpoint, in the key ca.crt. Defaults to the public CAs.",
   ),
   credentialsSecretRef: localReference(
-    "A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, the Job uses the credentials from its environment.",
+    "A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, backup and restore Jobs use the credentials in their environment, such as those of serviceAccountName.",
   ),
   serviceAccountName: dnsSubdomain(
-    "Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an account without permissions.",
+    "Name of the ServiceAccount that backup and restore Jobs run as, if that account provides the credentials. Defaults to an account without permissions.",
   ),
   storageClass: string(
-    "Storage class of the uploaded files. Defaults to the store's standard class.",
+    "S3 storage class of the uploaded files, such as STANDARD_IA. GLACIER and DEEP_ARCHIVE are not allowed. Defaults to the store's standard class.",
     {
       minLength: 1,
       maxLength: 64,
@@ -367,7 +383,7 @@ const s3: ObjectNode = object("S3StoreSpec", "A bucket in Amazon S3 or an S3-com
     "Protects the uploaded files from deletion. The bucket must have Object Lock enabled. Defaults to the bucket's setting.",
     {
       mode: choice(
-        "Retention mode. With Governance, users who have a special permission can still delete the files. With Compliance, nobody can.",
+        "Object Lock retention mode. With Governance, users who have a special permission can still delete locked files. With Compliance, no user can.",
         ["Governance", "Compliance"],
         { value: "Governance" },
       ),
@@ -398,13 +414,13 @@ const gcs: ObjectNode = object(
       pattern: ENDPOINT,
     }),
     credentialsSecretRef: localReference(
-      "A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.",
+      "A Secret with the key of a Google service account in credentials.json. If omitted, backup and restore Jobs authenticate as the ServiceAccount in serviceAccountName.",
     ),
     serviceAccountName: dnsSubdomain(
-      "Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.",
+      "Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.",
     ),
     workloadIdentityProvider: string(
-      "The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE.",
+      "The Workload Identity Federation provider that trusts this Kubernetes cluster, as projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER. Requires serviceAccountName. Not needed on GKE.",
       {
         maxLength: 256,
         pattern: {
@@ -457,10 +473,10 @@ const azure: ObjectNode = object(
       },
     ),
     credentialsSecretRef: localReference(
-      "A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.",
+      "A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, backup and restore Jobs authenticate as the ServiceAccount in serviceAccountName.",
     ),
     serviceAccountName: dnsSubdomain(
-      "Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.",
+      "Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.",
     ),
   },
 );

@@ -17,7 +17,7 @@ export function hostNames(doc: string): ListNode {
   return list(doc, item, { maxItems: 32, keys: [] });
 }
 
-/** Names of the cluster's own Services. */
+/** Names that a listener cannot have, because the cluster's own Services end in them. */
 const TAKEN = ["client", "peers"];
 
 export const listeners: ListNode = list(
@@ -26,24 +26,31 @@ export const listeners: ListNode = list(
     "ListenerSpec",
     "An additional Service. If memberHostName is set, each member also gets a Service of its own.",
     {
-      name: dnsLabel("Name of the listener. Its Service is named <cluster>-<name>.", {
-        required: true,
-        maxLength: 15,
-        rules: [
-          {
-            rule: `!(self in ['${TAKEN.join("', '")}'])`,
-            message: `must not be ${TAKEN.join(" or ")}: the cluster has Services of these names`,
-          },
-        ],
-      }),
-      type: choice("Type of the Service.", ["ClusterIP", "NodePort", "LoadBalancer"], {
-        value: "LoadBalancer",
-      }),
+      name: dnsLabel(
+        "Name of the listener. Its Service is named <cluster>-<name>. Must not be client or peers.",
+        {
+          required: true,
+          maxLength: 15,
+          rules: [
+            {
+              rule: `!(self in ['${TAKEN.join("', '")}'])`,
+              message: `must not be ${TAKEN.join(" or ")}: the cluster has Services of these names`,
+            },
+          ],
+        },
+      ),
+      type: choice(
+        "Type of the Service: ClusterIP, NodePort, or LoadBalancer.",
+        ["ClusterIP", "NodePort", "LoadBalancer"],
+        {
+          value: "LoadBalancer",
+        },
+      ),
       hostNames: hostNames(
-        "Host names by which clients reach the listener. They are added to the members' certificate.",
+        "DNS names and IP addresses by which clients reach this Service. They are added to the members' certificate.",
       ),
       memberHostName: string(
-        "Host name of each member, for clients that connect to individual members. {ordinal} is replaced with the number of the pod. Each member gets a Service named <cluster>-<name>-<ordinal>.",
+        'Pattern for the host name of each member, such as "kv-{ordinal}.example.com", for clients that connect to individual members. {ordinal} is replaced with the number of the pod. If set, each member gets a Service named <cluster>-<name>-<ordinal>.',
         {
           maxLength: 200,
           pattern: {
@@ -53,14 +60,14 @@ export const listeners: ListNode = list(
         },
       ),
       gateways: list(
-        "Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name.",
+        "Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name. Requires hostNames.",
         opaque(
           "A Gateway API ParentReference, with fields such as name, namespace, and sectionName.",
         ),
         { maxItems: 8 },
       ),
       annotations: addedAnnotations(
-        "Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the member's number, and {host} with its host name.",
+        "Annotations to add to the listener's Services. In a value, {ordinal} is replaced with the number of the member's pod, and {host} with the member's host name.",
       ),
       ...SERVICE_FIELDS,
     },

@@ -11,13 +11,17 @@ export const scheduling: ObjectNode = object(
   "How members are spread over nodes and zones.",
   {
     hosts: choice(
-      "Whether members run on different nodes. With Required, a member stays pending until it has a node of its own.",
+      "Whether members run on different nodes. With Required, a pod stays Pending until it has a node of its own. With Preferred, members share a node if necessary. Ignored sets no rule.",
       SPREAD,
       { value: "Preferred" },
     ),
-    zones: choice("Whether members are spread evenly across zones.", SPREAD, {
-      value: "Preferred",
-    }),
+    zones: choice(
+      "Whether members are spread evenly across zones. With Required, a pod stays Pending if it would make the spread uneven. With Preferred, it is scheduled anyway. Ignored sets no rule.",
+      SPREAD,
+      {
+        value: "Preferred",
+      },
+    ),
   },
   { value: {} },
 );
@@ -36,18 +40,21 @@ export const podTemplate: ObjectNode = object(
   "PodTemplateSpec",
   "Settings to merge into the members' pods. They cannot change the names, ports, probes, and volumes that the operator sets.",
   {
-    metadata: object("PodTemplateMetadata", "Labels and annotations to add.", {
+    metadata: object("PodTemplateMetadata", "Labels and annotations to add to the members' pods.", {
       labels: {
-        ...labels("Labels to add.", 64),
+        ...labels(
+          "Labels to add to the pods. Keys must not begin with quorate.io/ or app.kubernetes.io/.",
+          64,
+        ),
         rules: reservedKeys("labels", ["quorate.io/", "app.kubernetes.io/"]),
       },
       annotations: {
-        ...annotations("Annotations to add.", 64),
+        ...annotations("Annotations to add to the pods. Keys must not begin with quorate.io/.", 64),
         rules: reservedKeys("annotations", ["quorate.io/"]),
       },
     }),
     spec: opaque(
-      "A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The member's container is named quorate.",
+      "A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change the member's container, for example its resources, list a container named quorate.",
     ),
   },
 );
@@ -60,12 +67,12 @@ export const update: ObjectNode = object(
   "Controls when pods are restarted to apply a change. Pods restart one at a time, and the leader restarts last.",
   {
     strategy: choice(
-      "Whether the operator restarts pods to apply a change. With Manual, a pod gets the change when you delete it.",
+      "How a change reaches the pods. With Automatic, the operator restarts them. With Manual, a pod gets the change when you delete it.",
       ["Automatic", "Manual"],
       { value: "Automatic" },
     ),
     windows: list(
-      "Time windows in which pods can be restarted to apply a change. If omitted, pods can be restarted at any time.",
+      'Weekly time windows in which pods can be restarted to apply a change, such as "Sat 02:00-05:00". If omitted, pods can be restarted at any time.',
       string(
         'Days and a time range, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", or "* 03:00-04:00". If the end is earlier than the start, the window ends on the next day.',
         {
@@ -85,7 +92,7 @@ export const update: ObjectNode = object(
       ),
       { maxItems: 21, keys: [] },
     ),
-    timeZone: timeZone("IANA name of the time zone of the windows."),
+    timeZone: timeZone('IANA name of the time zone of update.windows, such as "Europe/Berlin".'),
   },
   { value: {} },
 );
@@ -95,14 +102,14 @@ export const repair: ObjectNode = object(
   "Controls which failures the operator repairs automatically.",
   {
     mode: choice(
-      "Whether the operator repairs members. With Manual, the operator only reports problems.",
+      "Whether the operator repairs the cluster. With Automatic, it recreates unready pods, replaces broken members, and frees space after a NOSPACE alarm. With Manual, it only reports these problems.",
       ["Automatic", "Manual"],
       {
         value: "Automatic",
       },
     ),
     notReadyAfter: duration(
-      "How long a member can be unready before its pod is recreated. Must be between 30s and 24h.",
+      'How long a member can be unready before its pod is recreated, as a duration from "30s" to "24h".',
       {
         value: "5m",
         rules: [
@@ -114,7 +121,7 @@ export const repair: ObjectNode = object(
       },
     ),
     maxRecreates: int32(
-      "How many times the pod of an unready member is recreated before the member is replaced.",
+      "How many times the operator recreates the pod of an unready member. If the member still keeps crashing after that, it is treated as having lost its data, and onDataLoss applies.",
       {
         value: 3,
         minimum: 0,
@@ -122,12 +129,12 @@ export const repair: ObjectNode = object(
       },
     ),
     onDataLoss: choice(
-      "What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member joins in its place.",
+      "What to do if a member's volume is lost, empty, or damaged, and the other members have a quorum. With Replace, a new member with an empty volume joins in its place. With Manual, the operator waits for you to create a QuorateTask with replaceMember.",
       ["Replace", "Manual"],
       { value: "Replace" },
     ),
     onQuorumLoss: choice(
-      "What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a recoverQuorum QuorateTask.",
+      "What to do if a majority of the members is lost. The only value is Manual, which waits for you to create a QuorateTask with recoverQuorum.",
       ["Manual"],
       { value: "Manual" },
     ),
@@ -140,7 +147,7 @@ export const disruption: ObjectNode = object(
   "Protects the cluster while nodes are drained.",
   {
     podDisruptionBudget: choice(
-      "With Auto, the operator creates a PodDisruptionBudget that preserves the quorum. A cluster with one member has a budget only while its claim is being deleted.",
+      "Whether the operator creates a PodDisruptionBudget that keeps evictions from breaking the quorum: Auto or Disabled. With Auto, a cluster of one member has a budget only while its PersistentVolumeClaim is being deleted.",
       ["Auto", "Disabled"],
       { value: "Auto" },
     ),
@@ -150,15 +157,19 @@ export const disruption: ObjectNode = object(
 
 export const clientService: ObjectNode = object(
   "ClientServiceSpec",
-  "Settings for the Service <name>-client, which clients connect to.",
+  "Settings for the Service <cluster>-client, which clients connect to.",
   {
-    type: choice("Type of the Service.", ["ClusterIP", "NodePort", "LoadBalancer"], {
-      value: "ClusterIP",
-    }),
+    type: choice(
+      "Type of the Service: ClusterIP, NodePort, or LoadBalancer.",
+      ["ClusterIP", "NodePort", "LoadBalancer"],
+      {
+        value: "ClusterIP",
+      },
+    ),
     ...SERVICE_FIELDS,
-    annotations: annotations("Annotations to add.", 32),
+    annotations: annotations("Annotations to add to the Service.", 32),
     trafficDistribution: choice(
-      "Which members the Service prefers. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.",
+      "Which members the Service prefers for a client. PreferSameZone and its older name PreferClose prefer members in the client's zone. PreferSameNode prefers a member on the client's node. PreferSameZone and PreferSameNode require Kubernetes 1.34. Defaults to no preference.",
       ["PreferClose", "PreferSameZone", "PreferSameNode"],
     ),
   },
@@ -170,14 +181,14 @@ export const monitoring: ObjectNode = object(
   "Objects to create for the Prometheus Operator, if it is installed.",
   {
     podMonitor: choice(
-      "Whether to create a PodMonitor for the members.",
+      "Whether to create a PodMonitor for the members. IfAvailable creates one if the PodMonitor CRD is installed, and Disabled never does.",
       ["IfAvailable", "Disabled"],
       {
         value: "IfAvailable",
       },
     ),
     rules: choice(
-      "Whether to create a PrometheusRule with the cluster's alerts.",
+      "Whether to create a PrometheusRule with the cluster's alerts. IfAvailable creates one if the PrometheusRule CRD is installed, and Disabled never does.",
       ["IfAvailable", "Disabled"],
       {
         value: "IfAvailable",
@@ -196,15 +207,15 @@ export const unsafe: ObjectNode = object(
   "Allows settings that are unsafe in production.",
   {
     evenReplicas: boolean(
-      "Allows an even number of replicas. Four members tolerate no more failures than three.",
+      "If true, spec.replicas can be even. An even number adds no fault tolerance: four members tolerate one failure, as three do.",
       { value: false },
     ),
     plaintext: boolean(
-      "Turns off TLS, both for clients and between members. If you change this field on a running cluster, each pod restarts twice, one at a time.",
+      "If true, TLS is off, both for clients and between members, and spec.tls must be omitted. If you change this field on a running cluster, each pod restarts twice, one at a time.",
       { value: false },
     ),
     acceptPlaintext: boolean(
-      "Also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.",
+      "If true, a cluster with TLS also serves clients that connect without TLS, and therefore without a certificate. Set this field while clients migrate to or from TLS.",
       { value: false },
     ),
   },

@@ -36,7 +36,10 @@ function sizeRules(atLeast: string, why: string): readonly Rule[] {
 
 export const ACCESS_MODES = ["ReadWriteOncePod", "ReadWriteOnce"] as const;
 
-/** Requires that an access mode that is added to the spec is the mode of the volumes. The rule is for the whole resource. */
+/**
+ * If `storage.accessMode` is added to an existing cluster, it must match the mode of the volumes. The rule reads the status,
+ * so it belongs on the whole resource.
+ */
 export const accessModeStays: Rule = {
   rule:
     "!has(self.spec.storage.accessMode) || has(oldSelf.spec.storage.accessMode) || " +
@@ -51,16 +54,19 @@ export const image: ObjectNode = object(
   "ImageSpec",
   "The container image of the members. Its tag is spec.version.",
   {
-    repository: string("Image repository, without a tag. Defaults to the operator's repository.", {
-      minLength: 1,
-      maxLength: 512,
-      pattern: {
-        regex: "^([a-z0-9.-]+(:[0-9]+)?/)?[a-z0-9._-]+(/[a-z0-9._-]+)*$",
-        says: 'must be a repository without a tag or digest, such as "registry.example/quorate": the tag is spec.version, and the digest is image.digest',
+    repository: string(
+      'Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the operator is configured with.',
+      {
+        minLength: 1,
+        maxLength: 512,
+        pattern: {
+          regex: "^([a-z0-9.-]+(:[0-9]+)?/)?[a-z0-9._-]+(/[a-z0-9._-]+)*$",
+          says: 'must be a repository without a tag or digest, such as "registry.example/quorate": the tag is spec.version, and the digest is image.digest',
+        },
       },
-    }),
+    ),
     digest: string(
-      "Digest of the image. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together.",
+      "Digest of the image, as sha256: and 64 hexadecimal digits. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together.",
       {
         maxLength: 71,
         pattern: {
@@ -70,7 +76,7 @@ export const image: ObjectNode = object(
       },
     ),
     pullPolicy: choice(
-      "Image pull policy. Defaults to IfNotPresent. For the chart's default repository, which the project does not own, it defaults to Never.",
+      "Image pull policy: IfNotPresent, Always, or Never. Defaults to IfNotPresent, or to Never for the placeholder repository ghcr.io/quorate/quorate, which the Quorate project does not own.",
       ["IfNotPresent", "Always", "Never"],
       { implied: "IfNotPresent" },
     ),
@@ -88,20 +94,20 @@ export const storage: ObjectNode = object(
   "The persistent volume of each member.",
   {
     size: quantity(
-      "Size of each volume. Must be more than twice server.quotaBackend. If you raise the size, the volumes grow in place. A smaller size takes effect only through a moveVolumes QuorateTask.",
+      'Size of each volume, such as "8Gi". Must be at least 256Mi, and more than twice server.quotaBackend. If you raise the size, the volumes grow in place. To apply a smaller size, create a QuorateTask with moveVolumes.',
       {
         required: true,
         rules: sizeRules("256Mi", "a smaller volume has no room for the log and snapshots"),
       },
     ),
     storageClassName: dnsSubdomain(
-      "StorageClass of the volumes. Defaults to the default class for a new cluster, and to the current class afterward. A change takes effect only through a moveVolumes QuorateTask.",
+      "StorageClass of the volumes. To apply a change to existing members, create a QuorateTask with moveVolumes. If omitted, a new cluster uses the default class, and an existing cluster keeps its class.",
     ),
     volumeAttributesClassName: dnsSubdomain(
       "VolumeAttributesClass of the volumes, for example one with more IOPS. A change is applied in place. If omitted, the operator leaves the class unchanged.",
     ),
     accessMode: choice(
-      "Access mode of the volumes. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others. A cluster keeps the mode that it was created with, which status.accessMode shows.",
+      "Access mode of the volumes: ReadWriteOncePod or ReadWriteOnce. A cluster keeps the mode that it was created with, which status.accessMode shows. Defaults to ReadWriteOncePod for CSI volumes, and to ReadWriteOnce for others.",
       ACCESS_MODES,
       { implied: "ReadWriteOncePod" },
     ),
@@ -114,14 +120,14 @@ export const storage: ObjectNode = object(
       "What happens to volumes that are no longer needed.",
       {
         onScaleIn: choice(
-          "What happens to the volume of a member that is removed when the cluster scales down.",
+          "What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the claim. Retain keeps it, and you must delete it before you scale up again.",
           ["Delete", "Retain"],
           {
             value: "Delete",
           },
         ),
         onDelete: choice(
-          "What happens to the volumes when the cluster is deleted.",
+          "What happens to the PersistentVolumeClaims when the QuorateCluster is deleted. Retain keeps them, and a new cluster with the same name reuses their data. Delete deletes them.",
           ["Retain", "Delete"],
           {
             value: "Retain",
@@ -135,7 +141,7 @@ export const storage: ObjectNode = object(
     required: true,
     rules: [
       {
-        // The field may be removed. Earlier releases stored a default, which `kubectl replace` with the same manifest removes.
+        // Removing the field is allowed, because `kubectl replace` removes the default that earlier releases stored.
         rule: "!has(self.accessMode) || !has(oldSelf.accessMode) || self.accessMode == oldSelf.accessMode",
         message:
           "storage.accessMode cannot be changed: volumes keep their mode; restore a backup into a new cluster",
@@ -147,10 +153,10 @@ export const storage: ObjectNode = object(
 
 const autoCompaction: ObjectNode = object(
   "AutoCompactionSpec",
-  "Automatic compaction, which limits how much history is kept.",
+  "Automatic compaction, which limits how long old revisions of keys are kept.",
   {
     mode: choice(
-      "Whether retention is a time or a number of revisions.",
+      "How the retention field is interpreted. Periodic keeps history for a length of time, and Revision keeps a number of revisions.",
       ["Periodic", "Revision"],
       { value: "Periodic" },
     ),
@@ -182,7 +188,7 @@ const autoCompaction: ObjectNode = object(
 export const PREFIX_LIMIT_BYTES_MIN = 1024;
 
 const prefixLimits: ReturnType<typeof list> = list(
-  "Size limits for key prefixes, which keep one prefix from filling the whole quota. Requires version 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.",
+  "Size limits for key prefixes, which keep one prefix from filling the whole database. Requires Quorate 0.2 or later. A change restarts the members one at a time, within update.windows if you have set any.",
   object(
     "PrefixLimit",
     "A size limit for one prefix. Above the limit, the cluster rejects writes that add keys under the prefix or make them noticeably larger.",
@@ -199,7 +205,7 @@ const prefixLimits: ReturnType<typeof list> = list(
         },
       }),
       size: quantity(
-        'Maximum size of the current keys and values, not counting their history, such as "512Mi". Must be at least 1Ki.',
+        'Maximum total size of the keys and values under the prefix, such as "512Mi". Old revisions do not count. Must be at least 1Ki.',
         {
           required: true,
           minimum: PREFIX_LIMIT_BYTES_MIN,
@@ -211,7 +217,7 @@ const prefixLimits: ReturnType<typeof list> = list(
 );
 
 const extraArgs: ReturnType<typeof map> = map(
-  "Additional command-line flags for the members, without the leading hyphens. Flags that the operator sets are not allowed.",
+  'Additional command-line flags for the members. Each key is the name of a flag without the leading hyphens, such as "snapshot-count". Flags that the operator sets are not allowed.',
   string("Value of the flag.", { maxLength: 1024 }),
   {
     maxProperties: 32,
@@ -234,20 +240,20 @@ const MILLISECONDS = "getMilliseconds()";
 
 export const server: ObjectNode = object(
   "ServerSpec",
-  "Settings of the members.",
+  "Settings of the Quorate server that each member runs.",
   {
     quotaBackend: quantity(
-      "Database size at which the cluster raises the NOSPACE alarm and rejects writes. Defaults to 40% of storage.size.",
+      'Database size at which the cluster raises the NOSPACE alarm and rejects writes, such as "2Gi". Must be at least 16Mi, and less than half of storage.size. Defaults to 40% of storage.size.',
       { rules: sizeRules("16Mi", "a smaller database is full at once") },
     ),
     prefixLimits,
     autoCompaction,
     heartbeatInterval: duration(
-      "Time between the leader's heartbeats. The leader can skip a heartbeat to a follower that has just responded.",
+      'Time between two Raft heartbeats from the leader, as a duration such as "250ms". Must be at least 10ms.',
       { value: "100ms" },
     ),
     electionTimeout: duration(
-      "How long a follower waits for the leader before it starts an election. Must be at least five times heartbeatInterval, and at most 50s.",
+      'How long a follower waits for the leader before it starts an election, as a duration such as "2s". Must be at least five times heartbeatInterval, and at most 50s.',
       { value: "1s" },
     ),
     extraArgs,
@@ -281,11 +287,8 @@ export const bootstrap: ObjectNode = object(
   "BootstrapSpec",
   "Initial data of a new cluster. Used only when the cluster is created, and cannot be updated. To restore an existing cluster, create a QuorateTask.",
   {
-    restoreFrom: restoreSource(
-      "The snapshot to start the cluster from, instead of an empty store.",
-      {
-        required: true,
-      },
-    ),
+    restoreFrom: restoreSource("The backup that the new cluster starts from.", {
+      required: true,
+    }),
   },
 );

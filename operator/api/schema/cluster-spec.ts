@@ -70,16 +70,17 @@ export const CLUSTER_SPEC: ObjectNode = object(
   "The desired state of the cluster.",
   {
     replicas: int32(
-      "Number of members. Must be odd, and at most 7. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again.",
+      "Number of members. Must be 1, 3, 5, or 7, unless unsafe.evenReplicas is true. A value of 0 hibernates the cluster, which stops the pods and keeps the volumes until you raise the value again.",
       { value: 3, minimum: 0, maximum: 7 },
     ),
     version: string(
-      "Version of Quorate, or the image tag of one of its builds. Defaults to the operator's build at the time the cluster was created. You can upgrade by one minor version at a time.",
+      'Version of Quorate that the members run, such as "0.3.0", or the image tag of one build, such as "0.3.0-1a2b3c4d". You can upgrade by one minor version at a time. Defaults to the version of the operator that created the cluster.',
       { maxLength: 64, pattern: QUORATE_VERSION },
     ),
     image,
+    // Update the description when a revision is added to `LAYOUTS` in operator/cluster/objects/layout.ts.
     layoutRevision: string(
-      "Revision of the pod layout. Defaults to the newest revision at the time the cluster was created. A newer operator does not restart pods for its layout until you raise this value.",
+      "Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With v2, a temporary extra member does not count when members are spread over nodes and zones. A cluster keeps its version when the operator is upgraded, so that no pod restarts. Changing this field restarts the members. Defaults to the newest version at the time the cluster was created.",
       {
         maxLength: 8,
         pattern: {
@@ -93,7 +94,7 @@ export const CLUSTER_SPEC: ObjectNode = object(
     tls,
     auth: object(
       "AuthSpec",
-      "Turns on authentication. If omitted, the operator leaves the cluster's authentication settings unchanged.",
+      "Turns on etcd authentication, with users and roles. If omitted, the operator leaves the cluster's authentication settings unchanged.",
       {
         rootSecretRef: localReference(
           "A Secret with the password of the root user in the key password. The operator updates the password when the Secret changes.",
@@ -117,7 +118,7 @@ export const CLUSTER_SPEC: ObjectNode = object(
     peerService,
     monitoring,
     networkPolicy: choice(
-      "Whether to create a NetworkPolicy that allows only members to reach the peer port.",
+      "Whether the operator creates a NetworkPolicy for the members: Enabled or Disabled. The policy allows only members to reach the peer port, and enforces allowedClients.",
       ["Enabled", "Disabled"],
       { value: "Enabled" },
     ),

@@ -1,4 +1,4 @@
-/** The status of QuorateCluster. The operator does not base decisions on it and can always rebuild it. */
+/** Declares the status of a QuorateCluster. The operator does not base decisions on the status, and can always rebuild it. */
 import type { BootPhase } from "../../../src/api/boot.ts";
 import { CLUSTER_CONDITIONS } from "../reasons.ts";
 import { boolean, choice, int32, int64, list, object, quantity, string, time } from "./node.ts";
@@ -14,7 +14,7 @@ const WORD = { maxLength: 253 } as const;
 export const ORPHANED_USERS_MAX = 4096;
 
 const CONDITION_NAMES = Object.entries(CLUSTER_CONDITIONS).map(([type, row]) =>
-  "onlyWith" in row ? `${type} with ${row.onlyWith}` : type,
+  "onlyWith" in row ? `${type} (only with ${row.onlyWith})` : type,
 );
 
 /** The phases that members report. This is a record so that the compiler notices a missing phase. */
@@ -25,45 +25,55 @@ const REPORTED: Readonly<Record<BootPhase, true>> = {
   Running: true,
 };
 
-const operation: ObjectNode = object("OperationStatus", "The operation that is in progress.", {
-  id: string("ID of the operation, which consists of the generation of the spec and a counter.", {
-    ...WORD,
-    required: true,
-  }),
-  type: string("Type of the operation, such as AddMember, Roll, or Restore.", {
-    ...WORD,
-    required: true,
-  }),
-  member: string("Pod of the member that the operation changes.", WORD),
-  step: string("Current step.", { ...WORD, required: true }),
-  message: string("What the operation is waiting for.", TEXT),
-  attempts: int32("How many times the current step has been tried.", {
-    required: true,
-    minimum: 0,
-  }),
-  startedAt: time("When the operation started.", { required: true }),
-  deadline: time(
-    "If the current step has not finished by this time, the Stalled condition becomes True.",
-  ),
-});
+const operation: ObjectNode = object(
+  "OperationStatus",
+  "The multi-step change that the operator is making to the cluster, such as a rollout or a restore. Not set if there is none.",
+  {
+    id: string("ID of the operation, which consists of the generation of the spec and a counter.", {
+      ...WORD,
+      required: true,
+    }),
+    type: string(
+      "Type of the operation, such as AddMember, Restore, or Roll, which is a rolling update of the pods.",
+      {
+        ...WORD,
+        required: true,
+      },
+    ),
+    member: string("Name of the member that the operation changes.", WORD),
+    step: string(
+      "Name of the operation's current step. While the operation waits, this is the reason for the wait.",
+      { ...WORD, required: true },
+    ),
+    message: string("What the operation is waiting for.", TEXT),
+    attempts: int32("How many times the operation's current step has been retried.", {
+      required: true,
+      minimum: 0,
+    }),
+    startedAt: time("When the operation started.", { required: true }),
+    deadline: time(
+      "If the current step has not finished by this time, the Stalled condition becomes True.",
+    ),
+  },
+);
 
 const member: ObjectNode = object("MemberStatus", "A pod and its member.", {
   name: string("Name of the pod and of the member.", { ...WORD, required: true }),
   id: string("ID of the member, in hexadecimal. Not set until the member has joined.", HEX),
   role: choice(
-    "Role of the member. None means that the pod is not in the cluster's member list.",
+    "Raft role of the member. A Voter counts toward the quorum. A Learner receives data but does not vote. None means that the pod is not in the cluster's member list.",
     ["Voter", "Learner", "None"],
     { required: true },
   ),
   phase: choice(
-    "Phase of the member. A Pending member has not started. An AwaitingTicket member has an empty volume, and is waiting for permission to join. A Starting member is loading its data. A Running member is part of the cluster. A Fenced member has data that no longer belongs to the cluster. An Unreachable member does not respond. A Terminating member is being deleted.",
+    "Phase of the member. Pending: it has not started. AwaitingTicket: its volume is empty, and it waits for the operator's permission to join. Starting: it is loading its data. Running: it is part of the cluster. Fenced: it serves nothing, because its data no longer belongs to the cluster or because of kubectl quorate fence. Unreachable: it does not respond. Terminating: its pod is being deleted.",
     ["Pending", ...Object.keys(REPORTED), "Unreachable", "Terminating"],
     { required: true },
   ),
   ready: boolean("Whether the member's pod is ready.", { required: true }),
   reason: string("Why the pod is not ready.", TEXT),
   leader: boolean("Whether the member is the leader.", { required: true }),
-  version: string("Version that the member runs.", WORD),
+  version: string("Version of Quorate that the member runs.", WORD),
   commit: string(
     "Git commit of the member's build. Members of version 0.1.0 do not report a commit.",
     WORD,
@@ -73,14 +83,20 @@ const member: ObjectNode = object("MemberStatus", "A pod and its member.", {
   pvcUID: string("UID of the member's PersistentVolumeClaim.", WORD),
   dbSize: quantity("Size of the member's database."),
   raftIndex: int64(
-    "Index of the member's last log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.",
+    "Index of the member's last Raft log entry. Set only while the cluster has no quorum. The member with the highest raftTerm, and then the highest raftIndex, has the newest data.",
     { minimum: 0 },
   ),
-  raftTerm: int64("Term of the member's last log entry.", { minimum: 0 }),
-  recreates: int32("How many times the member's pod has been recreated since it was last ready.", {
-    required: true,
-    minimum: 0,
-  }),
+  raftTerm: int64(
+    "Term of the member's last Raft log entry. Set only while the cluster has no quorum.",
+    { minimum: 0 },
+  ),
+  recreates: int32(
+    "How many times the operator has recreated the member's pod to repair it. Returns to 0 after the member has recovered.",
+    {
+      required: true,
+      minimum: 0,
+    },
+  ),
 });
 
 export const CLUSTER_STATUS: ObjectNode = object(
@@ -89,42 +105,48 @@ export const CLUSTER_STATUS: ObjectNode = object(
   {
     observedGeneration: observedGeneration(),
     operatorLease: string(
-      "Namespace and name of the Lease of the operator that wrote this status. If it has expired, the status may be out of date.",
+      "Namespace and name of the leader election Lease of the operator that wrote this status. If that Lease has expired, the operator is not running, and the status may be out of date.",
       { maxLength: 512 },
     ),
     clusterID: string("ID of the cluster, in hexadecimal.", HEX),
     incarnation: int32(
-      "A counter that starts at 1, and increases each time the cluster is recovered or restored.",
+      "A counter that starts at 1, and increases each time the cluster is restored from a backup or recovered from the data of one member.",
       {
         minimum: 0,
       },
     ),
-    replicas: int32("Number of pods.", { minimum: 0 }),
-    readyReplicas: int32("Number of ready pods.", { minimum: 0 }),
+    replicas: int32("Number of member pods.", { minimum: 0 }),
+    readyReplicas: int32("Number of member pods that are ready.", { minimum: 0 }),
     readyMembers: string(
       'The number of ready pods and the desired number, such as "2/3". Shown by kubectl get.',
       WORD,
     ),
-    updatedReplicas: int32("Number of pods that match the spec.", { minimum: 0 }),
+    updatedReplicas: int32("Number of member pods that run with the latest spec.", { minimum: 0 }),
     selector: string("Label selector of the pods, for the scale subresource.", { maxLength: 512 }),
-    version: string("Lowest version of a running member.", WORD),
+    version: string("Lowest version of Quorate among the running members.", WORD),
     commit: string(
       "Git commit of the build that the members run. Not set while members run different builds.",
       WORD,
     ),
     storeFormat: int32(
-      "Highest store format among the members. Set only if every member reports its format.",
+      "Highest version of the on-disk database format among the members. Every release of Quorate can read format 1. Format 2 is faster for large values, but early builds of 0.1.0 cannot read it, so check this field before a downgrade. Set only if every member reports its format.",
     ),
-    targetVersion: string("Desired version of the members.", WORD),
-    image: string("Desired image of the members.", { maxLength: 1024 }),
-    layoutRevision: string("Desired layout of the pods.", WORD),
-    leader: string("Name of the leader.", WORD),
+    targetVersion: string(
+      "Version of Quorate that the members should run. Differs from version during an upgrade.",
+      WORD,
+    ),
+    image: string("Container image that the members should run.", { maxLength: 1024 }),
+    layoutRevision: string(
+      "Version of the pod template that the operator generates for the members, such as v2. See spec.layoutRevision.",
+      WORD,
+    ),
+    leader: string("Name of the member that is the Raft leader.", WORD),
     endpoint: string(
       "URL that clients connect to. During a migration to or from TLS, the TLSReady condition says what clients must do.",
       { maxLength: 512 },
     ),
     endpoints: list(
-      "Client URL of each voting member. A client that has them all leaves a failed member sooner than one that uses the Service. The list is empty if the members' certificates are not valid for these names.",
+      "Client URL of each voting member. A client that uses these URLs fails over to another member sooner than a client that uses the Service. The list is empty if the members' certificates are not valid for these host names.",
       string("URL of one member.", { maxLength: 512 }),
       { maxItems: 32, keys: [] },
     ),
@@ -136,14 +158,20 @@ export const CLUSTER_STATUS: ObjectNode = object(
       "Size of the smallest volume among the members. If volumes have failed to grow, you can set storage.size back to this value.",
     ),
     outdatedVolumes: list(
-      "Members whose volumes have a different StorageClass or a larger size than spec.storage specifies, or are too small and cannot grow. A moveVolumes QuorateTask replaces these volumes.",
+      "Members that need a new volume to match spec.storage. A volume cannot change its StorageClass or shrink, and some volumes cannot grow. To replace these volumes, create a QuorateTask with moveVolumes.",
       string("Name of a member.", WORD),
       { maxItems: 16, keys: [] },
     ),
-    accessMode: choice("Access mode of the members' volumes.", ACCESS_MODES),
+    accessMode: choice(
+      "Access mode of the members' volumes: ReadWriteOncePod or ReadWriteOnce.",
+      ACCESS_MODES,
+    ),
     alarms: list(
-      "The alarms that are active.",
-      string("The type of the alarm, NOSPACE or CORRUPT, and the member that raised it.", WORD),
+      "The etcd alarms that are active.",
+      string(
+        "The type of the alarm, NOSPACE or CORRUPT, followed by the hexadecimal ID of the member that it is for.",
+        WORD,
+      ),
       {
         maxItems: 32,
         keys: [],
@@ -157,15 +185,17 @@ export const CLUSTER_STATUS: ObjectNode = object(
     backup: object("BackupSummary", "The newest complete backup of this cluster.", {
       name: string("Name of the QuorateBackup.", WORD),
       lastSuccess: time("When the backup completed."),
-      revision: int64("Revision of the backup.", { minimum: 0 }),
+      revision: int64("The etcd revision of the backup.", { minimum: 0 }),
     }),
     orphanedUsers: list(
-      "Users that the operator created and that no longer have a QuorateUser, such as retained users. These users can still log in.",
-      string("Name of a user.", WORD),
+      "The etcd users that the operator created and that no longer have a QuorateUser, for example because its deletionPolicy was Retain. These users can still log in.",
+      string("Name of an etcd user.", WORD),
       { maxItems: ORPHANED_USERS_MAX, keys: [] },
     ),
     archive: ARCHIVE_STATUS,
     follow: FOLLOW_STATUS,
-    conditions: conditions(`${new Intl.ListFormat("en").format(CONDITION_NAMES)}.`),
+    conditions: conditions(
+      `Conditions of the cluster: ${new Intl.ListFormat("en").format(CONDITION_NAMES)}.`,
+    ),
   },
 );

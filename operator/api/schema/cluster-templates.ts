@@ -1,15 +1,18 @@
-/** Fields of a cluster's spec that shape the objects which the operator makes: their metadata, and the pods of Jobs. */
+/** Declares the fields of a cluster's spec that customize the objects that the operator creates: metadata, Jobs, and Services. */
 import { object, opaque, string } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
 import { annotations, celString, labels } from "./shared.ts";
 
-/** Invalid metadata would make the API server reject the object, and so hold up everything else. */
+/**
+ * The form of a label or annotation key. It is checked in the spec, because the API server would reject an object with an invalid
+ * key, and that would block the operator's other work on the cluster.
+ */
 const KEY = "^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
 const LABEL_VALUE = {
   regex: "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$",
   says: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends",
 };
-/** Labels by which the operator finds its objects. Others of this prefix, such as part-of, are free. */
+/** Labels by which the operator finds its objects. Users can set other labels with this prefix, such as `part-of`. */
 const OWN_LABELS = ["name", "instance", "managed-by", "component"].map(
   (name) => `app.kubernetes.io/${name}`,
 );
@@ -52,25 +55,25 @@ export const inheritedMetadata: ObjectNode = addedMetadata(
 
 export const jobTemplate: ObjectNode = object(
   "JobTemplateSpec",
-  "Settings to merge into the backup, verification, and restore Jobs, and into the archiver's pod. By default, these pods have the same node constraints as the members.",
+  "Settings to merge into the backup, verification, and restore Jobs, and into the pod that writes spec.archive. By default, these pods have the same node constraints as the members.",
   {
     metadata: addedMetadata("Labels and annotations of the Jobs and their pods."),
     spec: opaque(
-      "A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. The Job's container is named transfer.",
+      "A partial PodSpec, with fields such as nodeSelector, tolerations, priorityClassName, and containers. To change the main container, for example its resources, list a container named transfer.",
     ),
   },
 );
 
-/** Fields of both Services. */
+/** Fields that the client Service, the peer Service, and listeners have in common. */
 export const SERVICE_FIELDS: ObjectNode["fields"] = {
-  labels: addedLabels("Labels of the Service."),
+  labels: addedLabels("Labels to add to the Service."),
   spec: opaque(
-    "A partial ServiceSpec, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the target ports of the operator's own ports.",
+    "A partial ServiceSpec to merge into the Service, with fields such as ipFamilyPolicy, externalTrafficPolicy, and loadBalancerSourceRanges. It cannot change the selector, or the targetPort of a port that the operator defines.",
   ),
 };
 
 export const peerService: ObjectNode = object(
   "PeerServiceSpec",
-  "Settings for the headless Service <name>-peers, which gives each member its DNS name.",
-  { ...SERVICE_FIELDS, annotations: addedAnnotations("Annotations of the Service.") },
+  "Settings for the headless Service <cluster>-peers, which gives each member its DNS name.",
+  { ...SERVICE_FIELDS, annotations: addedAnnotations("Annotations to add to the Service.") },
 );

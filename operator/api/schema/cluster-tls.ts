@@ -33,7 +33,7 @@ const issuerRef: ObjectNode = object(
   "The cert-manager issuer that signs the certificate.",
   {
     name: dnsSubdomain("Name of the issuer.", { required: true }),
-    kind: string("Kind of the issuer.", {
+    kind: string("Kind of the issuer, such as Issuer or ClusterIssuer.", {
       value: "Issuer",
       maxLength: 63,
       pattern: {
@@ -48,17 +48,20 @@ const issuerRef: ObjectNode = object(
 
 const privateKey: ObjectNode = object(
   "CertificateKeySpec",
-  "Settings of the private key. Defaults to a 256-bit ECDSA key.",
+  "Settings of the certificate's private key. Defaults to a 256-bit ECDSA key.",
   {
     algorithm: choice(
-      "Algorithm of the key. Vault roles require RSA by default.",
+      "Algorithm of the private key: ECDSA or RSA. HashiCorp Vault issuers accept only RSA by default.",
       ["ECDSA", "RSA"],
       { value: "ECDSA" },
     ),
-    size: int32("Size of the key in bits. Defaults to 256 for ECDSA, and to 2048 for RSA.", {
-      minimum: 256,
-      maximum: 8192,
-    }),
+    size: int32(
+      "Size of the private key in bits: 256, 384, or 521 for ECDSA, and 2048 to 8192 for RSA. Defaults to 256 for ECDSA, and to 2048 for RSA.",
+      {
+        minimum: 256,
+        maximum: 8192,
+      },
+    ),
   },
   {
     rules: [
@@ -77,7 +80,7 @@ function certManager(): ObjectNode {
     {
       issuerRef,
       commonName: string(
-        "Common name of the certificate, for issuers such as Vault that require one. The certificate can log in as the user with this name.",
+        "Common name (CN) in the certificate's subject, for issuers such as Vault that require one. Must not be root, because a client with this certificate can log in as the etcd user with this name.",
         {
           minLength: 1,
           maxLength: 64,
@@ -90,16 +93,19 @@ function certManager(): ObjectNode {
         },
       ),
       organizations: list(
-        "Organizations of the subject.",
-        string("An organization.", { minLength: 1, maxLength: 64 }),
+        "Organization names (O) in the certificate's subject, for issuers whose policy requires them.",
+        string("An organization name (O) to put in the certificate's subject.", {
+          minLength: 1,
+          maxLength: 64,
+        }),
         { maxItems: 8 },
       ),
       duration: optionalDuration(
-        "How long the certificate is valid. Defaults to cert-manager's default of 90 days.",
+        'How long the certificate is valid, as a duration such as "720h". Must be at least 1h. Defaults to 90 days, as in cert-manager.',
         "1h",
       ),
       renewBefore: optionalDuration(
-        "How long before expiry to renew the certificate. Defaults to a third of its lifetime.",
+        'How long before expiry to renew the certificate, as a duration such as "240h". Must be at least 5m. Defaults to a third of its lifetime.',
         "5m",
       ),
       privateKey,
@@ -129,12 +135,12 @@ function issuer(): ObjectNode {
     {
       operatorCA: object(
         "OperatorCASpec",
-        "Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <name>-ca.",
+        "Uses a certificate authority that the operator creates for this cluster, and keeps in the Secret <cluster>-ca. To choose it, set this field to {}.",
         {},
       ),
       certManager: certManager(),
       secretRef: localReference(
-        "Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<name>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <name>-client.<namespace>.svc.",
+        "Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.",
       ),
     },
     {
@@ -161,12 +167,12 @@ const client: ObjectNode = object(
     ),
     issuer: issuer(),
     names: choice(
-      "Which names the members' certificate contains. Every value includes the names from extraNames and listeners. All adds every name of the Services, localhost, and the loopback addresses. Services adds only the fully qualified names of the Services. ExtraNames adds nothing, as public (ACME) CAs require, so clients must connect by one of your own names.",
+      "Which names the members' certificate is valid for, besides those in extraNames and spec.listeners. All adds the short and full DNS names of the cluster's Services, localhost, and the loopback addresses. Services adds only the full DNS names. ExtraNames adds none, which public (ACME) CAs require, so clients must connect by one of your own names.",
       ["All", "Services", "ExtraNames"],
       { value: "All" },
     ),
     extraNames: hostNames(
-      "Additional DNS names and IP addresses by which clients reach the members.",
+      "Additional DNS names and IP addresses by which clients reach the members. They are added to the members' certificate.",
     ),
   },
   {
@@ -195,7 +201,7 @@ export const tls: ObjectNode = object(
     client,
     peer,
     authorityOverlap: duration(
-      "How long the old and the new certificate authority are both trusted when the authority is replaced. The operator waits this long before members switch to new certificates, and again before it removes the old authority. A client that does not reload the Secret <name>-client-tls must restart once during each wait. Must be at most 720h.",
+      'How long each of the two waits lasts when the certificate authority (CA) is replaced, as a duration such as "48h". Both CAs are trusted during the waits. Members switch to new certificates after the first wait, and the old CA is removed after the second. A client that does not reload the Secret <cluster>-client-tls must restart once during each wait. Must be at most 720h.',
       {
         value: "24h",
         rules: [

@@ -1,6 +1,6 @@
 /**
- * Validation of cron expressions. operator/backup/cron.ts can parse every expression accepted here, and finds a next time for it;
- * test/conformance/operator checks this with many examples.
+ * Declares the rules that validate cron expressions. operator/backup/cron.ts must be able to parse every expression that these
+ * rules accept, and to find its next time. The tests in test/conformance/operator check this with many examples.
  */
 import type { Pattern, Rule } from "./node.ts";
 import { celString } from "./shared.ts";
@@ -48,7 +48,10 @@ function below(end: number): string {
   return parts.length === 1 ? parts.join("") : `(${parts.join("|")})`;
 }
 
-/** Matches ranges that end before they begin. Written out, because parsing them in CEL exceeds the API server's cost limit. */
+/**
+ * Returns a regular expression for ranges that end before they begin. It lists all such ranges, because parsing a range in CEL
+ * would exceed the API server's cost limit.
+ */
 function backwards(): string {
   const numbers = Array.from({ length: 59 }, (_, at) => {
     const from = at + 1;
@@ -63,7 +66,7 @@ function backwards(): string {
 const SHORT_MONTHS = "0?4|0?6|0?9|11|APR|JUN|SEP|NOV";
 const FEBRUARY = "0?2|FEB";
 
-/** Matches dates that never exist: only the 30th or 31st, and only in months without that day. */
+/** Returns a regular expression for schedules that never run, because they name only dates such as February 30 or April 31. */
 function never(): string {
   const alone = (days: string, months: string): string =>
     `${days}(,${days})* +(${months})(,(${months}))*`;

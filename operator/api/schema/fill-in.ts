@@ -2,12 +2,15 @@
 import type { Json, JsonObject, Node, ObjectNode } from "./node.ts";
 
 /**
- * `kept`: only defaults that the API server stores in the object. `all`: also `implied` ones, which only the operator uses. As
- * in the API server, defaults apply inside objects that are present or have a default themselves.
+ * Which defaults to fill in. `kept` selects the defaults that the API server stores in the object. `all` adds the `implied`
+ * defaults, which only the operator uses.
  */
 export type Extent = "kept" | "all";
 
-/** Returns a copy. Fields that the schema does not know stay unchanged. */
+/**
+ * Returns a copy of `given` with the defaults filled in. Unknown fields stay unchanged. As in the API server, the fields of a
+ * nested object get their defaults only if that object is present or has a default itself.
+ */
 export function fillIn(node: ObjectNode, given: JsonObject, extent: Extent): JsonObject {
   const filled: Record<string, Json> = { ...given };
   for (const [name, field] of Object.entries(node.fields)) {

@@ -1,4 +1,4 @@
-/** Declares the fields of the spec and the status for a cluster that copies another cluster and stays up to date with it. */
+/** Declares `spec.follow` and `status.follow`, for a cluster that is a continuously updated copy of another cluster. */
 import { choice, int64, list, object, string, time } from "./node.ts";
 import type { Node, ObjectNode, Pattern } from "./node.ts";
 import { dnsSubdomain, duration, exactlyOne, localReference } from "./shared.ts";
@@ -10,8 +10,12 @@ const CLIENT_URL: Pattern = {
 
 function endpoints(options: { readonly required?: true } = {}): Node {
   return list(
-    "Client URLs of the source cluster's members.",
-    string("A client URL.", { pattern: CLIENT_URL, minLength: 1, maxLength: 512 }),
+    'Client URLs of the members of the source cluster, each with its port, such as "https://10.0.0.5:2379".',
+    string("Client URL of one member of the source cluster.", {
+      pattern: CLIENT_URL,
+      minLength: 1,
+      maxLength: 512,
+    }),
     { minItems: 1, maxItems: 16, ...options },
   );
 }
@@ -19,7 +23,7 @@ function endpoints(options: { readonly required?: true } = {}): Node {
 /** The fields for logging in to the source cluster. They are the same for an etcd source and for a Quorate source. */
 const ACCESS: Readonly<Record<string, Node>> = {
   tlsSecretRef: localReference(
-    "A Secret with the key ca.crt, and with tls.crt and tls.key if the source cluster requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.",
+    "A Secret for TLS connections to the source cluster. It has the key ca.crt, and also tls.crt and tls.key if the source requires client certificates. If the source has authentication enabled and userSecretRef is omitted, the certificate must belong to a user with the root role.",
   ),
   serverName: dnsSubdomain(
     "The name to expect in the source cluster's certificates. Defaults to the host of each URL.",
@@ -31,7 +35,7 @@ const ACCESS: Readonly<Record<string, Node>> = {
 
 const etcd: ObjectNode = object(
   "FollowedEtcd",
-  "Follows an etcd cluster of version 3.4 or later.",
+  "An etcd cluster to copy, for example to migrate from it. Requires etcd 3.4 or later.",
   {
     endpoints: endpoints({ required: true }),
     ...ACCESS,
@@ -40,15 +44,15 @@ const etcd: ObjectNode = object(
 
 const cluster: ObjectNode = object(
   "FollowedCluster",
-  "Follows a Quorate cluster.",
+  "A Quorate cluster to copy, as a standby or a read replica. Set exactly one of clusterRef and endpoints.",
   {
     clusterRef: localReference(
-      "A QuorateCluster in the same namespace. The operator finds its addresses and certificates.",
+      "The QuorateCluster to copy, in the same namespace. The operator finds its addresses and certificates, so omit tlsSecretRef, serverName, and userSecretRef.",
     ),
     endpoints: endpoints(),
     ...ACCESS,
     maxStaleness: duration(
-      "For read replicas, the maximum age of the data. Reads are rejected while the data is older. Use at least 2s, or 0s for no limit.",
+      'How far this copy can lag behind the source cluster before it rejects serializable reads, as a duration such as "5s". Use at least "2s", or "0s" for no limit.',
       { value: "0s" },
     ),
   },
@@ -70,7 +74,7 @@ const cluster: ObjectNode = object(
 
 export const follow: ObjectNode = object(
   "FollowSpec",
-  "Makes a new cluster a read-only copy of a source cluster. The copy stays up to date until it takes over from the source. If this field is set, bootstrap has no effect.",
+  "Makes a new cluster a read-only copy of another cluster, called the source. The copy receives every change until you make it writable, for example with kubectl quorate switch. Set exactly one of etcd and cluster. If this field is set, bootstrap has no effect.",
   { etcd, cluster },
   {
     rules: [
@@ -85,19 +89,29 @@ export const follow: ObjectNode = object(
 
 export const FOLLOW_STATUS: ObjectNode = object(
   "FollowStatus",
-  "How closely the cluster follows its source. Updated at most once a minute. Run kubectl quorate follow for current values.",
+  "The state of replication from the source cluster in spec.follow. Updated at most once a minute. Run kubectl quorate follow for current values.",
   {
     phase: choice(
-      "Phase of the copy. While Seeding, the first member receives a snapshot. While Following, the cluster receives changes. TooFarBehind means that the source no longer has the next changes, so a new snapshot is needed. Diverged means that the two clusters have different data. While Switching, writes are about to move to this cluster. Done means that this cluster accepts writes.",
+      "Phase of replication from the source cluster. Seeding: the first member receives a snapshot. Following: the cluster receives changes. TooFarBehind: the source no longer has the next changes, so a new snapshot is needed. Diverged: the two clusters have different data. Switching: writes are about to move to this cluster. Done: this cluster accepts writes.",
       ["Seeding", "Following", "TooFarBehind", "Diverged", "Switching", "Done"],
       { required: true },
     ),
-    revision: int64("The latest revision that this cluster has received.", { minimum: 0 }),
-    asOf: time("This cluster has everything that was written to the source up to this time."),
-    lagSeconds: int64("The number of seconds from asOf to the last update of this status.", {
-      minimum: 0,
+    revision: int64(
+      "The latest etcd revision that this cluster has received from the source cluster.",
+      { minimum: 0 },
+    ),
+    asOf: time("The time up to which this cluster has every write of the source cluster."),
+    lagSeconds: int64(
+      "How many seconds this cluster was behind the source cluster when this status was last updated.",
+      {
+        minimum: 0,
+      },
+    ),
+    hashEqualAt: time(
+      "When hashes of the data in this cluster and in the source cluster were last found equal.",
+    ),
+    message: string("A description of the current problem with replication, if there is one.", {
+      maxLength: 32768,
     }),
-    hashEqualAt: time("When the data of both clusters were last compared and found equal."),
-    message: string("A description of the current problem, if there is one.", { maxLength: 32768 }),
   },
 );

@@ -12,9 +12,9 @@ export interface JsonObject {
 /** A CEL rule that the API server checks. `self` is the value of its node, `oldSelf` the previous value. */
 export interface Rule {
   readonly rule: string;
-  /** Names the field and what to do. The user sees nothing else. */
+  /** The error that the user sees. It must name the field and say what to do. */
   readonly message: string;
-  /** Relative to the node, such as `.replicas`. */
+  /** The field that the error is reported for, relative to the node, such as `.replicas`. */
   readonly fieldPath?: string;
 }
 
@@ -25,12 +25,12 @@ export interface Common {
   /** Default that the API server stores in the object if the field is absent. */
   readonly value?: Json;
   /**
-   * Default that the operator uses if the field is absent, without storing it. Needed for alternatives of which only one may be
-   * present: a stored default would conflict with the user's later choice. Also needed where the operator may choose another
-   * value, because it could not tell a stored default from the user's choice.
+   * Default that the operator uses if the field is absent, and that is not stored. Use it for mutually exclusive fields, where a
+   * stored default would conflict with the user's later choice. Also use it if the operator may choose another value, because the
+   * operator cannot tell a stored default from the user's choice. The description must state this default.
    */
   readonly implied?: Json;
-  /** The user must set the field. Without this and without `value` it may be absent. */
+  /** The user must set the field. A field that has neither `required` nor `value` can be absent. */
   readonly required?: true;
   readonly rules?: readonly Rule[];
 }
@@ -66,9 +66,9 @@ export interface BooleanNode extends Common {
 export interface QuantityNode extends Common {
   readonly kind: "quantity";
   /**
-   * Checks the value without rules: an integer must be at least this large, and a string must have the form of a quantity. Use it
-   * in lists. Before 1.34, Kubernetes ignores `maxLength` when it estimates the cost of a rule for a quantity, and rejects the
-   * whole definition. The operator must then check the size of a string.
+   * The smallest integer that is accepted. A string only has to have the form of a quantity, so the operator must check its
+   * value. Inside a list, use this instead of a CEL rule. Kubernetes before 1.34 ignores `maxLength` when it estimates the cost
+   * of a rule for a quantity, and then rejects the whole CRD as too expensive.
    */
   readonly minimum?: number;
 }
@@ -78,7 +78,7 @@ export interface ListNode extends Common {
   readonly item: Node;
   readonly minItems?: number;
   readonly maxItems: number;
-  /** Fields that identify an item; [] for a set of scalars, absent for an ordered list. */
+  /** The fields that identify an item. Use `[]` for a set of scalars, and omit `keys` for an ordered list. */
   readonly keys?: readonly string[];
 }
 
@@ -117,7 +117,7 @@ export interface PrinterColumn {
   readonly type: "string" | "integer" | "boolean" | "date";
   readonly jsonPath: string;
   readonly description: string;
-  /** 1: shown only with `-o wide`. */
+  /** If set, kubectl shows the column only with `-o wide`. */
   readonly priority?: 1;
 }
 
@@ -142,8 +142,13 @@ export interface ResourceSchema {
 
 type Options<T extends Node> = Partial<Omit<T, "kind" | "doc">>;
 
+/** Adds the stored default to a description, because `kubectl explain` does not show the `default` of a schema. */
+function withDefault(doc: string, { value }: Pick<Common, "value">): string {
+  return value === undefined ? doc : `${doc} Defaults to ${JSON.stringify(value)}.`;
+}
+
 export function string(doc: string, options: Options<StringNode> = {}): StringNode {
-  return { kind: "string", doc, ...options };
+  return { kind: "string", doc: withDefault(doc, options), ...options };
 }
 
 /** A string with a fixed set of values. */
@@ -152,23 +157,23 @@ export function choice(
   values: readonly string[],
   options: Options<StringNode> = {},
 ): StringNode {
-  return { kind: "string", doc, enum: values, ...options };
+  return { kind: "string", doc: withDefault(doc, options), enum: values, ...options };
 }
 
 export function int32(doc: string, options: Options<IntegerNode> = {}): IntegerNode {
-  return { kind: "integer", doc, format: "int32", ...options };
+  return { kind: "integer", doc: withDefault(doc, options), format: "int32", ...options };
 }
 
 export function int64(doc: string, options: Options<IntegerNode> = {}): IntegerNode {
-  return { kind: "integer", doc, format: "int64", ...options };
+  return { kind: "integer", doc: withDefault(doc, options), format: "int64", ...options };
 }
 
 export function boolean(doc: string, options: Options<BooleanNode> = {}): BooleanNode {
-  return { kind: "boolean", doc, ...options };
+  return { kind: "boolean", doc: withDefault(doc, options), ...options };
 }
 
 export function quantity(doc: string, options: Options<QuantityNode> = {}): QuantityNode {
-  return { kind: "quantity", doc, ...options };
+  return { kind: "quantity", doc: withDefault(doc, options), ...options };
 }
 
 /** A time in the format of RFC 3339. */

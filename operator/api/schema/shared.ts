@@ -20,7 +20,7 @@ const SHA256: Pattern = {
   says: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it",
 };
 
-/** Checks only the form. Whether the zone exists is checked when it is used. */
+/** Checks only the form of the name. The operator checks that the zone exists when it uses the zone. */
 const TIME_ZONE: Pattern = {
   regex: "^[A-Z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+){0,2}$",
   says: 'must be the IANA name of a time zone, such as "Etc/UTC" or "Europe/Berlin"',
@@ -52,7 +52,7 @@ export function duration(
   return string(doc, { pattern: DURATION, maxLength: 32, ...options });
 }
 
-/** CEL expression: whether a string is a duration. Rules use it before they call duration(). */
+/** Returns a CEL expression that tests whether a string is a duration. Use it before calling `duration()` in a rule. */
 export function isDuration(expression: string): string {
   return `${expression}.matches(${celString(DURATION.regex)})`;
 }
@@ -62,7 +62,7 @@ export function celString(text: string): string {
   return `'${text.replaceAll("\\", "\\\\").replaceAll("'", "\\'")}'`;
 }
 
-/** CEL expression: exactly one of these fields of `self` is present. */
+/** Returns a CEL expression that tests whether `self` has exactly one of these fields. */
 export function exactlyOne(fields: readonly string[]): string {
   return `[${fields.map((field) => `has(self.${field})`).join(", ")}].filter(given, given).size() == 1`;
 }
@@ -87,7 +87,9 @@ export function localReference(
   doc: string,
   options: { readonly required?: true } = {},
 ): ObjectNode {
-  const name = dnsSubdomain("Name of the object, in the same namespace.", { required: true });
+  const name = dnsSubdomain("Name of the referenced object, which must be in the same namespace.", {
+    required: true,
+  });
   return object("LocalReference", doc, { name }, { atomic: true, ...options });
 }
 
@@ -119,7 +121,9 @@ export function annotations(doc: string, maxProperties: number): ReturnType<type
 
 /** Fields that say where an archive is, both for the cluster that writes it and for a restore that reads it. */
 export const ARCHIVE_PLACE: Readonly<Record<string, Node>> = {
-  storeRef: localReference("The QuorateBackupStore that holds the archive."),
+  storeRef: localReference(
+    "The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc.",
+  ),
   pvc: object(
     "ArchiveClaim",
     "A PersistentVolumeClaim in the same namespace that holds the archive.",
@@ -128,10 +132,10 @@ export const ARCHIVE_PLACE: Readonly<Record<string, Node>> = {
     },
   ),
   path: folder(
-    "Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.",
+    "Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the cluster's name. Defaults to the name of the namespace.",
   ),
   encryptionKeySecretRef: localReference(
-    "A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.",
+    "A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.",
   ),
 };
 
@@ -143,14 +147,14 @@ export const archivePlaceRule: Rule = {
 
 const archivedMoment: ObjectNode = object(
   "ArchivedMoment",
-  "A moment in the archive of a cluster.",
+  "A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has spec.archive.",
   {
     ...ARCHIVE_PLACE,
     cluster: dnsLabel(
       "Name of the archived cluster. Defaults to the name of the cluster that is being restored.",
     ),
     clusterID: string(
-      "ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.",
+      "ID of the archived cluster, in hexadecimal. Limits the restore to the data of that cluster and of the earlier clusters that it replaced. When a cluster is restored from its own archive, defaults to its status.clusterID. Otherwise, defaults to any cluster in the directory.",
       {
         pattern: {
           regex: "^[0-9a-f]+$",
@@ -161,10 +165,14 @@ const archivedMoment: ObjectNode = object(
     ),
     at: object(
       "MomentSpec",
-      "The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.",
+      "The point to restore the data to. Set exactly one of time and revision. Defaults to the latest point in the archive.",
       {
-        time: time("The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out."),
-        revision: int64("The last revision to restore.", { minimum: 1 }),
+        time: time(
+          'The time to restore the data to, such as "2026-12-19T10:14:59Z". Later writes are left out.',
+        ),
+        revision: int64("The etcd revision to restore the data to. Later writes are left out.", {
+          minimum: 1,
+        }),
       },
       {
         rules: [
@@ -188,17 +196,17 @@ const RESTORE_SOURCES = ["backupRef", "store", "pvc", "volumeSnapshot", "archive
  */
 export function restoreSource(doc: string, options: { readonly required?: true } = {}): ObjectNode {
   const sha256 = string(
-    "Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.",
+    "Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.",
     { pattern: SHA256, maxLength: 64 },
   );
   const store = object(
     "StoredSnapshot",
-    "A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.",
+    "A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from etcdctl snapshot save.",
     {
       storeRef: localReference("The QuorateBackupStore that holds the snapshot.", {
         required: true,
       }),
-      key: string("Key of the snapshot in the bucket.", {
+      key: string("Object key of the snapshot file, which is its full path in the bucket.", {
         required: true,
         minLength: 1,
         maxLength: 1024,
@@ -206,18 +214,25 @@ export function restoreSource(doc: string, options: { readonly required?: true }
       sha256,
     },
   );
-  const pvc = object("ClaimedSnapshot", "A snapshot file on a volume.", {
-    claimName: dnsSubdomain("Name of the PersistentVolumeClaim.", { required: true }),
-    path: { ...folder("Path of the snapshot on the volume."), required: true },
-    sha256,
-  });
+  const pvc = object(
+    "ClaimedSnapshot",
+    "A snapshot file on a PersistentVolumeClaim in the same namespace.",
+    {
+      claimName: dnsSubdomain("Name of the PersistentVolumeClaim.", { required: true }),
+      path: {
+        ...folder("Path of the snapshot file, relative to the root of the volume."),
+        required: true,
+      },
+      sha256,
+    },
+  );
   const message =
     "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others";
   return object(
     "RestoreSource",
-    doc,
+    `${doc} Set exactly one of ${new Intl.ListFormat("en").format(RESTORE_SOURCES)}.`,
     {
-      backupRef: localReference("A QuorateBackup that has completed."),
+      backupRef: localReference("A completed QuorateBackup to restore."),
       store,
       pvc,
       volumeSnapshot: localReference(
@@ -232,12 +247,22 @@ export function restoreSource(doc: string, options: { readonly required?: true }
 /** The standard list of conditions. */
 export function conditions(doc: string): ListNode {
   const condition = object("Condition", "One condition of the object.", {
-    type: string("Type of the condition.", { required: true, minLength: 1, maxLength: 316 }),
-    status: choice("Status of the condition.", ["True", "False", "Unknown"], { required: true }),
-    observedGeneration: int64("Generation of the spec that the condition describes.", {
+    type: string("Type of the condition, in CamelCase.", {
+      required: true,
+      minLength: 1,
+      maxLength: 316,
+    }),
+    status: choice(
+      "Status of the condition: True, False, or Unknown.",
+      ["True", "False", "Unknown"],
+      { required: true },
+    ),
+    observedGeneration: int64("The metadata.generation that the condition is based on.", {
       minimum: 0,
     }),
-    lastTransitionTime: time("When the status last changed.", { required: true }),
+    lastTransitionTime: time("When the condition last changed from one status to another.", {
+      required: true,
+    }),
     reason: string("A CamelCase identifier for the cause of the condition, for programs to read.", {
       required: true,
       minLength: 1,
@@ -253,7 +278,10 @@ export function conditions(doc: string): ListNode {
 
 /** Returns the schema of `status.observedGeneration`, which readers compare with `metadata.generation`. */
 export function observedGeneration(): IntegerNode {
-  return int64("Generation of the spec that this status describes.", { minimum: 0 });
+  return int64(
+    "The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.",
+    { minimum: 0 },
+  );
 }
 
 /** Limits the length of an object's name, so that longer names can be derived from it. */

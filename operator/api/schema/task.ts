@@ -42,7 +42,7 @@ const ACTIONS: Readonly<Record<string, Node>> = {
   ),
   moveLeader: object("MoveLeaderAction", "Transfers leadership to another member.", {
     to: dnsLabel(
-      "Name of the pod that becomes the leader. Defaults to the member with the longest log.",
+      "Name of the pod that becomes the leader. Defaults to a healthy follower with the longest Raft log.",
     ),
   }),
   replaceMember: object(
@@ -52,18 +52,21 @@ const ACTIONS: Readonly<Record<string, Node>> = {
   ),
   moveVolumes: object(
     "MoveVolumesAction",
-    "Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member joins on a new volume first. If that member cannot join, the task fails without removing anything.",
+    "Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. Set this field to {}.",
     {},
   ),
   downgrade: object(
     "DowngradeAction",
     "Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.",
     {
-      version: string("The version to downgrade to. Must belong to the previous minor version.", {
-        required: true,
-        maxLength: 64,
-        pattern: QUORATE_VERSION,
-      }),
+      version: string(
+        'The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version.',
+        {
+          required: true,
+          maxLength: 64,
+          pattern: QUORATE_VERSION,
+        },
+      ),
     },
   ),
   recoverQuorum: object(
@@ -71,11 +74,11 @@ const ACTIONS: Readonly<Record<string, Node>> = {
     "Recovers from the permanent loss of a majority, by continuing with the data of one member. The other members rejoin with empty volumes.",
     {
       survivor: dnsLabel(
-        "Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest raftIndex.",
+        "Name of the pod whose data is kept. In the cluster's status.members, choose the member with the highest raftTerm, and then the highest raftIndex.",
         { required: true },
       ),
       acknowledgeDataLoss: acknowledgement(
-        "Must be true, to confirm that writes which the survivor does not have are lost.",
+        "Must be true, to confirm that you accept the loss of all writes that the member named in survivor does not have.",
       ),
     },
   ),
@@ -83,11 +86,11 @@ const ACTIONS: Readonly<Record<string, Node>> = {
     "RestoreAction",
     "Replaces the cluster's data with a snapshot. The operator verifies the snapshot before it stops the members and erases their volumes.",
     {
-      from: restoreSource("The snapshot to restore, or a moment in an archive.", {
+      from: restoreSource("The backup to restore.", {
         required: true,
       }),
       acknowledgeDataLoss: acknowledgement(
-        "Must be true, to confirm that writes made after the snapshot are lost.",
+        "Must be true, to confirm that you accept the loss of all writes made after the restored snapshot or point in time.",
       ),
     },
     {
@@ -119,11 +122,11 @@ function ofThisCluster(action: string, field: string, each = false): Rule {
 
 export const TASK_SPEC: ObjectNode = object(
   "QuorateTaskSpec",
-  "The task to run. Set exactly one action. Cannot be updated.",
+  `The task to run. Set exactly one of these actions: ${ONE_OF}. Cannot be updated.`,
   {
     clusterRef: localReference("The QuorateCluster to act on.", { required: true }),
     ttlSecondsAfterFinished: int32(
-      "How many seconds to keep the task after it has completed or failed.",
+      "How many seconds after the task has completed or failed the operator deletes this object.",
       {
         value: 3600,
         minimum: 0,
@@ -155,7 +158,7 @@ export const TASK_SPEC: ObjectNode = object(
 export const TASK_STATUS: ObjectNode = object("QuorateTaskStatus", "The state of the task.", {
   observedGeneration: observedGeneration(),
   phase: choice(
-    "Phase of the task. A Pending task is waiting for another operation on the cluster to finish.",
+    "Phase of the task: Pending, Running, Complete, or Failed. A Pending task has not started, for example because another operation on the cluster is in progress.",
     ["Pending", "Running", "Complete", "Failed"],
   ),
   message: string("What the task is waiting for, or why it failed.", { maxLength: 32768 }),
@@ -164,6 +167,6 @@ export const TASK_STATUS: ObjectNode = object("QuorateTaskStatus", "The state of
   }),
   startedAt: time("When the task started."),
   completedAt: time("When the task completed or failed."),
-  revision: int64("Revision of the store after the task.", { minimum: 0 }),
+  revision: int64("The cluster's etcd revision when the task ended.", { minimum: 0 }),
   conditions: conditions("Conditions of the task: Complete, Failed, Reconciling, and Stalled."),
 });

@@ -18,19 +18,30 @@ function key(doc: string, options: { readonly required?: true } = {}): StringNod
 
 const permission: ObjectNode = object(
   "UserPermission",
-  "Access to a key, a prefix, or a range. Set exactly one of them.",
+  "Access to a key, a prefix, or a range. Set exactly one of key, prefix, and range.",
   {
-    key: key("A single key."),
-    prefix: string("All keys that begin with this prefix. An empty prefix matches every key.", {
-      maxLength: KEY_LENGTH_MAX,
-    }),
-    range: object("UserKeyRange", "A range of keys, which includes `from` and excludes `end`.", {
-      from: key("The first key.", { required: true }),
-      end: key("The first key after the range.", { required: true }),
-    }),
-    access: choice("What the user can do with these keys.", ["Read", "Write", "ReadWrite"], {
-      value: "ReadWrite",
-    }),
+    key: key("A single etcd key that the user can access."),
+    prefix: string(
+      "Grants access to all keys that begin with this prefix. An empty prefix matches every key.",
+      {
+        maxLength: KEY_LENGTH_MAX,
+      },
+    ),
+    range: object(
+      "UserKeyRange",
+      "Grants access to a range of keys, which includes `from` and excludes `end`.",
+      {
+        from: key("The first key in the range.", { required: true }),
+        end: key("The end of the range. This key is not included.", { required: true }),
+      },
+    ),
+    access: choice(
+      "What the user can do with the keys. Read allows gets and watches, Write allows puts and deletes, and ReadWrite allows both.",
+      ["Read", "Write", "ReadWrite"],
+      {
+        value: "ReadWrite",
+      },
+    ),
   },
   {
     rules: [
@@ -46,34 +57,39 @@ export const USER_SPEC: ObjectNode = object(
   "QuorateUserSpec",
   "The user and its permissions.",
   {
-    clusterRef: localReference("The QuorateCluster that the user belongs to.", { required: true }),
-    userName: string("Name of the user in the cluster. Defaults to the name of this object.", {
-      minLength: 1,
-      maxLength: 64,
-      pattern: {
-        regex: "^[A-Za-z0-9]([A-Za-z0-9._@/-]*[A-Za-z0-9])?$",
-        says: 'must consist of letters, digits, dots, slashes, underscores, hyphens and at signs, such as "team-a@example.com"',
-      },
-      rules: [
-        {
-          rule: "self != 'root'",
-          message:
-            "userName must not be root: the operator manages it, and spec.auth of the QuorateCluster sets its password",
-        },
-      ],
+    clusterRef: localReference("The QuorateCluster that the user belongs to. Cannot be updated.", {
+      required: true,
     }),
+    userName: string(
+      "Name of the etcd user. Must not be root, and cannot be updated. Defaults to the name of this object.",
+      {
+        minLength: 1,
+        maxLength: 64,
+        pattern: {
+          regex: "^[A-Za-z0-9]([A-Za-z0-9._@/-]*[A-Za-z0-9])?$",
+          says: 'must consist of letters, digits, dots, slashes, underscores, hyphens and at signs, such as "team-a@example.com"',
+        },
+        rules: [
+          {
+            rule: "self != 'root'",
+            message:
+              "userName must not be root: the operator manages it, and spec.auth of the QuorateCluster sets its password",
+          },
+        ],
+      },
+    ),
     permissions: list(
-      "The keys that the user can access. The operator creates a role for these permissions.",
+      "The keys that the user can access. The operator creates an etcd role with these permissions, and grants it to the user.",
       permission,
       { value: [], maxItems: 64 },
     ),
     roles: list(
-      "Additional roles to grant to the user. You must create these roles yourself.",
-      string("Name of a role.", { minLength: 1, maxLength: 253 }),
+      "Additional etcd roles to grant to the user, such as root. The operator does not create these roles.",
+      string("Name of an etcd role.", { minLength: 1, maxLength: 253 }),
       { value: [], maxItems: 32, keys: [] },
     ),
     credential: choice(
-      "How the user logs in. Certificate requires the cluster's tls.client.mode to be Mutual.",
+      "How the user logs in. With Certificate, a client certificate identifies the user, which requires the cluster's tls.client.mode to be Mutual. With Password, the user sends its name and password.",
       ["Certificate", "Password"],
       { value: "Certificate" },
     ),
@@ -81,10 +97,10 @@ export const USER_SPEC: ObjectNode = object(
       "A Secret with the user's password in the key password. If omitted, the operator generates a password. Valid only if credential is Password.",
     ),
     secretName: dnsSubdomain(
-      "Name of the Secret in which the operator provides the credentials to applications. Defaults to the name of this object.",
+      "Name of the Secret that the operator creates for applications. It has the keys endpoints and username, plus ca.crt, tls.crt, and tls.key with TLS, and password if the user has one. Defaults to the name of this object.",
     ),
     deletionPolicy: choice(
-      "What happens to the user in the cluster when this object is deleted.",
+      "What happens to the etcd user when this QuorateUser is deleted. Delete removes the user and the role that the operator created for it. Retain keeps both, so the user can still log in.",
       ["Delete", "Retain"],
       { value: "Delete" },
     ),
@@ -115,10 +131,10 @@ export const USER_SPEC: ObjectNode = object(
 
 export const USER_STATUS: ObjectNode = object("QuorateUserStatus", "The state of the user.", {
   observedGeneration: observedGeneration(),
-  userName: string("Name of the user in the cluster.", { maxLength: 253 }),
+  userName: string("Name of the etcd user.", { maxLength: 253 }),
   secretName: string("Name of the Secret that an application uses to log in.", { maxLength: 253 }),
   credentialID: string(
-    "Identifies the credential that is currently set in the cluster. The operator uses this value to detect that the credential has changed.",
+    "An opaque ID of the credential that the user currently has in the cluster. The operator uses it to detect that a password must be updated.",
     { maxLength: 253 },
   ),
   certificateExpires: time(

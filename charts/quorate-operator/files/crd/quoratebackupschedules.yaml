@@ -97,32 +97,32 @@ spec:
                 timeZone:
                   type: string
                   maxLength: 64
-                  description: IANA name of the time zone of the schedule.
+                  description: IANA name of the time zone of the schedule, such as "Europe/Berlin". Defaults to "Etc/UTC".
                   default: Etc/UTC
                   x-kubernetes-validations:
                     - rule: self.matches('^[A-Z][A-Za-z0-9_+-]*(/[A-Za-z0-9_+-]+){0,2}$')
                       message: must be the IANA name of a time zone, such as "Etc/UTC" or "Europe/Berlin"
                 suspend:
                   type: boolean
-                  description: If true, no new backups are started.
+                  description: If true, no new backups are started. Defaults to false.
                   default: false
                 immediate:
                   type: boolean
-                  description: If true, the first backup starts immediately instead of at the first scheduled time.
+                  description: If true, the first backup starts immediately instead of at the first scheduled time. Defaults to false.
                   default: false
                 concurrencyPolicy:
                   type: string
                   enum:
                     - Forbid
                     - Replace
-                  description: What to do if the previous backup is still running. Forbid skips the new backup, and Replace deletes the previous one.
+                  description: What to do if a backup is due while the previous one is still running. Forbid waits for the previous one, and skips the new backup after startingDeadlineSeconds. Replace deletes the previous one. Defaults to "Forbid".
                   default: Forbid
                 startingDeadlineSeconds:
                   type: integer
                   format: int32
                   minimum: 10
                   maximum: 604800
-                  description: How many seconds after its scheduled time a backup can still start. A later backup is skipped.
+                  description: How many seconds after its scheduled time a backup can still start. After that, it is skipped. Defaults to 1800.
                   default: 1800
                 retention:
                   type: object
@@ -157,7 +157,7 @@ spec:
                       minimum: 1
                       maximum: 1000
                       description: Keeps the newest backup of each month, for this many months. Months without a backup do not count.
-                  description: Which backups of this schedule to keep. A backup is kept if any of these fields selects it. If omitted, all backups are kept. A backup is deleted only after a newer one has been verified.
+                  description: Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.
                   x-kubernetes-validations:
                     - rule: has(self.keepLast) || has(self.hourly) || has(self.daily) || has(self.weekly) || has(self.monthly)
                       message: "retention must say what is kept: set keepLast, hourly, daily, weekly or monthly, or remove retention to keep all"
@@ -202,7 +202,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -213,7 +213,7 @@ spec:
                             - PreferFollower
                             - Leader
                             - Any
-                          description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader.
+                          description: Which member to take the snapshot from. PreferFollower keeps the load away from the leader, unless no follower is up to date. Leader uses only the leader. Any uses any voting member that is up to date. Defaults to "PreferFollower".
                           default: PreferFollower
                         destination:
                           type: object
@@ -228,7 +228,7 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -237,7 +237,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: Prefix of the object key in the store. The name of the backup is appended. Valid only with storeRef.
+                              description: Directory in the bucket, such as "prod/kv". Each backup gets a subdirectory. Valid only with storeRef. Defaults to the root of the bucket.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -291,25 +291,25 @@ spec:
                           enum:
                             - Gzip
                             - None
-                          description: Compression of the stored file.
+                          description: 'Compression of the snapshot file: Gzip or None. Defaults to "Gzip".'
                           default: Gzip
                         verify:
                           type: boolean
-                          description: Whether to read the stored file back and verify it before the backup is marked complete.
+                          description: Whether to read the snapshot file back and verify it before the backup completes. Defaults to true.
                           default: true
                         deletionPolicy:
                           type: string
                           enum:
                             - Retain
                             - Delete
-                          description: What happens to the stored file or VolumeSnapshot when this object is deleted.
+                          description: What happens to the snapshot file or VolumeSnapshot when the QuorateBackup is deleted. Retain keeps it, and Delete deletes it. Defaults to "Retain".
                           default: Retain
                         activeDeadlineSeconds:
                           type: integer
                           format: int32
                           minimum: 30
                           maximum: 86400
-                          description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB that the Job copies.
+                          description: How many seconds the backup can take before it fails. Defaults to 900, plus 100 for each GB of data to copy.
                       description: Spec of the backups.
                   description: Template for the QuorateBackups that this schedule creates.
               description: When to back up, and what to keep.
@@ -320,7 +320,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                 lastScheduleTime:
                   type: string
                   format: date-time
@@ -341,7 +341,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Revision of the newest complete backup.
+                  description: The etcd revision of the newest complete backup.
                 active:
                   type: array
                   x-kubernetes-list-type: set
@@ -355,12 +355,12 @@ spec:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: Number of complete backups of this schedule.
+                  description: Number of complete backups of this schedule that currently exist.
                 missed:
                   type: integer
                   format: int32
                   minimum: 0
-                  description: Number of scheduled times that have passed without a backup since the last one.
+                  description: Number of scheduled backups that were skipped since the last backup. Stops counting at 100.
                 message:
                   type: string
                   maxLength: 32768
@@ -384,23 +384,23 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 316
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                       reason:
                         type: string
                         minLength: 1

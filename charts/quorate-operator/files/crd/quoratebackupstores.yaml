@@ -49,7 +49,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: A bucket for backups, with its credentials.
+          description: An object storage bucket for backups and archives, with its credentials.
           required:
             - spec
           properties:
@@ -79,7 +79,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 64
-                      description: Region of the bucket. Stores that have no regions ignore this field.
+                      description: Region of the bucket. Stores that have no regions ignore this field. Defaults to "us-east-1".
                       default: us-east-1
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Za-z0-9-]+$')
@@ -87,20 +87,20 @@ spec:
                     endpoint:
                       type: string
                       maxLength: 512
-                      description: URL of the store. Defaults to Amazon's endpoint for the region.
+                      description: URL of the S3 service, such as "https://minio.storage:9000". Defaults to the Amazon S3 endpoint of the region.
                       x-kubernetes-validations:
                         - rule: self.matches('^https?://[^\\s/?#]+(/[^\\s?#]*)?$')
                           message: must be a URL that begins with https:// or http://, such as "https://minio.storage:9000"
                     forcePathStyle:
                       type: boolean
-                      description: If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this.
+                      description: If true, the bucket name is part of the URL's path instead of its host name. Most stores other than Amazon S3 require this. Defaults to false.
                       default: false
                     checksums:
                       type: string
                       enum:
                         - WhenRequired
                         - WhenSupported
-                      description: Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends CRC32, as Amazon's own clients do.
+                      description: Which checksum to send with uploads. WhenRequired sends MD5, which every store supports. WhenSupported sends CRC32, as Amazon's own clients do. Defaults to "WhenRequired".
                       default: WhenRequired
                     caSecretRef:
                       type: object
@@ -112,11 +112,11 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A Secret with the endpoint's certificate authorities in the key ca.crt. Defaults to the public certificate authorities.
+                      description: A Secret with the CA certificates that verify the endpoint, in the key ca.crt. Defaults to the public CAs.
                     credentialsSecretRef:
                       type: object
                       x-kubernetes-map-type: atomic
@@ -127,16 +127,16 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, the Job uses the credentials from its environment.
+                      description: A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and optionally AWS_SESSION_TOKEN. If omitted, backup and restore Jobs use the credentials in their environment, such as those of serviceAccountName.
                     serviceAccountName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of the ServiceAccount that the Jobs run as, if that account provides the credentials. Defaults to an account without permissions.
+                      description: Name of the ServiceAccount that backup and restore Jobs run as, if that account provides the credentials. Defaults to an account without permissions.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -144,7 +144,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 64
-                      description: Storage class of the uploaded files. Defaults to the store's standard class.
+                      description: S3 storage class of the uploaded files, such as STANDARD_IA. GLACIER and DEEP_ARCHIVE are not allowed. Defaults to the store's standard class.
                       x-kubernetes-validations:
                         - rule: self.matches('^[A-Z][A-Z0-9_-]*$')
                           message: must be a storage class, such as STANDARD_IA
@@ -159,7 +159,7 @@ spec:
                             - AES256
                             - aws:kms
                             - aws:kms:dsse
-                          description: Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key management service.
+                          description: Encryption algorithm. AES256 uses keys that the store manages. aws:kms and aws:kms:dsse use a key from the key management service. Defaults to "aws:kms".
                           default: aws:kms
                         kmsKeyID:
                           type: string
@@ -181,7 +181,7 @@ spec:
                           enum:
                             - Governance
                             - Compliance
-                          description: Retention mode. With Governance, users who have a special permission can still delete the files. With Compliance, nobody can.
+                          description: Object Lock retention mode. With Governance, users who have a special permission can still delete locked files. With Compliance, no user can. Defaults to "Governance".
                           default: Governance
                         days:
                           type: integer
@@ -221,23 +221,23 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A Secret with the key of a Google service account in credentials.json. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
+                      description: A Secret with the key of a Google service account in credentials.json. If omitted, backup and restore Jobs authenticate as the ServiceAccount in serviceAccountName.
                     serviceAccountName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.
+                      description: Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the bucket. Defaults to an account without permissions.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                     workloadIdentityProvider:
                       type: string
                       maxLength: 256
-                      description: The Workload Identity Federation provider that trusts this Kubernetes cluster. Not needed on GKE.
+                      description: The Workload Identity Federation provider that trusts this Kubernetes cluster, as projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER. Requires serviceAccountName. Not needed on GKE.
                       x-kubernetes-validations:
                         - rule: self.matches('^projects/[0-9]+/locations/global/workloadIdentityPools/[a-z0-9-]+/providers/[a-z0-9-]+$')
                           message: "must be the full name of a provider: projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER, with the number of the project instead of its name"
@@ -285,16 +285,16 @@ spec:
                           type: string
                           minLength: 1
                           maxLength: 253
-                          description: Name of the object, in the same namespace.
+                          description: Name of the referenced object, which must be in the same namespace.
                           x-kubernetes-validations:
                             - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                               message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                      description: A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, the Jobs authenticate as their Kubernetes ServiceAccount.
+                      description: A Secret with an access key of the storage account in AZURE_STORAGE_KEY. If omitted, backup and restore Jobs authenticate as the ServiceAccount in serviceAccountName.
                     serviceAccountName:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of the ServiceAccount that the Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.
+                      description: Name of the ServiceAccount that backup and restore Jobs run as, if that account has access to the container through Microsoft Entra Workload ID. Defaults to an account without permissions.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -310,7 +310,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                 message:
                   type: string
                   maxLength: 32768
@@ -334,23 +334,23 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 316
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                       reason:
                         type: string
                         minLength: 1

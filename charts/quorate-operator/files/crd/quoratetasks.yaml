@@ -47,7 +47,7 @@ spec:
       schema:
         openAPIV3Schema:
           type: object
-          description: An action that runs once on a cluster. The action does not run again if a GitOps tool reapplies the task.
+          description: An action that runs once on a QuorateCluster, such as a defragmentation or a restore. Applying an existing task again does not repeat the action.
           required:
             - spec
           x-kubernetes-validations:
@@ -75,7 +75,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 253
-                      description: Name of the object, in the same namespace.
+                      description: Name of the referenced object, which must be in the same namespace.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                           message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -85,7 +85,7 @@ spec:
                   format: int32
                   minimum: 0
                   maximum: 31536000
-                  description: How many seconds to keep the task after it has completed or failed.
+                  description: How many seconds after the task has completed or failed the operator deletes this object. Defaults to 3600.
                   default: 3600
                 defragment:
                   type: object
@@ -112,7 +112,7 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: Name of the pod that becomes the leader. Defaults to the member with the longest log.
+                      description: Name of the pod that becomes the leader. Defaults to a healthy follower with the longest Raft log.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                           message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
@@ -133,7 +133,7 @@ spec:
                   description: Removes a member and its volume, and adds a new member in its place. The other members must have a quorum.
                 moveVolumes:
                   type: object
-                  description: Moves the members in the cluster's status.outdatedVolumes to new volumes, one at a time. An additional member joins on a new volume first. If that member cannot join, the task fails without removing anything.
+                  description: Moves members to new volumes, to apply another StorageClass or a smaller size from the cluster's spec.storage. The members in status.outdatedVolumes are replaced one at a time. A temporary extra member joins first, and if it cannot, the task fails without removing anything. Set this field to {}.
                 downgrade:
                   type: object
                   required:
@@ -142,7 +142,7 @@ spec:
                     version:
                       type: string
                       maxLength: 64
-                      description: The version to downgrade to. Must belong to the previous minor version.
+                      description: The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version.
                       x-kubernetes-validations:
                         - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                           message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
@@ -157,13 +157,13 @@ spec:
                       type: string
                       minLength: 1
                       maxLength: 63
-                      description: Name of the pod whose data is kept. Choose the member with the highest raftTerm, and then the highest raftIndex.
+                      description: Name of the pod whose data is kept. In the cluster's status.members, choose the member with the highest raftTerm, and then the highest raftIndex.
                       x-kubernetes-validations:
                         - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                           message: must be a name of lowercase letters, digits and hyphens that begins and ends with a letter or digit
                     acknowledgeDataLoss:
                       type: boolean
-                      description: Must be true, to confirm that writes which the survivor does not have are lost.
+                      description: Must be true, to confirm that you accept the loss of all writes that the member named in survivor does not have.
                       x-kubernetes-validations:
                         - rule: self
                           message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
@@ -187,11 +187,11 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A QuorateBackup that has completed.
+                          description: A completed QuorateBackup to restore.
                         store:
                           type: object
                           required:
@@ -208,7 +208,7 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -217,15 +217,15 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 1024
-                              description: Key of the snapshot in the bucket.
+                              description: Object key of the snapshot file, which is its full path in the bucket.
                             sha256:
                               type: string
                               maxLength: 64
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: A snapshot file in a store, for example from a deleted QuorateBackup or from etcdctl snapshot save.
+                          description: A snapshot file in the bucket of a QuorateBackupStore, for example from a deleted QuorateBackup or from etcdctl snapshot save.
                         pvc:
                           type: object
                           required:
@@ -244,7 +244,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: Path of the snapshot on the volume.
+                              description: Path of the snapshot file, relative to the root of the volume.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -253,11 +253,11 @@ spec:
                             sha256:
                               type: string
                               maxLength: 64
-                              description: Expected SHA-256 checksum of the stored file. If omitted, only the checksum inside the snapshot is verified.
+                              description: Expected SHA-256 checksum of the stored file, in lowercase hexadecimal. If omitted, only the checksum inside the snapshot is verified.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]{64}$')
                                   message: "must be a SHA-256 in lowercase hexadecimal: 64 digits, as sha256sum prints it"
-                          description: A snapshot file on a volume.
+                          description: A snapshot file on a PersistentVolumeClaim in the same namespace.
                         volumeSnapshot:
                           type: object
                           x-kubernetes-map-type: atomic
@@ -268,7 +268,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 253
-                              description: Name of the object, in the same namespace.
+                              description: Name of the referenced object, which must be in the same namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
@@ -286,11 +286,11 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: The QuorateBackupStore that holds the archive.
+                              description: The QuorateBackupStore that holds the archive. Set exactly one of storeRef and pvc.
                             pvc:
                               type: object
                               required:
@@ -309,7 +309,7 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 512
-                              description: Directory of the archive in the store or on the volume. Each cluster gets a subdirectory. Defaults to the name of the namespace.
+                              description: Directory of the archive in the bucket or on the volume. Each cluster's files are in a subdirectory with the cluster's name. Defaults to the name of the namespace.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[A-Za-z0-9!_.*()-][A-Za-z0-9!_.*()/-]*$')
                                   message: must be a path without a leading slash, of letters, digits and !_.*()-
@@ -325,11 +325,11 @@ spec:
                                   type: string
                                   minLength: 1
                                   maxLength: 253
-                                  description: Name of the object, in the same namespace.
+                                  description: Name of the referenced object, which must be in the same namespace.
                                   x-kubernetes-validations:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                              description: A Secret with encryption keys in encryption-keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
+                              description: A Secret whose entry encryption-keys has the archive's encryption keys, one per line. Each key is 32 random bytes in base64 or hexadecimal. New files are encrypted with the first key, and any key can decrypt. If omitted, the archive is not encrypted.
                             cluster:
                               type: string
                               minLength: 1
@@ -341,7 +341,7 @@ spec:
                             clusterID:
                               type: string
                               maxLength: 16
-                              description: ID of the archived cluster. Only the data of that cluster, and of the clusters that it replaced, can be restored. When a cluster is restored from its own archive, this defaults to status.clusterID. Otherwise, any ID in the directory is accepted.
+                              description: ID of the archived cluster, in hexadecimal. Limits the restore to the data of that cluster and of the earlier clusters that it replaced. When a cluster is restored from its own archive, defaults to its status.clusterID. Otherwise, defaults to any cluster in the directory.
                               x-kubernetes-validations:
                                 - rule: self.matches('^[0-9a-f]+$')
                                   message: must be a hexadecimal number, as in status.clusterID
@@ -351,27 +351,27 @@ spec:
                                 time:
                                   type: string
                                   format: date-time
-                                  description: The time to restore, such as 2026-12-19T10:14:59Z. Later writes are left out.
+                                  description: The time to restore the data to, such as "2026-12-19T10:14:59Z". Later writes are left out.
                                 revision:
                                   type: integer
                                   format: int64
                                   minimum: 1
-                                  description: The last revision to restore.
-                              description: The moment to restore, as a time or a revision. Defaults to the latest moment in the archive.
+                                  description: The etcd revision to restore the data to. Later writes are left out.
+                              description: The point to restore the data to. Set exactly one of time and revision. Defaults to the latest point in the archive.
                               x-kubernetes-validations:
                                 - rule: "[has(self.time), has(self.revision)].filter(given, given).size() == 1"
                                   message: "exactly one of archive.at.time and archive.at.revision must be set: keep one, or remove at for the last moment"
-                          description: A moment in the archive of a cluster.
+                          description: A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has spec.archive.
                           x-kubernetes-validations:
                             - rule: "[has(self.storeRef), has(self.pvc)].filter(given, given).size() == 1"
                               message: "exactly one of archive.storeRef and archive.pvc must be set: keep one and remove the other"
-                      description: The snapshot to restore, or a moment in an archive.
+                      description: The backup to restore. Set exactly one of backupRef, store, pvc, volumeSnapshot, and archive.
                       x-kubernetes-validations:
                         - rule: "[has(self.backupRef), has(self.store), has(self.pvc), has(self.volumeSnapshot), has(self.archive)].filter(given, given).size() == 1"
                           message: "exactly one of backupRef, store, pvc, volumeSnapshot and archive must be set: name one source and remove the others"
                     acknowledgeDataLoss:
                       type: boolean
-                      description: Must be true, to confirm that writes made after the snapshot are lost.
+                      description: Must be true, to confirm that you accept the loss of all writes made after the restored snapshot or point in time.
                       x-kubernetes-validations:
                         - rule: self
                           message: "acknowledgeDataLoss must be true: set it once you accept that what only the other disks or the present store hold is lost"
@@ -380,7 +380,7 @@ spec:
                     - rule: "!has(self.from.volumeSnapshot)"
                       message: "restore.from.volumeSnapshot is for a new cluster: create one with it in spec.bootstrap, or restore from a file"
                       fieldPath: .from.volumeSnapshot
-              description: The task to run. Set exactly one action. Cannot be updated.
+              description: "The task to run. Set exactly one of these actions: defragment, moveLeader, replaceMember, moveVolumes, downgrade, recoverQuorum, restore. Cannot be updated."
               x-kubernetes-validations:
                 - rule: "[has(self.defragment), has(self.moveLeader), has(self.replaceMember), has(self.moveVolumes), has(self.downgrade), has(self.recoverQuorum), has(self.restore)].filter(given, given).size() == 1"
                   message: "exactly one action must be set: keep one of defragment, moveLeader, replaceMember, moveVolumes, downgrade, recoverQuorum, restore, and create another task for each of the others"
@@ -405,7 +405,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Generation of the spec that this status describes.
+                  description: The metadata.generation that this status is based on. If it is lower than the current generation, the status does not reflect the latest spec yet.
                 phase:
                   type: string
                   enum:
@@ -413,7 +413,7 @@ spec:
                     - Running
                     - Complete
                     - Failed
-                  description: Phase of the task. A Pending task is waiting for another operation on the cluster to finish.
+                  description: "Phase of the task: Pending, Running, Complete, or Failed. A Pending task has not started, for example because another operation on the cluster is in progress."
                 message:
                   type: string
                   maxLength: 32768
@@ -434,7 +434,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Revision of the store after the task.
+                  description: The cluster's etcd revision when the task ended.
                 conditions:
                   type: array
                   x-kubernetes-list-type: map
@@ -454,23 +454,23 @@ spec:
                         type: string
                         minLength: 1
                         maxLength: 316
-                        description: Type of the condition.
+                        description: Type of the condition, in CamelCase.
                       status:
                         type: string
                         enum:
                           - "True"
                           - "False"
                           - Unknown
-                        description: Status of the condition.
+                        description: "Status of the condition: True, False, or Unknown."
                       observedGeneration:
                         type: integer
                         format: int64
                         minimum: 0
-                        description: Generation of the spec that the condition describes.
+                        description: The metadata.generation that the condition is based on.
                       lastTransitionTime:
                         type: string
                         format: date-time
-                        description: When the status last changed.
+                        description: When the condition last changed from one status to another.
                       reason:
                         type: string
                         minLength: 1
