@@ -1,7 +1,7 @@
 /**
- * The entry point: `node node/main.ts FLAGS` runs a member, `node node/main.ts COMMAND ARGUMENTS` a command. A member
- * first restarts itself in place, with runtime options and an environment that can only be set before the process
- * starts. The process id stays the same. Through a link named etcdctl or etcdutl, it is that program.
+ * The entry point: `node node/main.ts FLAGS` runs a member, and `node node/main.ts COMMAND ARGUMENTS` runs a command. A member
+ * first restarts itself in place, with runtime options and an environment that can only be set before the process starts. The
+ * process ID stays the same. If started through a link named etcdctl or etcdutl, the process acts as that program.
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { enableCompileCache } from "node:module";
@@ -16,13 +16,13 @@ import { programOf } from "./runtime/program.ts";
 import { ownArguments } from "./runtime/restart-process.ts";
 
 const TUNED = "QUORATE_RUNTIME";
-/** The V8 of Node 24, which has all these flags. */
+/** The version of V8 in Node 24, which is known to have all of `V8_FLAGS`. */
 const KNOWN_V8 = "13.6.";
 /**
- * By default, glibc would keep the peak memory of each LevelDB thread and of each large buffer. Allocations above the
- * mmap threshold are returned to the system when they are freed, but cost a page fault for every 4 KiB, so frequent
- * buffers are smaller, part of a slab, or reused. The threshold lies above the 32 KiB that V8's compilers allocate at a
- * time. A second arena added fragmentation and no throughput.
+ * Settings for glibc's malloc, which by default would keep the peak memory of each LevelDB thread and of each large buffer.
+ * Allocations above the mmap threshold are returned to the system when they are freed, but cost a page fault for every 4 KiB. So
+ * buffers that are needed often are kept below the threshold, are part of a slab, or are reused. The threshold lies above the 32
+ * KiB that V8's compilers allocate at a time. A second arena added fragmentation and no throughput.
  */
 const MALLOC: Readonly<Record<string, string>> = {
   MALLOC_ARENA_MAX: "1",
@@ -30,14 +30,17 @@ const MALLOC: Readonly<Record<string, string>> = {
   MALLOC_MMAP_THRESHOLD_: "40960",
 };
 /**
- * libuv lets name lookups take half of its threads. With eight, the store keeps four, and lookups that hang for three members
- * leave one thread for the names of the others.
+ * The size of libuv's thread pool. Name lookups may take half of the threads. With eight, the store always keeps four, and even
+ * if the lookups for three members hang, one thread is left for the names of the others.
  */
 const THREAD_POOL = { UV_THREADPOOL_SIZE: "8" };
 /** The number of threads on which V8 compiles and collects garbage by default, however few processors there are. */
 const V8_THREADS_MAX = 4;
 
-/** Node.js lets the descriptors 3 to 15 close at the restart, and then uses their numbers itself: reading one might never end. */
+/**
+ * Exits if an argument or a variable names one of the file descriptors 3 to 15. Node.js closes those at the restart, and then
+ * uses their numbers itself, so reading such a file might never end.
+ */
 function rejectLostFiles(): void {
   const variables = Object.entries(process.env).filter(([name]) => /^(ETCD|QUORATE)_/.test(name));
   const given = [...process.argv, ...variables.flat()].join(" ");
@@ -49,7 +52,10 @@ function rejectLostFiles(): void {
   process.exit(2);
 }
 
-/** Node does not start with an unknown flag, and any version of V8 may drop one. Returns none if Node cannot list them. */
+/**
+ * Returns those of `V8_FLAGS` that this V8 knows, or none if Node cannot list its flags. Node does not start with an unknown
+ * flag, and any version of V8 may drop one.
+ */
 function supportedV8Flags(): readonly string[] {
   if (process.versions.v8.startsWith(KNOWN_V8)) return V8_FLAGS;
   const { spawnSync } = process.getBuiltinModule("node:child_process");
@@ -58,7 +64,10 @@ function supportedV8Flags(): readonly string[] {
   return V8_FLAGS.filter((flag) => listed.has(flag.replaceAll(/^--(?:no-)?|=.*/g, "")));
 }
 
-/** For `ps` and `pgrep`. `process.title` would also overwrite the arguments, which audits of a cluster read. */
+/**
+ * Sets the name that `ps` and `pgrep` show, and returns whether that worked. `process.title` is not used, because it would also
+ * overwrite the arguments, which audits of a cluster read.
+ */
 function nameProcess(): boolean {
   try {
     writeFileSync("/proc/self/comm", program);
@@ -69,8 +78,8 @@ function nameProcess(): boolean {
 }
 
 /**
- * Leaves a processor to the main thread. The option is in NODE_OPTIONS because the standalone program takes no flags. The user's
- * options come last, so they win.
+ * Returns NODE_OPTIONS with a limit on V8's threads that leaves one processor to the main thread. The limit is not passed as a
+ * flag, because the standalone program takes none. The user's options come last, so they win.
  */
 function nodeOptions(): string {
   const threads = Math.min(V8_THREADS_MAX, Math.max(1, availableParallelism() - 1));
@@ -102,8 +111,8 @@ function restartTuned(): void {
 }
 
 /**
- * Stores compiled code beside the program, where other users cannot write. Null if this process cannot write there
- * either.
+ * Creates and returns the directory for compiled code. It is beside the program, where other users cannot write. Returns null if
+ * this process cannot write there either.
  */
 function compileCache(): string | null {
   const root = join(dirname(fileURLToPath(import.meta.url)), "..");

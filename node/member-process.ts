@@ -20,7 +20,7 @@ import { etcdVersionText, versionText } from "./runtime/version.ts";
 
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
-/** After this time the process ends even if the member has not stopped. Its log is durable at every moment. */
+/** A stop may take this long, and then the process ends anyway. That is safe, because the log is durable at every moment. */
 const STOP_MS_MAX = 20_000;
 
 export async function main(args: readonly string[]): Promise<void> {
@@ -103,10 +103,10 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
   }
 }
 
-/** Only on a terminal, since other readers of the standard error expect log events. */
+/** Prints a greeting, but only on a terminal, since other readers of the standard error expect log events. */
 function greet(config: Config, logger: MemberLogger): void {
   if (!process.stderr.isTTY) return;
-  // A closed terminal is reported by a signal.
+  // Ignore write errors: if the terminal is closed, a signal reports that.
   process.stderr.on("error", () => {});
   logger.flush();
   const clientUrls = config.advertiseClientUrls;
@@ -120,12 +120,12 @@ function greet(config: Config, logger: MemberLogger): void {
   process.stderr.write(`\n${text}\n`);
 }
 
-/** The error of damaged data, with its remedy. */
+/** Returns an error that describes the damage and its remedy. */
 function withRemedy(config: Config, finding: Finding, error: unknown): QuorateError {
   return new QuorateError("corruption", describeFinding(config, finding), error);
 }
 
-/** Ends the process at once. What is durable is correct, so this is safe at every moment. */
+/** Logs the error and ends the process at once. This is safe at every moment, because the data on disk is always consistent. */
 function die(logger: MemberLogger, error: unknown): never {
   const known = QuorateError.from(error);
   const kind = known.cause instanceof AssertionError ? "broken invariant" : "fatal error";

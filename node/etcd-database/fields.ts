@@ -12,7 +12,7 @@ const LENGTH_DELIMITED = 2;
 export class Fields {
   readonly #values: (readonly [field: number, value: bigint | Uint8Array])[] = [];
 
-  /** Throws if the message is invalid. The values are views of it. */
+  /** Parses `message`, and throws if it is invalid. Fields of bytes are views of `message`, not copies. */
   constructor(message: Uint8Array) {
     const reader = new Reader();
     reader.open(message, 0, message.length);

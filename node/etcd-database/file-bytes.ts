@@ -7,7 +7,9 @@ export function sourceOf(handle: FileHandle, size: number): ByteSource {
   return { size, read: (offset, length) => readAt(handle, offset, length) };
 }
 
-/** Resolves with all bytes, even if the system returns them in parts. Rejects with "corruption" if the file ends before. */
+/**
+ * Reads `length` bytes at `offset`, even if the system returns them in parts. Rejects with "corruption" if the file is too short.
+ */
 export async function readAt(handle: FileHandle, offset: number, length: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafeSlow(length);
   for (let at = 0; at < length;) {

@@ -12,7 +12,10 @@ import { decodeLease, encodeLease } from "../../src/lease/lease-record.ts";
 import { FOLLOW_KEY } from "../../src/state-machine/following.ts";
 import type { EtcdReading, ImportedRecord } from "./import.ts";
 
-/** The records of `reading`, and one that names its position in the log of the other cluster, whose alarms it has, too. */
+/**
+ * Yields the records of `reading` without its alarms, and then a record that makes the new cluster follow the source. If the
+ * source is a Quorate cluster, that last record has the snapshot's position in the source's log, and the source's alarms.
+ */
 export async function* following(
   reading: EtcdReading,
   source: number,
@@ -35,7 +38,7 @@ export async function* following(
   yield [{ recordKey, payload: Buffer.from(encodeStoredFollow(record)) }];
 }
 
-/** An etcd does not report renewals. So the time that was left of a lease says nothing later on. */
+/** Drops the remaining TTL from a lease of etcd. etcd does not report renewals, so that number would soon be out of date. */
 function leaseRecord(record: ImportedRecord, source: number): ImportedRecord {
   if (source !== FollowSource.etcd) return record;
   const { id, ttl } = decodeLease(record.recordKey.subarray(1), record.payload);

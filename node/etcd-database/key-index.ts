@@ -1,4 +1,4 @@
-/** Builds the index of all keys in a database. It takes as much memory as in a member, and values take none. */
+/** Builds the index of all keys in a database. The index takes as much memory as in a member. Values are not kept in memory. */
 import { Bucket } from "../../src/backend/buckets.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { RecordReader } from "../../src/mvcc/record.ts";
@@ -6,7 +6,7 @@ import { readRevisionKey } from "../../src/mvcc/revision.ts";
 import { TreeIndex } from "../../src/mvcc/tree-index.ts";
 import type { EtcdReading } from "./import.ts";
 
-/** Reads `reading` to its end. Rejects with "corruption". */
+/** Reads `reading` to its end, and returns the index of its keys. Rejects with "corruption" if the database is damaged. */
 export async function indexOf(reading: EtcdReading): Promise<TreeIndex> {
   const index = new TreeIndex(0);
   const reader = new RecordReader();

@@ -1,6 +1,6 @@
 /**
- * Removes the freeze alarm from restored data. A switch freezes a cluster when another cluster takes over, but a restored cluster
- * is a new one.
+ * Removes the freeze alarm from restored data. That alarm stops a cluster's writes when another cluster takes over from it. A
+ * restored cluster is a new cluster, so the alarm does not apply to it.
  */
 import { decodeAlarmMember } from "../../src/api/gen/maintenance.ts";
 import { Bucket } from "../../src/backend/buckets.ts";

@@ -1,6 +1,7 @@
 /**
- * Makes this cluster follow the cluster that has taken over from it. No data is copied, because the switch froze this cluster
- * while both had the same data. A cluster with any other history is rejected.
+ * Makes this cluster follow the cluster that has taken over from it in a switch, which is a planned takeover. No data is copied,
+ * because the switch froze this cluster (stopped its writes) while both clusters had the same data. A cluster with any other
+ * history is rejected.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
@@ -61,7 +62,7 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
   }
 }
 
-/** Why this cluster cannot go on where the other one has taken over; null if it can. */
+/** Returns why this cluster cannot follow the other one from the point of the takeover, or null if it can. */
 function differenceFrom(
   { identity, machine }: Pick<StandbyContext, "identity" | "machine">,
   taken: StoredFollow,

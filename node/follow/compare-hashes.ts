@@ -1,20 +1,20 @@
-/** Compares this cluster's history with that of the source, by HashKV. */
+/** Uses HashKV to compare this cluster's history with that of the source, the cluster that it follows. */
 import { encodeCompactionRequest } from "../../src/api/gen/kv.ts";
 import type { Client } from "../../src/client/client.ts";
 import { CommandField } from "../../src/state-machine/command.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 
-/** Without a limit, a member of the source that hangs would end all comparisons. */
+/** The timeout of the source's HashKV. Without it, a hanging member of the source would block all further comparisons. */
 const HASH_MS_MAX = 600_000;
 
-/** `unfit`: the two cannot be compared now. */
+/** The result of a comparison. `unfit` means that the two clusters cannot be compared now. */
 export type Comparison =
   | { readonly kind: "equal"; readonly revision: number }
   | { readonly kind: "different"; readonly reason: string }
   | { readonly kind: "unfit"; readonly reason: string };
 
-/** For two clusters that have applied the same entries. */
+/** Returns the result for two clusters that have applied the same entries, but have reached different revisions. */
 export function differentRevisions(
   here: number,
   there: number,
@@ -31,7 +31,8 @@ export async function compareHashes(
   signal: AbortSignal,
 ): Promise<Comparison> {
   const { revision } = context.machine.store;
-  // Asked for the revision of a compaction, a member that has run it answers with the hash from before. 0 is the newest revision.
+  // At the revision of a compaction, a member that has run the compaction answers with the hash from before it. So in that case,
+  // ask for revision 0, which means the newest revision.
   const asked = revision === context.machine.store.compactRevision ? 0 : revision;
   const options = { revision: asked, signal, timeoutMs: HASH_MS_MAX };
   const theirs = await client.maintenance.hashKv(options);
@@ -56,7 +57,10 @@ export async function compareHashes(
   };
 }
 
-/** An etcd's events do not tell its compactions. Those of a Quorate are in its log, and arrive with it. */
+/**
+ * Repeats a compaction of a followed etcd, whose events do not report compactions. A followed Quorate cluster needs no such step,
+ * because its compactions arrive with its log.
+ */
 async function compactLike(context: Replica, revision: number): Promise<void> {
   if (!context.machine.following.followsEtcd) return;
   const body = Buffer.from(encodeCompactionRequest({ revision, physical: false }));

@@ -1,6 +1,7 @@
 /**
- * Runs one connection to the followed cluster. It reads the changes, measures how far this cluster is behind, and compares the
- * data of both.
+ * Runs one connection to the source, the cluster that this one follows. The connection reads the source's changes, measures how
+ * far this cluster is behind, and compares the data of both clusters. It also looks for a freeze: the alarm with which a cluster
+ * that takes over stops the source's writes.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { FollowAction, storedFollow } from "../../src/api/gen/command.ts";
@@ -22,7 +23,7 @@ import { EtcdSource } from "./source-etcd.ts";
 import { QuorateSource } from "./source-quorate.ts";
 import type { Staleness } from "./staleness.ts";
 
-/** After so long without an answer of any member of the source, the connection has failed. */
+/** The connection fails if no member of the source answers within this time. */
 const TIMEOUT_MS = 5_000;
 const ASK_EVERY_MS = 1_000;
 const LOOK_FOR_FREEZES_EVERY_MS = 10_000;
@@ -31,7 +32,7 @@ const COMPARE_AGAIN_MS = { equal: 600_000, different: 60_000, unfit: 10_000 } as
 export interface ConnectionOptions {
   readonly context: Replica;
   readonly staleness: Staleness;
-  /** The source sends what comes next. */
+  /** Called once the source has begun to send the changes that this cluster needs next. */
   readonly onReading: () => void;
   readonly onCompared: (comparison: Comparison) => void;
   /** `id` is the alarm by which another cluster has frozen the source; null if it is not frozen. */
@@ -43,7 +44,7 @@ export class Connection {
   readonly source: Source;
   readonly log: Pipeline;
   readonly #options: ConnectionOptions;
-  /** For the linearizable reads of all members, which share them. */
+  /** Requests for the source's position. The linearizable reads of all members share these requests. */
   readonly #positions: SharedAnswers<number> = new SharedAnswers(() =>
     this.source.position(AbortSignal.timeout(TIMEOUT_MS)),
   );
@@ -51,7 +52,7 @@ export class Connection {
     findFreeze(this.#options.context, this.client, AbortSignal.timeout(TIMEOUT_MS)),
   );
 
-  /** Connects, and checks that it is the cluster that this one follows. */
+  /** Connects to --follow-endpoints, and checks that the cluster there is the one that this cluster follows. */
   static async open(options: ConnectionOptions, signal: AbortSignal): Promise<Connection> {
     const { context } = options;
     await unlessAborted(signal, linearize(context)); // an earlier leader may have proposed what is not applied here yet
@@ -99,7 +100,10 @@ export class Connection {
     }
   }
 
-  /** Once the source has passed this cluster's position again, its writes would look like a continuation. */
+  /**
+   * Records in the log that the source has another history. This must be stored, because once the source has passed this
+   * cluster's position again, the source's writes would look like a continuation.
+   */
   async #diverge(reason: string, signal: AbortSignal): Promise<void> {
     const { context } = this.#options;
     await identify(context, this.client, signal); // the client may have reconnected to an unrelated cluster
@@ -107,12 +111,12 @@ export class Connection {
   }
 
   /**
-   * Resolves once everything is applied here that the source had acknowledged when this was called: with false if another cluster
-   * has frozen the source, and so may have newer data.
+   * Waits until this cluster has applied everything that the source had acknowledged before the call. Returns false if another
+   * cluster has frozen the source, because that cluster may have newer data.
    */
   async catchUp(signal: AbortSignal): Promise<boolean> {
     const { context, onFreeze } = this.#options;
-    // A Quorate's alarms arrive with its log.
+    // Only etcd must be asked for its alarms. The alarms of a Quorate cluster arrive with its log.
     const { followsEtcd } = context.machine.following;
     const listed = followsEtcd ? unlessAborted(signal, this.#freezes.get()) : null;
     const [found] = await Promise.all([listed, this.reach(signal)]);
@@ -130,7 +134,7 @@ export class Connection {
     );
   }
 
-  /** Resolves true once everything is applied here that the source had when this was called; false if that takes longer. */
+  /** Returns whether this cluster applies, within `withinMs`, everything that the source had before the call. */
   async isUpToDate(withinMs: number): Promise<boolean> {
     const limit = AbortSignal.timeout(withinMs);
     try {
@@ -161,7 +165,10 @@ export class Connection {
     return comparison;
   }
 
-  /** Hashes are compared at this cluster's revision, so they are equal if it has dropped only the newest writes. */
+  /**
+   * Returns a difference if this cluster has caught up, but has a lower revision than the source; otherwise null. Hashes are
+   * compared at this cluster's revision, so they would not reveal that only the newest writes are missing.
+   */
   async #findMissingRevisions(signal: AbortSignal): Promise<Comparison | null> {
     const there = this.source.revision;
     await this.reach(signal);
@@ -205,7 +212,7 @@ async function identify(context: Replica, client: Client, signal: AbortSignal): 
   }
 }
 
-/** A client of the other cluster. Rejects with "configuration" if the flags do not name it. */
+/** Returns a client of the cluster at --follow-endpoints. Rejects with "configuration" if that flag is not set. */
 export async function openOther(
   { endpoints, tls, user }: FollowConfig,
   signal?: AbortSignal,

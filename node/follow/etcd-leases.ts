@@ -15,9 +15,9 @@ export interface LeaseDifference {
   readonly revokedLeases: readonly bigint[];
 }
 
-/** Requests at a time. */
+/** The most requests that are sent to etcd at a time. */
 const QUESTIONS_MAX = 64;
-/** For a lease that has ended since: its keys are deleted by one of the next revisions. */
+/** The TTL for a lease that has already ended in etcd. One of the next revisions deletes the keys of such a lease. */
 const ENDED_TTL = 60;
 
 export class EtcdLeases {
@@ -31,7 +31,7 @@ export class EtcdLeases {
     this.#client = client;
   }
 
-  /** The leases that the events need and that this cluster does not have yet. They count as proposed from now on. */
+  /** Returns the leases that the events need and that this cluster does not have yet. They count as proposed from now on. */
   async missingFor(
     events: readonly WatchEvent[],
     signal: AbortSignal,
@@ -41,8 +41,9 @@ export class EtcdLeases {
   }
 
   /**
-   * What has to change so that this cluster has the leases of the source. A member of an etcd lists the leases that it has
-   * applied. One that is behind may leave out the newest, which the next list brings back; `exactly` avoids that.
+   * Returns what has to change so that this cluster has the same leases as etcd. An etcd member lists only the leases that it has
+   * applied, so a member that is behind may leave out the newest ones until a later listing. With `exactly`, only a member that
+   * has caught up is asked.
    */
   async difference(signal: AbortSignal, exactly: boolean): Promise<LeaseDifference> {
     const { lessor } = this.#context.machine;
@@ -61,7 +62,7 @@ export class EtcdLeases {
     return leases.map(({ id }) => id);
   }
 
-  /** The list of the first member that has caught up with the others. */
+  /** Returns the lease IDs from the first etcd member that has caught up with the others. */
   async #listExactly(signal: AbortSignal): Promise<readonly bigint[]> {
     const ending = new AbortController();
     const either = AbortSignal.any([signal, ending.signal]);

@@ -47,12 +47,15 @@ export class EtcdUsers {
     }
   }
 
-  /** Replaces users and roles by those of the etcd. Needs space on the disk for its database, for a short time. */
+  /**
+   * Returns a command that replaces all users and roles with those of etcd. Briefly needs disk space for etcd's whole database.
+   */
   async replacement(signal: AbortSignal): Promise<FollowedCommand> {
     const path = join(this.#context.config.dataDir, "member", "followed.db");
     const file = await open(path, "w+", 0o600);
     try {
-      rmSync(path); // the file exists until it is closed, and no longer, even if the process is killed
+      // The removed file takes space only until it is closed, even if the process is killed.
+      rmSync(path);
       let size = 0;
       for await (const { bytes } of this.#client.maintenance.snapshot({ signal })) {
         await file.appendFile(bytes);

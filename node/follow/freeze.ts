@@ -1,9 +1,9 @@
 /**
- * Freezes the source for a switch, and lets it take writes again if the switch is given up. The alarm is explained in
- * src/api/freeze-alarm.ts.
+ * Freezes the source (the followed cluster) for a switch, in which this cluster takes over from it. A freeze is an alarm that
+ * stops writes; see src/api/freeze-alarm.ts. If the switch is given up, the source is thawed: the alarm is cleared.
  *
- * The log of this cluster has an entry before the alarm is raised, so that each later leader knows of it. Another entry says that
- * the switch was given up, and only then the alarm is cleared. Whoever leads by then clears it.
+ * Each step is written to this cluster's log first, so that every later leader knows of it. One entry comes before the alarm is
+ * raised. Another entry says that the switch was given up, and only then does the current leader clear the alarm.
  */
 import { FollowAction } from "../../src/api/gen/command.ts";
 import { AlarmAction, AlarmType, alarmRequest } from "../../src/api/gen/maintenance.ts";
@@ -21,7 +21,7 @@ export async function thawSource(client: Client, id: bigint, signal: AbortSignal
   await setAlarm(client, AlarmAction.deactivate, id, signal);
 }
 
-/** Both actions may be repeated, unlike other writes. */
+/** Raises or clears the alarm. Both actions are safe to repeat, unlike other writes, so the call is retried like a read. */
 async function setAlarm(
   client: Client,
   action: number,
@@ -32,7 +32,7 @@ async function setAlarm(
   await client.call(Maintenance.alarm, request, "read", { signal });
 }
 
-/** Completes what an earlier leader has left: its switch is given up, and the source takes writes again. */
+/** Gives up a switch that an earlier leader left unfinished, and lets the source take writes again. */
 export async function clearAbandonedFreeze(
   context: Replica,
   client: Client,
@@ -47,10 +47,11 @@ export async function clearAbandonedFreeze(
 }
 
 /**
- * The lowest alarm by which another cluster has frozen the source; null if there is none. The list goes through the source's log,
- * so it has every alarm that was raised before this call.
+ * Returns the lowest ID of the alarms by which other clusters have frozen the source, or null if there is none. The request for
+ * the alarms goes through the source's log, so the answer has every alarm that was raised before this call.
  *
- * Clears an alarm of a switch that was given up: the request of an earlier leader may arrive late.
+ * Also clears this cluster's own alarm if its switch was given up, because an earlier leader's request to raise it may arrive
+ * late.
  */
 export async function findFreeze(
   context: Replica,

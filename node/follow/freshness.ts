@@ -1,8 +1,9 @@
 /**
- * How new the data of this member are while its cluster follows another one. The leader asks the other cluster, and every member
- * the leader. A member measures the age by its own clock alone, from its question until it has everything that the answer covers.
+ * Tracks how old this member's data is while its cluster follows another one. Every member asks its leader to catch up, and the
+ * leader asks the followed cluster. Once the member has applied everything that the answer covers, its data is at least as new as
+ * its request. So the member needs only its own clock.
  *
- * A watch cannot tell data that do not change from data that change elsewhere. So watches end after a takeover.
+ * Also ends watches after another cluster has taken over, because a watcher could not tell that the data now changes elsewhere.
  */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
@@ -12,7 +13,10 @@ import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { SharedAnswers } from "./shared-answers.ts";
 
-/** A switch that is given up sooner leaves the watches open, and slow watchers have this long to get the last changes. */
+/**
+ * Watches end this long after changes have stopped arriving. The delay keeps watches open if a takeover is given up quickly, and
+ * gives slow watchers time to get the last changes.
+ */
 const WATCH_GRACE_MS = 3_000;
 /** Errors of `confirm` that say that no further change will arrive. */
 const FINAL_ERRORS: readonly ApiError[] = [FOLLOW_ERRORS.sourceFrozen, FOLLOW_ERRORS.diverged];
@@ -27,7 +31,7 @@ export class Freshness {
   /** This member had everything that the followed cluster had at this time. */
   #asOfMs = Number.NEGATIVE_INFINITY;
   #isAsking = false;
-  /** One of FINAL_ERRORS, if `confirm` has not succeeded since it was returned. */
+  /** The last of FINAL_ERRORS with which `confirm` failed; null if there was none, or if `confirm` has succeeded since. */
   #finalError: ApiError | null = null;
   /** When `tick` first found that no changes arrive; Infinity while they do. */
   #cutOffAtMs = Number.POSITIVE_INFINITY;
@@ -38,7 +42,7 @@ export class Freshness {
     this.#answers = new SharedAnswers(catchUp);
   }
 
-  /** Null if it is unknown, or if the cluster follows no other one. */
+  /** The age of this member's data; null if the age is unknown, or if the cluster follows no other one. */
   get ageMs(): number | null {
     if (!this.#context.machine.following.isActive || !Number.isFinite(this.#asOfMs)) return null;
     return performance.now() - this.#asOfMs;
@@ -52,7 +56,10 @@ export class Freshness {
     return (this.ageMs ?? Number.POSITIVE_INFINITY) > maxStalenessMs ? FOLLOW_ERRORS.stale : null;
   }
 
-  /** Why the changes of the data no longer arrive here, so that watches must end; null if they do. Also for a frozen cluster. */
+  /**
+   * The error with which watches must end because no more changes will arrive; null while changes arrive. This also applies to a
+   * cluster that is frozen, which means that its writes were stopped for a takeover.
+   */
   get watchError(): ApiError | null {
     const isDue = performance.now() - this.#cutOffAtMs >= WATCH_GRACE_MS;
     return isDue ? this.#cutOffError() : null;
@@ -91,7 +98,7 @@ export class Freshness {
           this.#finalError = null;
         },
         (error: unknown) => {
-          // The age tells of all other errors.
+          // Other errors need no handling here: they show as a growing age.
           const { message } = QuorateError.from(error);
           this.#finalError = FINAL_ERRORS.find(({ text }) => text === message) ?? this.#finalError;
         },

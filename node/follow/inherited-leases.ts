@@ -1,7 +1,8 @@
 /**
- * Keeps inherited leases alive after a switch from etcd. A frozen etcd still renews leases, so a client that has not moved yet
- * believes that it holds its locks. If the same lease expired here, another client could get the lock. So for as long as etcd
- * answers, the leader renews each lease that is about to expire here and has more time left in etcd.
+ * Keeps inherited leases alive after this cluster has taken over from etcd. The takeover stops etcd's writes, but etcd still
+ * renews leases, so a client that has not moved yet believes that it holds its locks. If the same lease expired here, another
+ * client could get the lock. So for as long as etcd answers, the leader renews each lease that is about to expire here and has
+ * more time left in etcd.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../src/api/gen/methods.ts";
@@ -12,9 +13,9 @@ import type { StandbyContext } from "./context.ts";
 
 const LOOK_EVERY_MS = 250;
 const BACKOFF: Backoff = { firstMs: 1_000, longestMs: 8_000 };
-/** The etcd is asked about a lease once it has fewer seconds left here. */
+/** etcd is asked about a lease once the lease has fewer than this many seconds left here. */
 const DUE_SECONDS = 3;
-/** Requests at a time. */
+/** The most requests that are sent to etcd at a time. */
 const QUESTIONS_MAX = 64;
 
 /** Resolves once none of the etcd's leases is left here, or the signal is aborted. Never rejects. */
@@ -28,7 +29,7 @@ export async function keepInheritedLeases(
       await keep(context, client, signal);
       return;
     } catch {
-      // An etcd that was stopped renews nothing. One that is only cut off from this cluster looks the same.
+      // Keep trying. A stopped etcd renews nothing, but it looks the same as an etcd that is only cut off from this cluster.
       await sleep(backoffMs(BACKOFF, failures), null, { signal }).catch(() => {});
     }
   }
@@ -71,6 +72,6 @@ async function maybeRenew(
 ): Promise<void> {
   const there = (await client.leases.timeToLive(id, { signal })).ttl;
   const here = context.machine.lessor.timeToLive(id, performance.now())?.ttl ?? Infinity;
-  // Both are rounded down, so with equal numbers the lease may last longer there.
+  // Both TTLs are rounded down, so the lease may last longer in etcd even if the numbers are equal.
   if (there > 0 && there >= here) await context.leases.renew(id);
 }

@@ -41,7 +41,7 @@ export class Pipeline implements FollowedLog {
     }
   }
 
-  /** Resolves once `isDone` returns true, which is asked after each command. Rejects if one has failed. */
+  /** Resolves once `isDone` returns true. `isDone` is called after each command. Rejects if a command has failed. */
   async until(isDone: () => boolean): Promise<void> {
     while (!isDone()) {
       if (this.#failure !== null) throw this.#failure;
@@ -81,7 +81,7 @@ export class Pipeline implements FollowedLog {
       data,
       sentAtMs: -1,
       index: 0,
-      // No client writes meanwhile, and these commands can wait in the same way.
+      // These commands may be held back like clients' writes. They take the place of those writes while the cluster follows.
       mayWait: true,
       onReply: (reply) => this.#onSettled(data.length, reply),
       onFailure: (failure) => {

@@ -1,7 +1,7 @@
 /**
- * Makes this cluster accept writes without a switch, for example after the followed cluster was lost. That cluster may have used
- * later revisions, which its clients remember in watches and comparisons. So this cluster continues at a much higher revision,
- * and compacts everything before it.
+ * Promotes this cluster: makes it accept writes without the cooperation of the followed cluster, for example after that cluster
+ * was lost. The followed cluster may have used later revisions, which its clients remember in watches and comparisons. So this
+ * cluster continues at a much higher revision, and compacts everything before it.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { describeRivalFreeze } from "../../src/api/freeze-alarm.ts";
@@ -16,9 +16,9 @@ import type { StandbyContext } from "./context.ts";
 import { findFreeze } from "./freeze.ts";
 import { proposeChange } from "./propose-change.ts";
 
-/** More than a thousand writes a second use in a week. */
+/** How far a promotion raises the revision. A thousand writes a second would not use this many revisions in a week. */
 export const BUMP_REVISION = 1_000_000_000;
-/** The source is probably lost, so it gets little time. */
+/** How long to wait for the followed cluster's answer. The wait is short, because that cluster is probably lost. */
 const ANSWER_MS_MAX = 1_000;
 
 const UNFROZEN =
@@ -28,7 +28,10 @@ const UNIDENTIFIED =
 const REPLACED =
   "Another standby had frozen the followed cluster, and may have taken over from it. Stop that standby, or both clusters will accept writes.";
 
-/** `wasReplaced`: another cluster had frozen the source when this one last heard of it. */
+/**
+ * Promotes this cluster, and returns its revisions and warnings for the administrator. `wasReplaced` says that, at the last
+ * contact, another cluster had frozen the followed cluster (stopped its writes) in order to take over.
+ */
 export async function promote(
   context: StandbyContext,
   connection: Connection | null,
@@ -37,7 +40,8 @@ export async function promote(
   if (connection !== null) await assertNoRival(context, connection);
   const isIdentified = context.machine.following.record.clusterId !== 0n;
   const warnings = [isIdentified ? UNFROZEN : UNIDENTIFIED, ...(wasReplaced ? [REPLACED] : [])];
-  // A member that is down must not cost this protection. If it returns with an older release, it is rejected until its upgrade.
+  // Members that are down do not count, so that they cannot prevent the raise of the revision. If such a member returns with an
+  // older release, it is rejected until it is upgraded.
   const lacking = membersWithout(context, ENTRY_RULES.promotion, false);
   if (lacking.length > 0) {
     await proposeChange(context, { action: FollowAction.end });
@@ -56,7 +60,7 @@ export async function promote(
   return { revision: reply.revision - BUMP_REVISION, raisedRevision: reply.revision, warnings };
 }
 
-/** While the source answers, it decides which of its standbys takes over. */
+/** Rejects if the followed cluster still answers, and reports that another standby has frozen it in order to take over. */
 async function assertNoRival(context: StandbyContext, { client }: Connection): Promise<void> {
   const limit = AbortSignal.timeout(ANSWER_MS_MAX);
   const rival = await findFreeze(context, client, limit).catch(() => null);

@@ -5,7 +5,7 @@ import { CommandField } from "../../src/state-machine/command.ts";
 import { proposeInternal } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 
-/** Changes how this cluster follows the other one. Rejects if the change is rejected. */
+/** Proposes a change to how this cluster follows the other one. Rejects if the state machine rejects the change. */
 export async function proposeChange(
   context: Replica,
   change: Partial<FollowChange>,
@@ -15,7 +15,7 @@ export async function proposeChange(
   if (reply.kind === "error") throw toError(reply.error);
 }
 
-/** Why the cluster cannot begin to follow, or switch, in its present state. */
+/** Returns the error that says why the cluster cannot begin to follow, or take over, in its present state. */
 export function preconditionError(text: string): QuorateError {
   return new QuorateError("failedPrecondition", `quorate: ${text}`);
 }

@@ -1,5 +1,6 @@
 /**
- * Declares the role that a cluster reports to another cluster with the same history, and decides what follows from the two roles.
+ * Builds the role that a cluster reports to another cluster with the same history: whether it takes writes, and from which
+ * cluster it has taken over. Also compares two roles, to find out whether both clusters take writes, and which one should.
  */
 import { FollowState, type StoredFollow } from "../../src/api/gen/command.ts";
 import { followRoleResponse, type FollowRoleResponse } from "../../src/api/gen/follow.ts";
@@ -20,8 +21,9 @@ export function roleOf(
 }
 
 /**
- * Whether `other` has taken over from the cluster `clusterId`, and that one has not taken over again since. After an exchange of
- * roles each names the other as its predecessor. The later one has read the other's log up to the entry of that one's takeover.
+ * Whether `other` has taken over from this cluster (`clusterId`), and this cluster has not taken over again since. After a
+ * takeover in each direction, both clusters name each other as their predecessor. `other` took over last if it has read this
+ * cluster's log up to the entry of this cluster's own takeover.
  */
 export function isSuccessor(
   other: FollowRoleResponse,
@@ -31,7 +33,9 @@ export function isSuccessor(
   return other.predecessorId === clusterId && other.predecessorIndex >= own.endedIndex;
 }
 
-/** Whether `other` takes writes although this cluster has taken over from it, or from the same one as it. */
+/**
+ * Whether `other` takes writes although this cluster has taken over from it, or although both took over from the same cluster.
+ */
 export function isRival(
   other: FollowRoleResponse,
   clusterId: bigint,

@@ -1,7 +1,10 @@
 /** Runs several tasks until one of them fails. */
 import { setTimeout as sleep } from "node:timers/promises";
 
-/** Resolves once the signal is aborted. Rejects as soon as a task does. The others have ended by then. */
+/**
+ * Runs the tasks that `start` returns. Resolves once the signal is aborted, and rejects if a task rejects. In both cases the
+ * remaining tasks are aborted and awaited first.
+ */
 export async function runTogether(
   signal: AbortSignal,
   start: (signal: AbortSignal) => readonly Promise<unknown>[],
@@ -30,7 +33,7 @@ export async function repeat(
   }
 }
 
-/** Rejects with the signal's reason as soon as it is aborted. */
+/** Returns the result of `work`, or rejects with the signal's reason as soon as the signal is aborted. */
 export async function unlessAborted<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
   signal.throwIfAborted();
   const { promise, reject } = Promise.withResolvers<never>();

@@ -2,12 +2,12 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { deferred, type Deferred } from "../../src/base/deferred.ts";
 
-/** So many questions wait for their answers at most. Callers that come meanwhile share the next one. */
+/** The most requests in flight. While this limit is reached, all new callers share the next request. */
 const IN_FLIGHT_MAX = 8;
 
 export class SharedAnswers<T> {
   readonly #ask: () => Promise<T>;
-  /** The answer to a question that was not asked yet. */
+  /** The answer to the next request, which has not been sent yet; null if no caller waits for one. */
   #next: Promise<T> | null = null;
   #inFlight = 0;
   /** Resolves when an answer has come. */

@@ -28,9 +28,14 @@ import {
 } from "./source.ts";
 
 const LOOK_EVERY_MS = 5_000;
-/** An entry of the log goes to each member in one message, of at most 512 MiB. */
+/**
+ * The size limit of one revision. A revision becomes one log entry, which goes to each member in one message of at most 512 MiB.
+ */
 const REVISION_BYTES_MAX = 128 * 1024 * 1024;
-/** Most releases before 3.6 remove the deletions at exactly the compacted revision, and send the rest of it to a watch. */
+/**
+ * Matches etcd before 3.6. When most of those releases compact at a revision, they remove that revision's deletions, but still
+ * send its other events to a watch.
+ */
 const DROPS_DELETIONS = /^3\.[0-5]\./;
 
 export class EtcdSource implements Source {
@@ -58,7 +63,7 @@ export class EtcdSource implements Source {
   async position(signal: AbortSignal): Promise<number> {
     const { applied } = this;
     let revision = await this.#readRevision(signal);
-    // The verdict is final, so a single stale answer must not decide it.
+    // Ask again: an OtherHistoryError ends the following for good, so a single stale answer must not cause it.
     if (revision < applied) revision = await this.#readRevision(signal);
     if (revision >= applied) return revision;
     throw new OtherHistoryError(
@@ -83,7 +88,7 @@ export class EtcdSource implements Source {
   }
 
   async remainder(signal: AbortSignal): Promise<readonly FollowedCommand[]> {
-    // To read them now would take too long, while neither cluster takes writes.
+    // Copying the users now would take too long, because neither cluster takes writes at this point of a takeover.
     if (await this.#users.haveChanged(signal))
       throw new QuorateError(
         "aborted",
@@ -101,7 +106,7 @@ export class EtcdSource implements Source {
   async #readEvents(log: FollowedLog, signal: AbortSignal): Promise<void> {
     let next = this.applied + 1;
     try {
-      // Fails if the revision was compacted. A watch would begin, and then end.
+      // Read first, because a read fails at once if the revision was compacted. A watch would start, and only then end.
       if ((await this.position(signal)) >= next) {
         const { version } = await this.#client.maintenance.status({ signal });
         const revision = DROPS_DELETIONS.test(version) ? next - 1 : next;
@@ -114,7 +119,7 @@ export class EtcdSource implements Source {
       for await (const { events } of watch) {
         const missing = await this.#leases.missingFor(events, signal);
         for (const ofRevision of groupByRevision(events)) {
-          // A compaction at the first revision may have removed it without a word.
+          // A compaction at the watch's first revision may have removed that revision without any error.
           if (ofRevision[0]?.row.modRevision !== next) throw gone(next);
           await log.add([toRevision(next, ofRevision, missing)]);
           next++;
@@ -136,7 +141,10 @@ function groupByRevision(events: readonly WatchEvent[]): readonly (readonly Watc
   return groups;
 }
 
-/** `missing` has the leases that the revision may need, and possibly more. */
+/**
+ * Returns the command that applies one revision, or that ends the following if the revision is too large. The leases that the
+ * events need are moved from `missing` into the command.
+ */
 function toRevision(
   revision: number,
   events: readonly WatchEvent[],

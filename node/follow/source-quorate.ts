@@ -27,7 +27,7 @@ const ACKNOWLEDGE_EVERY_MS = 1_000;
 export class QuorateSource implements Source {
   readonly #context: Replica;
   readonly #client: Client;
-  /** Resolves once the log is read. */
+  /** Resolves once the stream of the source's log is open. */
   readonly #reader: Deferred<LogReader> = deferred();
   #revision = 0;
 
@@ -59,7 +59,7 @@ export class QuorateSource implements Source {
       log.onReading();
       await runTogether(signal, (any) => [
         this.#readEntries(reader, log),
-        // What is applied here is in the logs of a majority of this cluster.
+        // Acknowledging is safe, because whatever is applied here is in the logs of a majority of this cluster.
         repeat(ACKNOWLEDGE_EVERY_MS, any, async () => reader.ack(this.applied)),
       ]);
     } catch (error) {
@@ -100,8 +100,8 @@ export class QuorateSource implements Source {
   }
 
   /**
-   * Whether the source has rejected a command because its user may not send it. The members note the source's alarms without
-   * that check, so the leader makes it for them, on the users as of the entry before.
+   * Whether the source rejected an alarm command because its user lacked the permission. The members here record the source's
+   * alarms without checking permissions. So the leader checks for them, with the users as they were after the previous entry.
    */
   async #wasDenied(command: Command, log: FollowedLog): Promise<boolean> {
     await log.drain();
@@ -110,11 +110,11 @@ export class QuorateSource implements Source {
   }
 }
 
-/** Null for an empty entry. */
+/** Returns the command of an entry, or null if the entry is empty. Throws if this release does not know the command. */
 function decodeEntry(data: Uint8Array, index: number): Command | null {
   if (data.length === 0) return null;
   const command = decodeCommand(data);
-  // All members of this cluster would end, since none can apply the command.
+  // Proposing an unknown command would stop all members of this cluster, since none of them could apply it.
   if (command.kind === null)
     throw new QuorateError(
       "configuration",

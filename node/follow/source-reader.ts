@@ -1,6 +1,9 @@
 /**
- * Reads the followed cluster while this member is the leader. Every member applies the changes together with their position in
- * the source, so the next leader can continue from that position.
+ * Reads the source, the cluster that this one follows, while this member is the leader. Every member applies the changes together
+ * with their position in the source, so the next leader can continue from that position.
+ *
+ * Following ends with a switch or a promotion. A switch first freezes the source, with an alarm that stops its writes, so that no
+ * write is lost. A promotion does not need the source.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -23,7 +26,7 @@ import { SourceGoneError } from "./source.ts";
 import { Staleness } from "./staleness.ts";
 
 const RETRY_MS = 1_000;
-/** If only an administrator can help. */
+/** The pause between attempts after a SourceGoneError, which only an administrator can resolve. */
 const RETRY_GONE_MS = 10_000;
 /** A switch waits at most this long for the connection to the source. */
 const CONNECT_MS_MAX = 5_000;
@@ -32,15 +35,15 @@ const LOOK_EVERY_MS = 50;
 const CATCH_UP_MS_MAX = 4_000;
 /** A status waits at most this long for the newest data. */
 const STATUS_MS_MAX = 500;
-/** As for the alert. */
+/** A longer lag is reported as "behind". The alert on quorate_follow_lag_seconds has the same threshold. */
 const BEHIND_MS = 60_000;
 
-/** Only the leader's can answer. The responses have no header. */
+/** Every member has a SourceReader, but only the leader's can answer requests. Its responses have no header. */
 export class SourceReader {
   readonly #context: StandbyContext;
-  /** Ends the work; null while there is none for this member. */
+  /** Aborts the reading; null while this member does not read the source. */
   #ending: AbortController | null = null;
-  /** Resolves once the work that was ended last has stopped. */
+  /** Resolves once the most recently started reading has stopped. */
   #ended: Promise<void> = Promise.resolve();
   #connection: Connection | null = null;
   #staleness = new Staleness();
@@ -52,7 +55,7 @@ export class SourceReader {
   #switching: Promise<FollowSwitchResponse> | null = null;
   /** When the data of both clusters were last found equal; null if this leader has not compared them. */
   equal: { readonly revision: number; readonly unixMs: number } | null = null;
-  /** Of the last connection. */
+  /** The source's revision, as the last closed connection knew it. */
   #sourceRevision = 0;
   failures = 0;
 
@@ -74,7 +77,7 @@ export class SourceReader {
   /** Called when this member begins or ceases to lead. */
   update(): void {
     const { state, freezeId } = this.#context.machine.following.record;
-    // A cluster that has diverged reads no more, but the alarm of its last switch may still freeze the source.
+    // A cluster that has diverged reads no more. It still connects once, to clear the alarm that its last switch may have left.
     const mayHaveFrozen = state === FollowState.diverged && freezeId !== 0n;
     const isNeeded = this.#context.isLeader() && (state === FollowState.following || mayHaveFrozen);
     if (!isNeeded) this.stop();
@@ -108,7 +111,10 @@ export class SourceReader {
     return told === 0 ? 0 : Math.max(told, this.#context.machine.store.revision);
   }
 
-  /** What `status` reports as a problem, or a long lag. Null if there is neither, and on members that do not lead. */
+  /**
+   * The cause of the problem that `status` reports, or "behind" for a long lag. Null if all is well, or if this member does not
+   * lead.
+   */
   get trouble(): EventCauses["following"] | null {
     const { state } = this.#context.machine.following.record;
     if (state === FollowState.off || !this.#context.isLeader()) return null;
@@ -123,7 +129,8 @@ export class SourceReader {
   async status(): Promise<FollowStatusResponse> {
     const follow = this.#context.machine.following.record;
     if (follow.state === FollowState.off) return followStatusResponse({ follow, lagMs: -1 });
-    await this.#connection?.isUpToDate(STATUS_MS_MAX).catch(() => false); // then `#failure` tells why
+    // An error can be ignored here, because `#failure` reports it.
+    await this.#connection?.isUpToDate(STATUS_MS_MAX).catch(() => false);
     return followStatusResponse({
       follow,
       problem: this.#problem(),
@@ -135,7 +142,7 @@ export class SourceReader {
     });
   }
 
-  /** Makes this cluster take writes instead of the followed one, which may refuse writes for `maxFreezeMs`. */
+  /** Makes this cluster take writes instead of the followed one. The switch is given up if it takes longer than `maxFreezeMs`. */
   async switch(maxFreezeMs: number): Promise<FollowSwitchResponse> {
     this.#assertMayEnd();
     const connection = await this.#connected();
@@ -153,7 +160,7 @@ export class SourceReader {
   async promote(): Promise<FollowPromoteResponse> {
     this.#assertMayEnd();
     const { sourceRevision } = this;
-    // An earlier leader may have asked the other cluster last.
+    // Use the younger age, because the last answer of the source may have gone to an earlier leader.
     const ages = [this.lagMs, this.#context.freshness.ageMs].filter((ageMs) => ageMs !== null);
     const asOfUnixMs = ages.length === 0 ? 0 : Math.floor(Date.now() - Math.min(...ages));
     const { promote } = await import("./promote.ts");
@@ -168,13 +175,16 @@ export class SourceReader {
     if (record.state === FollowState.diverged) throw toError(FOLLOW_ERRORS.diverged);
     const limit = AbortSignal.timeout(CATCH_UP_MS_MAX);
     const isNewest = (await this.#connection?.catchUp(limit).catch(() => null)) ?? null;
-    // A cluster that has just taken over needs the other one no more.
+    // A cluster that has just taken over no longer needs the source.
     if (isNewest === true || !this.#context.machine.following.isActive) return;
     const isReplaced = isNewest === false || this.#isSourceReplaced();
     throw toError(isReplaced ? FOLLOW_ERRORS.sourceFrozen : FOLLOW_ERRORS.unreachable);
   }
 
-  /** What is known without a connection. A source begins to follow only the cluster that has taken over from it. */
+  /**
+   * Whether another cluster is known to have taken over from the source; needs no connection. That is so if another cluster has
+   * frozen the source. It is also so if the source is a standby now, because a source follows only its own successor.
+   */
   #isSourceReplaced(): boolean {
     return this.#rivalFreeze !== null || this.#failure?.message === FOLLOW_ERRORS.logOfStandby.text;
   }
@@ -189,7 +199,7 @@ export class SourceReader {
     await beginFollowing(this.#context);
   }
 
-  /** Waits a little for the connection, which a new leader opens first. */
+  /** Returns the connection, and waits briefly for it, because a new leader has to open it first. Rejects if there is none. */
   async #connected(): Promise<Connection> {
     const end = performance.now() + CONNECT_MS_MAX;
     while (this.#connection === null && performance.now() < end) await sleep(LOOK_EVERY_MS);
@@ -210,7 +220,7 @@ export class SourceReader {
   async #follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        // A switch completes or gives up by itself, and a new connection would take its freeze for an abandoned one.
+        // Wait until a running switch has completed or given up. A new connection would clear the switch's freeze as abandoned.
         await this.#switching?.catch(() => {});
         await this.#read(signal);
       } catch (thrown) {
@@ -223,7 +233,7 @@ export class SourceReader {
   }
 
   async #read(signal: AbortSignal): Promise<void> {
-    // Brings the gRPC client, which members of other clusters need not load.
+    // Imported here, because it loads the gRPC client, which members of clusters that follow nothing do not need.
     const { Connection } = await import("./connection.ts");
     const connection = await Connection.open(
       {

@@ -1,6 +1,6 @@
 /**
- * The interface through which the leader reads the followed cluster, which is an etcd or a Quorate cluster. A position in an etcd
- * is a revision, and a position in a Quorate cluster is a log index.
+ * The interface through which the leader reads the source: the followed cluster, which is an etcd or a Quorate cluster. A
+ * position in an etcd is a revision, and a position in a Quorate cluster is a log index.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { CommandField } from "../../src/state-machine/command.ts";
@@ -13,7 +13,7 @@ export interface FollowedCommand {
 
 /** Where a source puts what it reads. */
 export interface FollowedLog {
-  /** Called once the source sends what comes after the position that is applied here. */
+  /** Called once the source has begun to send the changes after the position that is applied here. */
   onReading(): void;
   /**
    * Proposes the commands in this order, and does not wait until they are applied. Resolves once there is room for more. Rejects
@@ -31,15 +31,15 @@ export interface Source {
    * aborted. Rejects if it cannot continue; with SourceGoneError if another connection would not help either.
    */
   read(log: FollowedLog, signal: AbortSignal): Promise<void>;
-  /** A position that covers everything that the source has acknowledged before this call. */
+  /** Returns a position that covers everything that the source has acknowledged before this call. */
   position(signal: AbortSignal): Promise<number>;
   /** The last position that this cluster has applied. */
   readonly applied: number;
   /** The highest revision that the source has reported with a position; 0 before the first. */
   readonly revision: number;
   /**
-   * Called during a switch. The source takes no more writes, and everything up to its last position is applied here. Returns what
-   * `read` has left out.
+   * Returns the commands for the changes that `read` has not delivered yet, such as etcd's leases. Called while this cluster
+   * takes over, once the source takes no more writes and everything up to its last position is applied here.
    */
   remainder(signal: AbortSignal): Promise<readonly FollowedCommand[]>;
 }

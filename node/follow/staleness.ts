@@ -7,7 +7,9 @@ interface Question {
   readonly askedAtMs: number;
 }
 
-/** With one question a second, those of the last hour. Further ones are dropped until some are applied. */
+/**
+ * The most positions that wait to be applied: an hour's worth, at one a second. Further ones are dropped until some are applied.
+ */
 const QUESTIONS_MAX = 3_600;
 
 export class Staleness {
@@ -19,7 +21,7 @@ export class Staleness {
     if (this.#open.length < QUESTIONS_MAX) this.#open.push(question);
   }
 
-  /** Everything that the source had then is applied here. -Infinity if that is unknown. */
+  /** Returns the latest time at which the source had nothing beyond the position `applied`, or -Infinity if that is unknown. */
   asOfMs(applied: number): number {
     const waiting = this.#open.findIndex(({ position }) => position > applied);
     const answered = waiting < 0 ? this.#open.length : waiting;

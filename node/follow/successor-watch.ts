@@ -1,7 +1,9 @@
 /**
- * Keeps two clusters with a common history from both taking writes. While this one takes writes, its leader asks the cluster at
- * --follow-endpoints, now and then. If that one has taken over, this one is frozen: it was lost during a promotion, or its alarm
- * was cleared after a switch. Where the leader cannot decide, it says so in its log, in the status and in a metric.
+ * Keeps two clusters with a common history from both taking writes. While this cluster takes writes, its leader regularly asks
+ * the cluster at --follow-endpoints for its role. If that cluster has taken over, the leader freezes this one: it raises an alarm
+ * that stops writes. This is needed if this cluster was unreachable during the takeover, or if its alarm was cleared afterward.
+ *
+ * If the leader cannot decide, it reports a doubt in its log, in the status, and in a metric.
  */
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,10 +23,10 @@ import { isRival, isSuccessor } from "./role.ts";
 const ASK_EVERY_MS = 5_000;
 
 /**
- * Why another cluster may take writes, too.
- * - `writes`: it does.
- * - `refused`: it rejects the question.
- * - `unreachable`: it does not answer. That is also how a certificate appears that it does not accept.
+ * The reasons why the other cluster may take writes, too.
+ * - `writes`: it is known to take writes.
+ * - `refused`: it rejects the request for its role.
+ * - `unreachable`: it does not answer, or does not accept this cluster's certificate. The two look the same.
  */
 export const DOUBTS = ["writes", "refused", "unreachable"] as const;
 
@@ -34,17 +36,17 @@ interface Doubt {
 }
 
 export class SuccessorWatch {
-  /** Null if there is none, and on members that do not lead. */
+  /** Why the other cluster may take writes, too; null if there is no such doubt, and on members that do not lead. */
   doubt: Doubt | null = null;
   readonly #context: StandbyContext;
-  /** Ends the work; null while there is none for this member. */
+  /** Aborts the watching; null while this member does not watch. */
   #ending: AbortController | null = null;
 
   constructor(context: StandbyContext) {
     this.#context = context;
   }
 
-  /** Called when this member begins or ceases to lead, and when this cluster begins or ends to follow another one. */
+  /** Called when this member begins or ceases to lead, and when this cluster begins or ceases to follow another one. */
   update(): void {
     const { config, machine } = this.#context;
     const hasOther = config.follow.endpoints.length > 0;
@@ -64,14 +66,14 @@ export class SuccessorWatch {
     this.doubt = null;
   }
 
-  /** What a status of this cluster has to say about that; empty if nothing. */
+  /** Returns the doubt as a problem or a warning for this cluster's status, or an empty object if there is no doubt. */
   report(): { readonly problem?: string; readonly warning?: string } {
     const { doubt } = this;
     if (doubt === null) return {};
     return doubt.kind === "unreachable" ? { warning: doubt.text } : { problem: doubt.text };
   }
 
-  /** Never rejects. */
+  /** Asks the other cluster regularly until the signal is aborted. Never rejects. */
   async #watch(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const doubt = await this.#ask(signal).catch((error: unknown) => this.#doubtOf(error));
@@ -89,13 +91,13 @@ export class SuccessorWatch {
   async #ask(signal: AbortSignal): Promise<Doubt | null> {
     const { config, identity } = this.#context;
     if (this.#context.machine.alarms.isFrozen) return null;
-    // Brings the gRPC client, which other members need not load.
+    // Imported here, because it loads the gRPC client, which other members do not need.
     const { askRole } = await import("./successor.ts");
     const other = await askRole(config.follow, signal);
-    // A new leader may not have applied yet that this cluster has taken over again.
+    // Catch up first: a new leader may not yet have applied the entry with which this cluster took over again.
     await linearize(this.#context);
     const { alarms, following } = this.#context.machine;
-    // A switch may have frozen this cluster meanwhile, and it may follow the other one already.
+    // A takeover may have frozen this cluster meanwhile, and this cluster may already follow the other one.
     if (signal.aborted || alarms.isFrozen) return null;
     if (isSuccessor(other, identity.clusterId, following.record)) return await this.#freeze(other);
     if (!isRival(other, identity.clusterId, following.record)) return null;
@@ -110,7 +112,7 @@ export class SuccessorWatch {
       const text = `the cluster ${by} has taken over from this one, whose members ${lacking.join(", ")} cannot be frozen: stop this cluster`;
       return { kind: "writes", text };
     }
-    // With the alarm of the switch, this cluster can still follow the other one if nothing was written here.
+    // Reuse the alarm ID of the takeover, so that this cluster can still follow the other one if nothing was written here since.
     const id = isFreezeId(successor.freezeId) ? successor.freezeId : freezeId(randomInt(2 ** 32));
     await raiseAlarm(this.#context, AlarmType.corrupt, id);
     this.#context.logger.error(
@@ -124,7 +126,7 @@ export class SuccessorWatch {
     const { code, message } = error instanceof ClientError ? error : QuorateError.from(error);
     const text = `cannot tell whether the cluster at --follow-endpoints takes writes, too: ${message}`;
     const { source, freezeId: id } = this.#context.machine.following.record;
-    // After a move from an etcd, the flags may stay although the etcd is gone.
+    // After a move from etcd, the flags may still be set although etcd is gone. That is no reason for doubt.
     if (source === FollowSource.etcd && id !== 0n) return null;
     return { kind: isStreamRetryable(code) ? "unreachable" : "refused", text };
   }

@@ -9,7 +9,7 @@ import type { FollowConfig } from "../config/follow.ts";
 import { openOther } from "./connection.ts";
 import { roleOf } from "./role.ts";
 
-/** Rejects if the other cluster does not answer, or rejects the question. */
+/** Returns the role of the other cluster. Rejects if that cluster does not answer, or rejects the request. */
 export async function askRole(
   config: FollowConfig,
   signal: AbortSignal,
@@ -17,7 +17,7 @@ export async function askRole(
   await using anonymous = await openOther({ ...config, user: null });
   const role = await anonymous.call(Follow.role, {}, "read", { signal }).catch(nullIfUnimplemented);
   if (role !== null) return role;
-  // An etcd or an older release tells the same in other calls, and only to a user.
+  // etcd and older Quorate releases lack Follow.role. Other calls give the same facts, but only to an authenticated user.
   await using client = await openOther(config, signal);
   const { alarms, header } = await client.call(Maintenance.alarm, alarmRequest(), "read", {
     signal,
@@ -26,7 +26,7 @@ export async function askRole(
   return roleOf(header?.clusterId ?? 0n, follow, alarms.some(isFreeze));
 }
 
-/** Null if the other cluster is an etcd, or a Quorate from before there were standbys. */
+/** Returns the other cluster's follow status, or null if that cluster is etcd or a Quorate release without standbys. */
 export async function statusOfOther(
   client: Client,
   signal?: AbortSignal,

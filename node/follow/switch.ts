@@ -1,9 +1,12 @@
 /**
- * Makes this cluster take writes instead of the source. From the freeze to the end, both refuse writes. The log of this cluster
- * decides whether the switch has happened: it has either an entry that ends the following, or one that gives the switch up.
+ * Runs a switch, in which this cluster takes over the writes from the source, the cluster that it follows. The switch freezes the
+ * source with an alarm that stops writes, applies the last changes, and ends the following. In between, both clusters reject
+ * writes. This cluster's log decides whether the switch has happened: it gets either an entry that ends the following, or one
+ * that gives the switch up.
  *
- * The source's log decides between several standbys. Each raises its own alarm, lists the alarms, and goes on only if it finds no
- * other freeze. The one that raises its alarm second finds that of the first, which stays unless its switch was given up.
+ * If several standbys switch at once, the source's log decides between them. Each standby raises its own alarm, lists the alarms,
+ * and continues only if it finds no other freeze. The second standby always finds the alarm of the first, because an alarm stays
+ * unless its switch was given up.
  */
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -21,16 +24,16 @@ import { unlessAborted } from "./run-together.ts";
 import { statusOfOther } from "./successor.ts";
 
 const LAG_MS_MAX = 1_000;
-/** How often a condition of the switch is checked before the switch is refused. */
+/** How many times a condition of the switch is checked before the switch is rejected. */
 const ATTEMPTS = 5;
 const COMPARE_AGAIN_MS = 500;
 const EQUAL_MS_MAX = 3_600_000;
 const COMPARE_MS_MAX = 600_000;
-/** The hashes are compared during the freeze if that takes at most this share of the time that it may last. */
+/** The hashes are compared again during the freeze only if the comparison before it took at most this share of `maxFreezeMs`. */
 const HASH_SHARE_MAX = 1 / 40;
-/** If the source does not answer for so long, the next connection tells it. */
+/** How long to wait for the source to list or clear alarms. If clearing the freeze times out, the next connection clears it. */
 const ANSWER_MS_MAX = 5_000;
-/** Another switch that is not given up within this time has probably happened. */
+/** How long to wait for a rival switch to be given up. After this time, the rival has probably completed. */
 const RIVAL_MS_MAX = 2_000;
 const LOOK_EVERY_MS = 50;
 
@@ -91,7 +94,10 @@ async function takeOver(
   await proposeChange(context, { action: FollowAction.end, freezeId: id });
 }
 
-/** If two switches find each other, the one with the lower id waits for the other to be given up, so that not both fail. */
+/**
+ * Resolves once this switch's freeze is the only one at the source, and otherwise rejects. If two switches find each other, the
+ * one with the higher ID gives up and the other one waits for that, so that they do not both fail.
+ */
 async function awaitOnlyFreeze(
   context: Replica,
   { client }: Connection,
@@ -109,8 +115,8 @@ async function awaitOnlyFreeze(
 }
 
 /**
- * A Quorate that is followed as an etcd may have begun to follow a third cluster, whose writes the freeze does not stop. Its log
- * would end then, but its events go on.
+ * Rejects if the source itself follows a third cluster, whose writes the freeze would not stop. Only a Quorate cluster that is
+ * followed with --follow=etcd needs this check: it stops serving its log when it begins to follow, but still sends watch events.
  */
 async function assertSourceIsOrigin(
   { machine }: Replica,
@@ -126,7 +132,10 @@ function differ({ reason }: { readonly reason: string }): QuorateError {
   return new QuorateError("aborted", `the data differs: ${reason}`);
 }
 
-/** Resolves if the switch has happened nevertheless, and rejects with `reason` if it has not. */
+/**
+ * Gives the switch up, unfreezes the source, and rejects with `reason`. Resolves instead if the switch turns out to have
+ * happened.
+ */
 async function giveUp(
   context: Replica,
   { client }: Connection,
@@ -153,14 +162,14 @@ async function giveUp(
   throw preconditionError(`the switch was canceled, and ${outcome}: ${reason}`);
 }
 
-/** Rejects if this member cannot reach a quorum. */
+/** Whether the switch with this ID has completed. Rejects if this member cannot reach a quorum. */
 async function hasHappened(context: Replica, id: bigint): Promise<boolean> {
   await linearize(context);
   const { isActive, record } = context.machine.following;
   return !isActive && record.freezeId === id;
 }
 
-/** One slow answer is no reason to refuse. */
+/** Rejects if this cluster lags behind the source. Checks several times, because one slow answer should not prevent a switch. */
 async function assertUpToDate(connection: Connection): Promise<void> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt++)
     if (await connection.isUpToDate(LAG_MS_MAX)) return;
@@ -169,7 +178,7 @@ async function assertUpToDate(connection: Connection): Promise<void> {
   );
 }
 
-/** If the data cannot be compared now, a recent comparison will do. */
+/** Rejects unless the data of both clusters is equal. If the data cannot be compared now, a recent comparison is enough. */
 async function assertEqual(
   connection: Connection,
   equal: { readonly unixMs: number } | null,

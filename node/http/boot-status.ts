@@ -32,7 +32,7 @@ export interface LiveMember {
     };
   };
   readonly wal: { lastIndex(): number; term(index: number): number | null };
-  /** `refusal`: why so many peers reject this member that it cannot be part of a quorum; empty if they do not. */
+  /** `refusal` returns why this member's peers reject it, if too many do for it to be part of a quorum; otherwise "". */
   readonly links: { refusal(): string };
   readonly admission: { readonly problem: string | null };
   readonly health: { readonly impairment: Impairment | null };
@@ -49,7 +49,7 @@ export interface TlsSides {
 const UNKNOWN: Progress = { lastTerm: null, lastIndex: null, appliedIndex: null };
 
 export class BootStatus {
-  /** The namespace from which pod or disk were copied; null if they were not. */
+  /** The namespace from which the pod or its disk was copied; null if neither is a copy. */
   copyOf: string | null = null;
   readonly #name: string;
   readonly #commit: string = ownCommit();
@@ -84,7 +84,7 @@ export class BootStatus {
       : `its peers refuse this member: ${refusal}`;
   }
 
-  /** Returns true if phase or reason have changed. */
+  /** Sets the phase and the reason. Returns true if either has changed. */
   set(phase: Exclude<BootPhase, "Running">, reason: string): boolean {
     const hasChanged = phase !== this.#phase || reason !== this.#reason;
     this.#phase = phase;
@@ -139,7 +139,7 @@ export class BootStatus {
   }
 }
 
-/** Continues a sentence; empty if the names of all peers resolve. */
+/** Returns a clause that names a peer whose host name does not resolve, to append to a reason; "" if all names resolve. */
 function dnsProblemOf({ identity, machine }: LiveMember): string {
   const peers = machine.members.list().filter(({ id }) => id !== identity.memberId);
   const hosts = peers.flatMap(({ peerUrls }) =>

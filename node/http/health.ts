@@ -49,7 +49,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   },
 };
 
-/** etcd has only the first, which still passes while a write hangs: reads need no write. */
+/** The checks of /livez. etcd has only `serializable_read`, which still passes while a write hangs; `progress` fails then. */
 const LIVEZ: readonly string[] = ["serializable_read", "progress"];
 const READYZ: readonly string[] = [
   "data_corruption",
@@ -93,7 +93,9 @@ async function unhealthyReason(context: HealthContext, query: URLSearchParams): 
   }
 }
 
-/** Those of etcd. Read replicas have one more. */
+/**
+ * Returns the checks of /readyz: those of etcd, and `staleness` while the cluster follows another with --follow-max-staleness.
+ */
 function readyzOf({ config, machine }: HealthContext): readonly string[] {
   const isBounded = Number.isFinite(config.follow.maxStalenessMs) && machine.following.isActive;
   return isBounded ? [...READYZ, "staleness"] : READYZ;
@@ -165,7 +167,7 @@ async function readHere(context: HealthContext): Promise<void> {
   await context.machine.store.range(plainQuery(toKey(Buffer.from("health")), null));
 }
 
-/** Limits the time of a check: clients of health checks wait less long than a read may take. */
+/** Rejects if `work` takes longer than CHECK_TIMEOUT_MS. Clients of health checks give up sooner than a read would time out. */
 async function within(work: Promise<void>): Promise<void> {
   let timer: NodeJS.Timeout | null = null;
   const late = new Promise<never>((_, reject) => {

@@ -20,16 +20,17 @@ interface Listener {
 
 type Listen = (at: ListenAddress) => Promise<unknown>;
 
-/** As in Go, and so in etcd, each of them means all addresses, IPv4 and IPv6. */
+/** Each of these hosts means all addresses, both IPv4 and IPv6, as it does in Go and therefore in etcd. */
 const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
-/** The machine does not have this address, or no IPv6. */
+/** Error codes that mean that the machine does not have the address, or has no IPv6. */
 const ABSENT: ReadonlySet<string> = new Set(["EADDRNOTAVAIL", "EAFNOSUPPORT", "EINVAL"]);
-/** The system, or a sandbox, has no SO_REUSEPORT that Node can use. */
+/** Error codes that mean that the system, or a sandbox, has no SO_REUSEPORT that Node can use. */
 const UNSUPPORTED: ReadonlySet<string> = new Set(["ENOTSUP", "ENOPROTOOPT"]);
 
 /**
- * Listens on all URLs. An address with both an http and an https URL accepts both, so that clients can be moved to TLS one by
- * one. So does each https URL if the TLS settings allow plaintext. Rejects with a "configuration" error if an address is in use.
+ * Listens on all URLs. An address with both an http and an https URL accepts both TLS and plaintext, so that clients can be moved
+ * to TLS one by one. If the TLS settings allow plaintext, every https URL accepts both. Rejects with a "configuration" error if
+ * an address is in use.
  */
 export async function listenAll(
   server: GrpcServer,
@@ -71,7 +72,10 @@ function sharing(listen: Listen): Listen {
   };
 }
 
-/** One for each address. The general ones come last, since they can leave out an address that another URL names. */
+/**
+ * Returns one listener for each address. Listeners on all addresses come last, so that they can fall back to IPv4 if another URL
+ * has taken the port on an IPv6 address.
+ */
 function listenersOf(urls: readonly HostUrl[]): Listener[] {
   const listeners = new Map<string, Listener>();
   for (const url of urls) {
@@ -92,7 +96,7 @@ async function listenOnAll(url: HostUrl, listen: Listen): Promise<void> {
   try {
     await listen({ port });
   } catch (error) {
-    // The port may be in use for one IPv6 address only, as with `http://[::1]:2379,http://0.0.0.0:2379`.
+    // Try IPv4 alone, because the port may be in use for only one IPv6 address, as with `http://[::1]:2379,http://0.0.0.0:2379`.
     if (codeOf(error) !== "EADDRINUSE" || url.hostname !== "0.0.0.0") throw error;
     await listen({ host: url.hostname, port });
   }

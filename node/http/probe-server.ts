@@ -47,7 +47,7 @@ export class ProbeServer {
     );
   }
 
-  /** Passes requests to the handler of the running member; null if the member has stopped. */
+  /** Passes further requests to the running member's `handler`. With null, the boot status answers again. */
   use(handler: HttpHandler | null): void {
     this.#handler = handler ?? this.#boot;
   }

@@ -10,7 +10,7 @@ import { PROFILE_ROUTES } from "./route-table.ts";
 const SECONDS_DEFAULT = 30;
 const SECONDS_MAX = 120;
 const { cpu: CPU, heap: HEAP } = PROFILE_ROUTES;
-/** With the second header, `go tool pprof` shows the text of an error. */
+/** The header `x-go-pprof` makes `go tool pprof` show the text of an error. */
 const TEXT = { "content-type": "text/plain; charset=utf-8", "x-go-pprof": "1" };
 const INDEX = `${CPU.path}?seconds=${SECONDS_DEFAULT}\n${HEAP.path}\n`;
 
@@ -68,7 +68,10 @@ export class Profiles {
     return text(404, `a member has only the profiles ${CPU.path} and ${HEAP.path}`);
   }
 
-  /** Decides by the users and roles that this member has applied, so that it needs no quorum. */
+  /**
+   * Returns an error response if the caller may not take profiles, and otherwise null. The check uses the users and roles that
+   * this member has applied, so that it needs no quorum.
+   */
   #findDenial({ headers, certificate }: HttpRequest): HttpResponse | null {
     const { auth, authorizer } = this.#context.machine;
     if (!auth.enabled) return null;

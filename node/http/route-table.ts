@@ -6,7 +6,7 @@ export interface Route {
   readonly path: string;
   /** One line for the reference. */
   readonly help: string;
-  /** What each status says, beside 404 for other paths and 405 for other methods. */
+  /** What each status means. Any route may also answer 404 for other paths, and 405 for other methods. */
   readonly statuses: Readonly<Record<number, string>>;
 }
 
@@ -73,7 +73,7 @@ export const PROFILE_ROUTES: Readonly<Record<"cpu" | "heap", Route>> = {
 
 const NAMES: ReadonlySet<string> = new Set(ROUTES.map(({ path }) => path.slice(1)));
 
-/** Whether a path begins with a route's name: `first` is its first part. */
+/** Whether `first`, the first segment of a path, is the name of a route. */
 export function isRoute(first: string): boolean {
   return NAMES.has(first);
 }
@@ -90,7 +90,9 @@ To write and read keys, use a client URL with any client of etcd, or:
   curl -w '\\n' URL/v3/kv/range -d '{"key": "Zm9v"}'    # keys and values are base64
 `;
 
-/** The answer for a path that is no route. That for `/` also says where to go, but keeps etcd's status, which probes expect. */
+/**
+ * Returns the 404 for a path that is no route. For `/`, the body adds a short guide; the status stays etcd's, as probes expect.
+ */
 export function notFound(path: string): HttpResponse {
   return path === "/" ? { ...NOT_FOUND, body: `${String(NOT_FOUND.body)}${GUIDE}` } : NOT_FOUND;
 }

@@ -18,10 +18,10 @@ export const RECOVERY_HINT =
   "start it with --corruption-repair to rebuild it from its peers, or, if the others have a quorum without it, remove the member and add a new one";
 const HINT_WITHOUT_PEERS =
   "there is no peer to rebuild it from: keep a copy of the data directory, and restore a snapshot";
-/** After more restarts, the process ends, and its supervisor decides when to try again. */
+/** The most restarts for a rebuild. After that the process ends, and its supervisor decides when to try again. */
 const RESTARTS_MAX = 8;
 
-/** Null if `error` does not report damage to this member's data. */
+/** Returns the damage to this member's data that `error` reports, or null if it is any other error. */
 export function findingOf(error: unknown): Finding | null {
   if (!(error instanceof QuorateError)) return null;
   if (error.code !== "corruption" && error.code !== "logCorruption") return null;
@@ -34,7 +34,7 @@ export function canRebuild(config: Config): boolean {
   return hasPeers(config) && hasIdentity(new DataDir(config.dataDir, config.walDir));
 }
 
-/** Without its identity, a member cannot return with the same id. */
+/** Whether the member's identity can still be read. Without it, the member cannot return with the same ID. */
 function hasIdentity(dataDir: DataDir): boolean {
   try {
     dataDir.checkFormat();
@@ -47,7 +47,7 @@ function hasIdentity(dataDir: DataDir): boolean {
 
 function hasPeers(config: Config): boolean {
   const dataDir = new DataDir(config.dataDir, config.walDir);
-  // The flags still name the first members after the cluster was reduced to this one, which then has the only copy.
+  // Check this before the flags, which still name the first members after the cluster was reduced to this one member.
   if (isAlone(dataDir)) return false;
   return readPeers(dataDir).length > 0 || config.initialCluster.size > 1;
 }

@@ -56,7 +56,8 @@ export async function fetchSnapshot(
     target,
     parts.logger,
   );
-  // What has arrived may be the whole snapshot, which a slow disk writes for longer than the peer waits.
+  // When the stream ends, handle what has arrived before failing. It may be the whole snapshot, and a slow disk may take longer
+  // to write it than the peer waits.
   const onEnd = (error: Error): void => void receiver.settled().then(() => target.fail(error));
   stream.on("data", (bytes: Buffer) => receiver.onMessage(bytes));
   stream.on("error", onEnd);

@@ -1,6 +1,6 @@
 /**
- * Compares the histories of all members by their hashes, as etcd does: each member before it serves, and the leader
- * periodically and after compactions, for which every member keeps a hash at the same revision.
+ * Compares the histories of all members by their hashes, as etcd does. Each member compares before it serves. The leader compares
+ * periodically, and also after compactions, because every member keeps a hash at the revision of a compaction.
  */
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -12,7 +12,7 @@ import type { PeerCalls } from "../peer/calls.ts";
 import type { Admission } from "../admission/admission.ts";
 import { compareHashes, type MemberHash, type Verdict } from "./verdict.ts";
 
-/** A peer hashes its whole store in steps, which takes time. */
+/** The time limit for a hash. It is long, because a member hashes its whole store in small steps. */
 const HASH_MS_MAX = 600_000;
 /** A starting member waits at most this long for a peer. */
 const START_MS_MAX = 10_000;
@@ -55,7 +55,8 @@ export class HashCheck {
     const own = await this.#localHash();
     const answers = await this.#ask(own.revision, HASH_MS_MAX);
     await linearize(context);
-    // What a member had applied when it answered was committed, so this member has applied it, too.
+    // Whatever a peer had applied when it answered was committed, so this member has now applied it, too. A peer that is still
+    // ahead therefore has wrong data.
     const { revision, compactRevision } = context.machine.store;
     const ahead = answers.filter(({ response }) => {
       const theirs = response.header?.revision ?? 0;
@@ -92,7 +93,7 @@ export class HashCheck {
     return outcome.hash;
   }
 
-  /** Leaves out members that do not answer or have not reached the revision. */
+  /** Returns the peers' hashes at `revision`. Leaves out peers that do not answer or have not reached the revision. */
   async #ask(revision: number, deadlineMs: number): Promise<readonly Answer[]> {
     const { admission, identity, machine, peers, logger } = this.#context;
     const others = machine.members.list().filter(({ id }) => id !== identity.memberId);
@@ -108,7 +109,8 @@ export class HashCheck {
         }
       }),
     );
-    // A difference in history is no damage. An alarm would stop the majority, and a rebuild would erase the other history.
+    // Leave out peers that have, or may have, another history, because that is not damage. An alarm would stop the majority, and
+    // a rebuild would erase the other history.
     return answers.filter((answer) => answer !== null).filter(({ id }) => !admission.isApart(id));
   }
 

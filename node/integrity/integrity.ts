@@ -1,4 +1,7 @@
-/** Looks for damage while a member runs, and reacts to it. */
+/**
+ * Looks for damage while a member runs, and reacts to it. The scrub reads all of this member's data from time to time, and the
+ * hash checks compare the data with that of the peers. A damaged member is rebuilt from its peers if that is possible.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
 import { MEMBER_STATES } from "../../src/api/member-states.ts";
@@ -53,13 +56,16 @@ export class Integrity {
     this.checks = new HashCheck(context);
   }
 
-  /** Runs before this member serves clients. Rejects if it must not: with "corruption" if the majority has other data. */
+  /**
+   * Compares this member's data with its peers' before it serves clients. Rejects if the member must not serve. The error's code
+   * is "corruption" if the majority has other data.
+   */
   async checkAtStart(): Promise<void> {
     const { config, logger, identity } = this.#context;
     if (!config.integrity.initialCheck) return;
     let difference = await this.checks.atStart();
     if (difference !== null) {
-      // Meanwhile each peer connects, and its handshake shows whether it has another history.
+      // Wait until each peer has connected, because its handshake shows whether it has another history.
       await sleep(2 * RETRY_MAX_MS);
       difference = await this.checks.atStart();
     }
@@ -73,7 +79,7 @@ export class Integrity {
     if (!isOwn) return;
     const found = `${reason}: found data inconsistency with peers`;
     if (verdict.kind === "split") {
-      // As "corruption", this would have the member rebuilt, although it may be the one with the right data.
+      // The code is not "corruption", which would have this member rebuilt although it may be the one with the right data.
       throw new QuorateError(
         "failedPrecondition",
         `${found}, and no majority shows which data is right: keep the data directory, and start the other members, or start without InitialCorruptCheck to compare them`,
@@ -107,7 +113,7 @@ export class Integrity {
     void transferLeadershipAway(context).then(() => {
       setTimeout(() => {
         this.#rebuildSelf({ verdict, reason });
-        // The leader was told that this member stops serving, and raises no alarm.
+        // Reached only if the rebuild did not start. Stop anyway: the leader expects that, and therefore raises no alarm.
         this.#onFatal(new QuorateError("corruption", reason));
       }, REPORT_GRACE_MS);
     }, this.#onFatal);
@@ -115,8 +121,9 @@ export class Integrity {
   }
 
   /**
-   * A member can serve with an unreadable sector or a damaged old log file, but it may not start again. So these stop it only if
-   * the cluster can do without it, and a read error only if it will be rebuilt.
+   * Decides whether the damage that the scrub found stops this member. Damaged data in the store always does. With an unreadable
+   * sector or a damaged old log file, the member can still serve, but might not start again. In those cases it stops only if the
+   * cluster can do without it, and after a read error only if it will also be rebuilt.
    */
   async #onScrubbed(damage: QuorateError): Promise<void> {
     const { config, logger } = this.#context;
@@ -132,7 +139,8 @@ export class Integrity {
 
   /**
    * Resolves true if the other voters that stay form a quorum. The caller must then stop this member. Each member sets
-   * `isLeaving` before it asks, so of two that ask at the same time, at least one does not count the other.
+   * `isLeaving` before it asks its peers. So if two members ask at the same time, at least one of them does not count on the
+   * other.
    */
   async #tryLeave(): Promise<boolean> {
     const { identity, links, peers, states } = this.#context;
@@ -159,7 +167,7 @@ export class Integrity {
     this.#timers.push(timer);
   }
 
-  /** Only the leader compares, on behalf of all members. */
+  /** Runs `check` and acts on a difference, but only on the leader, which compares on behalf of all members. */
   async #check(check: () => Promise<Difference | null>): Promise<void> {
     if (this.#checking || !this.#context.isLeader()) return;
     this.#checking = true;

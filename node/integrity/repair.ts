@@ -38,7 +38,9 @@ export interface RepairParts {
 
 const DESCRIBE_MS = 2_000;
 const ROUND_PAUSE_MS = 500;
-/** After this time, the process ends, and its supervisor decides when to try again. */
+/**
+ * How long to keep asking the peers for a snapshot. After that the process ends, and its supervisor decides when to try again.
+ */
 const ROUNDS_MS_MAX = 120_000;
 
 interface Source {
@@ -47,8 +49,9 @@ interface Source {
 }
 
 /**
- * Does everything but the last step: the caller opens the new store, which checks it, and ends the request. Resolves
- * with the vote for the new log, or null if the old log is intact. Rejects with "corruption" if no peer can help.
+ * Fetches a new store from a peer, and makes it the one in use. The caller must then open the store, which checks it, and delete
+ * the rebuild request. Resolves with the vote for the new log, or with null if the old log is intact. Rejects with "corruption"
+ * if no peer can help.
  */
 export async function repair(
   parts: RepairParts,
@@ -100,7 +103,8 @@ async function fetchFromAny(
   let reason = "no peer answers";
   while (performance.now() < deadline) {
     for (const { url, described } of await sources(parts, request, options.fence)) {
-      // Until a peer answers, these files may be the only copy. Moving them frees the space of an earlier rebuild.
+      // Move the damaged files aside only now that a peer has answered, because they may have been the only copy. The move also
+      // frees the space of files that an earlier rebuild set aside.
       if (request.log) dataDir.setLogAside();
       dataDir.setStoreAside();
       const source = described.memberId as MemberId;
@@ -128,7 +132,8 @@ function removed(): QuorateError {
 }
 
 /**
- * The peers to ask, in order: only the leader if `fence` is set, otherwise the followers first, to spare the leader.
+ * Returns the peers to ask, in order. `fence` means that the log is lost, and then only the leader can help. Otherwise the
+ * followers come first, to spare the leader.
  */
 async function sources(
   parts: RepairParts,
@@ -154,7 +159,7 @@ async function sources(
   const found = answers.filter((answer): answer is Source => answer !== null).filter(isSameCluster);
   if (fence) return found.filter(isLeader);
   const usable = found.filter(({ described }) => !isAvoided(described.memberId));
-  // If all peers are under suspicion, each of them may be the right one.
+  // If all peers are to be avoided, try them anyway: any of them may have the right data.
   const chosen = usable.length > 0 ? usable : found;
   return chosen.toSorted((a, b) => Number(isLeader(a)) - Number(isLeader(b)));
 

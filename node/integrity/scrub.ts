@@ -1,7 +1,7 @@
 /**
- * The background scrub reads all data of this member from time to time, so that damage is found while other members
- * still have an intact copy. A start reads only the log, and the part of the store that the index checkpoint does not
- * cover, so the first scrub follows soon.
+ * The background scrub reads all data of this member from time to time, so that damage is found while other members still have an
+ * intact copy. The first scrub runs soon after the start, because the start itself reads only the log, and the part of the store
+ * that the index checkpoint does not cover.
  */
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -27,7 +27,7 @@ export interface ScrubContext {
   readonly stats: MemberStats;
 }
 
-/** The scrub waits for a promise that it returns, so calls never overlap. */
+/** Called with the damage that a scrub finds. If it returns a promise, the scrub waits for it, so calls never overlap. */
 type DamageHandler = (error: QuorateError) => unknown;
 
 /** Share of one processor that an ordinary scrub uses. With the overhead of each step, the total is 2 % at most. */
@@ -42,7 +42,9 @@ const APPEND_MS = 1_000;
  * together.
  */
 const FIRST_MS_MAX = 600_000;
-/** A read error is damage if this many further attempts have one too. Their pauses let a network disk reconnect. */
+/**
+ * A read error counts as damage if this many further attempts fail, too. The pauses between them let a network disk reconnect.
+ */
 const REREADS = 2;
 const REREAD_MS = 30_000;
 /** Damage that did not stop the member is checked again after this time. It may be gone, or a rebuild may be possible. */
@@ -55,7 +57,7 @@ export class Scrub {
   readonly #share: number;
   readonly #stop = new AbortController();
   #timer: Timer | null = null;
-  /** A read has failed, and it is not yet known whether that lasts. */
+  /** A read has failed, and it is not yet known whether the failure is permanent. */
   #isSuspicious = false;
   /** Whether the last scrub found damage. */
   hasDamage = false;
@@ -66,7 +68,7 @@ export class Scrub {
   isRunning = false;
   lastSeconds = 0;
 
-  /** `intervalMs` is the time from the start of one scrub to that of the next; 0 turns it off. */
+  /** `intervalMs` is the time from the start of one scrub to the start of the next; 0 turns the scrub off. */
   constructor(context: ScrubContext, intervalMs: number, onDamage: DamageHandler) {
     this.#context = context;
     this.#intervalMs = intervalMs;
@@ -74,7 +76,7 @@ export class Scrub {
     this.#share = intervalMs < FAST_MS ? FAST_SHARE : SHARE;
   }
 
-  /** `random` is in [0, 1). */
+  /** Schedules the first scrub. `random`, in [0, 1), varies the delay. */
   start(random: number): void {
     this.#schedule(Math.min(this.#intervalMs, FIRST_MS_MAX) * (0.5 + random / 2));
   }
@@ -84,7 +86,7 @@ export class Scrub {
     this.#timer?.cancel();
   }
 
-  /** Called when a read has failed elsewhere. A scrub finds out soon whether that lasts. */
+  /** Called when a read has failed elsewhere. Starts a scrub at once, to find out whether the failure is permanent. */
   onReadError(): void {
     if (this.#isSuspicious || this.hasDamage) return;
     this.#isSuspicious = true;
@@ -138,7 +140,10 @@ export class Scrub {
     logger.info({ bytes, seconds: Math.round(this.lastSeconds) }, "scrubbed log and store");
   }
 
-  /** Resolves with the error of `read`, if any. After a read error it reads again, and one that lasts is damage with `code`. */
+  /**
+   * Runs `read`, and resolves with its error, or null. After a read error it tries again. A read error that persists is damage,
+   * and is returned with the code `code`.
+   */
   async #check(code: ErrorCode, read: () => Promise<void>): Promise<QuorateError | null> {
     for (let rereads = this.hasDamage ? 0 : REREADS; ; rereads--) {
       try {
@@ -182,7 +187,8 @@ export class Scrub {
         const step = await work.next();
         if (step.done === true) return;
         this.bytes += step.value;
-        // A defragmentation and a conversion wait for the scrub's view of the store.
+        // Speed up during a defragmentation or a format conversion, which must wait until the scrub releases its view of the
+        // store.
         const isAwaited = stats.defragmenting > 0 || !values.isConverted;
         const share = isAwaited || this.#isSuspicious ? FAST_SHARE : this.#share;
         await this.#sleep((performance.now() - began) * (1 / share - 1));
@@ -213,7 +219,8 @@ export class Scrub {
     try {
       await this.#throttled(verifyLog(extent, read));
     } catch (error) {
-      // Segments that were released during the scrub are reused for new data. The next scrub reads them.
+      // Ignore the error if a segment was released during the scrub, because its file may have been reused for new data. The next
+      // scrub reads that data.
       const needed = new Set(wal.extent().segments.map(({ name }) => name));
       if (extent.segments.every(({ name }) => needed.has(name))) throw error;
     } finally {

@@ -14,7 +14,10 @@ export type Verdict =
   /** The hashes differ, and none has a majority, so it is unknown which members are wrong. */
   | { readonly kind: "split" };
 
-/** `members` counts all members of the cluster, including those that did not answer. */
+/**
+ * Returns whether the hashes are equal, and if not, which members are wrong. `members` is the size of the whole cluster,
+ * including members that did not answer.
+ */
 export function compareHashes(hashes: readonly MemberHash[], members: number): Verdict {
   const holders = new Map<number, MemberId[]>();
   for (const { id, hash } of hashes) {

@@ -1,6 +1,6 @@
 /**
- * Automatic compaction, by age or by number of revisions. Only the leader compacts, so a new leader starts without
- * samples.
+ * Automatic compaction, by age or by number of revisions. To compact by age, the leader takes samples of the current revision.
+ * Only the leader compacts, so a new leader starts without samples.
  */
 import type { Config } from "../config/config.ts";
 
@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000;
 const REVISION_MODE_EVERY_MS = 5 * 60_000;
 const SAMPLES_A_PERIOD = 10;
 
-/** Returns the revision to compact to now, or null. `tick` is called once a second. */
+/** Decides when to compact. `tick` is called once a second, and returns the revision to compact to now, or null. */
 export class AutoCompaction {
   readonly #mode: Config["autoCompaction"];
   /** For the periodic mode: one sample each tenth of the interval, oldest first. */
@@ -62,7 +62,7 @@ export class AutoCompaction {
     return this.#advance(revision - keep);
   }
 
-  /** Null if nothing was written since the last compaction. */
+  /** Returns `revision` as the next one to compact to, or null if it is not positive or was already returned last time. */
   #advance(revision: number): number | null {
     if (revision <= 0 || revision === this.#lastRevision) return null;
     this.#lastRevision = revision;

@@ -4,7 +4,10 @@ import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { DataDir } from "../storage/data-dir.ts";
 
-/** In election timeouts. Long, because the other members may have no space either. */
+/**
+ * How long a leader without space waits before each leadership transfer, in election timeouts. The wait is long, because the
+ * other members may have no space either.
+ */
 const TRANSFER_PAUSE_ELECTIONS = 3;
 
 export interface DiskContext extends Replica {
@@ -12,12 +15,14 @@ export interface DiskContext extends Replica {
   readonly wal: Wal;
 }
 
-/** What is left on the disk of the log or of the store is kept for deletes and compactions. */
+/**
+ * Whether the disk of the log or of the store is too full for writes. The remaining space is kept for deletes and compactions.
+ */
 export function lacksDiskSpace({ dataDir, wal }: DiskContext): boolean {
   return wal.full || dataDir.space.isFull;
 }
 
-/** The log or the store waits for disk space. A restart would not help. */
+/** Whether the log or the store is waiting for disk space. A restart would not help. */
 export function isOutOfSpace({ dataDir, wal }: DiskContext): boolean {
   return dataDir.space.isExhausted || wal.isStalled;
 }

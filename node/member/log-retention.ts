@@ -1,6 +1,7 @@
 /**
  * Releases old parts of the log when nothing needs them. A restart does not need them once the store is flushed and its index has
- * a checkpoint. Followers and named readers may need them for longer.
+ * a checkpoint. Followers may need them for longer, and so may readers: clients, such as standbys, that read the log under a
+ * name.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -11,8 +12,8 @@ import { IndexCheckpoints } from "../storage/index-checkpoint.ts";
 import type { Wal } from "../../src/wal/wal.ts";
 
 /**
- * If the log is longer, its oldest entries are released even if a follower or a reader needs them. The follower then gets a
- * snapshot, and the reader has to take one.
+ * The default size limit of the log. Beyond it, the oldest entries are released even if a follower or a reader needs them. The
+ * follower then gets a snapshot, and the reader has to take one.
  */
 const BYTES_MAX = 512 * 1024 * 1024;
 /** Pause between two attempts to get space for the log. */
@@ -26,9 +27,9 @@ export interface RetentionOptions {
   readonly storePath: () => string;
   readonly disk: Pick<DiskSpace, "isFull" | "isLogDiskLow">;
   readonly catchUpEntries: number;
-  /** Size of the log's files up to which followers and readers are waited for. Default 512 MiB. */
+  /** The size up to which the log's files keep entries for followers and readers. Default 512 MiB. */
   readonly bytesMax?: number;
-  /** Called before the store is flushed. A restart does not apply the entries again that it has by then. */
+  /** Called before the store is flushed. After the flush, a restart does not apply the entries up to this point again. */
   readonly onFlush?: () => void;
   readonly logger: Logger;
   readonly onFatal: (error: unknown) => void;
@@ -66,7 +67,8 @@ export class LogRetention {
   tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    // Writes are rejected from `wal.full` on, so the log would never fill its last file and stall.
+    // Check `wal.full`, not `wal.isStalled`: writes are rejected once the WAL is full, so it never fills its last file and
+    // stalls.
     this.#isDiskFull = this.#disk.isFull || this.#wal.full;
     this.#release();
     if (!this.#isDiskFull) this.#checkpoints.tick(nowMs);
@@ -83,7 +85,7 @@ export class LogRetention {
     await this.#flushing;
   }
 
-  /** A call during a flush waits for that one. */
+  /** Flushes the store, and then releases the log. A call during a flush only waits for that flush. */
   async #flush(): Promise<void> {
     if (this.#flushing === null) this.#onFlush?.();
     this.#flushing ??= this.#machine()
@@ -96,7 +98,10 @@ export class LogRetention {
     await this.#flushing;
   }
 
-  /** Keeps the entries that the store on disk lacks, and those for followers and readers that are behind. */
+  /**
+   * Releases old entries. Keeps those that the store on disk lacks and, up to the size limit, those that followers or readers
+   * need.
+   */
   #release(): void {
     const { durableIndex, appliedIndex } = this.#machine().buffer;
     const forFollowers = appliedIndex - this.#catchUpEntries;
@@ -105,7 +110,9 @@ export class LogRetention {
     this.#wal.release(durableIndex as Index, this.#isDiskFull ? 0 : this.#bytesMax);
   }
 
-  /** The first entry that the log keeps for its readers. They never keep the member from writing. */
+  /**
+   * Returns the first entry that the log keeps for its readers. If the disk is low, it keeps none, so readers never block writes.
+   */
   #firstForReaders(end: number): number {
     const first = this.#readers.firstNeeded(this.#nowMs);
     return first < end && this.#disk.isLogDiskLow() ? end : first;

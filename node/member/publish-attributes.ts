@@ -27,7 +27,8 @@ export class AttributesPublisher {
     const known = machine.members.get(id);
     if (known?.name === name && known.clientUrls.join() === clientUrls.join()) return;
     try {
-      // The leader's term is written at the end of this turn. A disk without it must mean that nothing was published.
+      // Wait until the leader's term, which is written at the end of this turn, is on disk. A disk without a term then proves
+      // that the member has never published anything.
       await new Promise((resolve) => setImmediate(resolve));
       await this.#context.loop.saved();
       const body = Buffer.from(encodeMemberAttributes({ id, name, clientUrls }));

@@ -1,8 +1,10 @@
 /**
- * A removed member must not stop as soon as it learns of its removal, but only once a quorum of the remaining members
- * has applied it. Otherwise, with voters 1 and 2, (1) leader 1 commits its own removal; (2) it stops; (3) member 2 has
- * the entry but does not know that it is committed, still counts 1 as a voter, and can never win an election. A member
- * that has applied the removal, and would know of it after a crash, rejects this member's handshakes. So they are counted.
+ * Stops a member that was removed from the cluster, but only once a quorum of the remaining members has applied the removal.
+ * Stopping earlier could block the cluster. For example, with voters 1 and 2: (1) leader 1 commits its own removal; (2) it stops;
+ * (3) member 2 has the entry but does not know that it is committed, still counts 1 as a voter, and can never win an election.
+ *
+ * A peer rejects this member's handshakes once it has applied the removal and would still know of it after a crash. So this
+ * member counts the peers that reject it.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";

@@ -18,7 +18,7 @@ export class SpaceQuota {
     this.#context = context;
   }
 
-  /** Why a write of `bytes` is rejected; null if it is allowed. */
+  /** Returns the error that rejects a write of `bytes`, or null if it is allowed. Raises the alarm NOSPACE at the quota. */
   errorFor(bytes: number): ApiError | null {
     const context = this.#context;
     if (lacksDiskSpace(context)) return API_ERRORS.noSpace;

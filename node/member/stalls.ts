@@ -4,7 +4,10 @@
  */
 import { isOutOfSpace, type DiskContext } from "./disk-watch.ts";
 
-/** In election timeouts, which users raise for slow machines: a minute by default. */
+/**
+ * Work is stuck after this many election timeouts without progress: a minute by default, and more on slow machines, where users
+ * raise the election timeout.
+ */
 const STUCK_ELECTIONS = 60;
 
 interface Work {
@@ -12,7 +15,10 @@ interface Work {
   /** A number that changes whenever the work advances; null while there is nothing that it could do. */
   readonly position: () => number | null;
   last: number | null;
-  /** Polls since the position changed. Unlike a clock, they do not count a pause of the whole process. */
+  /**
+   * The number of polls since the position changed. Unlike a clock, this count does not advance while the whole process is
+   * paused.
+   */
   polls: number;
 }
 
@@ -56,7 +62,10 @@ export class Stalls {
     }
   }
 
-  /** Waits for the writes in progress, again and again. Without any, a wait ends at once. */
+  /**
+   * Returns a count of waits for the log's writes in progress. A new wait begins only after the previous one has ended, so the
+   * count stands still while a write hangs. If no write is in progress, a wait ends at once.
+   */
   #logPosition(): number {
     if (!this.#isAwaitingLog) {
       this.#isAwaitingLog = true;
@@ -66,7 +75,10 @@ export class Stalls {
     return this.#logWaits;
   }
 
-  /** The store takes only whole entries, so it also waits while a large one is applied. */
+  /**
+   * Returns a count of the store's commits, or null if there is nothing to commit. The slices of a large entry count as progress
+   * too, because the store takes only whole entries, and must wait while such an entry is applied.
+   */
   #storePosition(): number | null {
     const { machine, stats, loop } = this.#context;
     return machine.buffer.pendingBytes === 0 ? null : stats.storeCommits.count + loop.slices;

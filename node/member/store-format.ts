@@ -1,6 +1,7 @@
 /**
- * Decides which format the store has, and keeps the file FORMAT in step with it. Older releases cannot read format 2, so a member
- * adopts it only once a rollback is no longer expected. Each member decides for itself: nothing of this is in the log.
+ * Decides which format the store has, and keeps the file FORMAT in step with it. Format 2 keeps large values in value files
+ * outside LevelDB. Older releases cannot read it, so a member adopts it only once a rollback is no longer expected. Each member
+ * decides for itself: nothing of this is in the log.
  */
 import { Bucket } from "../../src/backend/buckets.ts";
 import { conversionGrowth } from "../../src/backend/values/tidy.ts";
@@ -13,7 +14,10 @@ import { isDiskFull } from "../storage/disk-error.ts";
 
 /** The first version of the peer protocol whose members read format 2. */
 const FORMAT_2_PROTOCOL = 4;
-/** Well above the ten minutes after which every release of the operator gives up on a pod and rolls it back. */
+/**
+ * How long the cluster must be stable before a member adopts format 2. This is well above the ten minutes after which every
+ * release of the operator gives up on a pod and rolls it back.
+ */
 export const SETTLE_MS = 1_800_000;
 
 export interface FormatFacts {
@@ -24,7 +28,7 @@ export interface FormatFacts {
   readonly hasOlderMember: boolean;
   /** For how long the cluster has had a leader, and all its members have been connected and able to read format 2. */
   readonly settledMs: number;
-  /** This member has no data yet, and gets them from a leader that has settled on format 2. */
+  /** This member has no data yet, and gets its data from a leader that has chosen format 2 without the flag. */
   readonly joinsFormat2: boolean;
 }
 
@@ -67,13 +71,18 @@ export class FormatKeeper {
     return this.#target !== null;
   }
 
-  /** Whether this member has chosen format 2 by itself. With the flag, it may be ahead of the others. */
+  /**
+   * Whether this member has chosen format 2 by itself. A choice forced by --store-format says nothing about the other members.
+   */
   get isSettled(): boolean {
     const { config, machine } = this.#context;
     return config.storeFormat === "auto" && machine.backend.values.separates;
   }
 
-  /** Called before the snapshot of such a leader is stored, so that a new member need not write its data twice. */
+  /**
+   * Called before storing the snapshot of a leader that has chosen format 2 by itself. A new member then adopts format 2 at once,
+   * so that it need not write its data twice.
+   */
   onSettledLeader(): void {
     if (this.#context.machine.members.list().length === 0) this.tick(performance.now(), true);
   }
@@ -113,12 +122,15 @@ export class FormatKeeper {
       isWhole && context.leader() !== NO_MEMBER && !hasOlderMember && !isDowngrading;
     this.#settledSinceMs = isSettled ? (this.#settledSinceMs ?? nowMs) : null;
     const settledMs = nowMs - (this.#settledSinceMs ?? nowMs);
-    // A conversion goes on in its direction, also if the member that caused it has left.
+    // A conversion continues in its direction, even if the member that caused it has left.
     const current = this.#target ?? this.#format;
     return { flag: config.storeFormat, current, isDowngrading, hasOlderMember, settledMs };
   }
 
-  /** Whether format 2, which is larger, fits into the quota and on the disk. The way back frees space, so it never waits. */
+  /**
+   * Whether format 2, which is larger, fits into the quota and on the disk. Going back to format 1 frees space, and needs no
+   * check.
+   */
   #hasRoom(): boolean {
     const { config, dataDir, logger, machine } = this.#context;
     const { finalBytes, peakBytes } = conversionGrowth(machine.buffer.totals(Bucket.keys));
@@ -136,7 +148,7 @@ export class FormatKeeper {
     return hasRoom;
   }
 
-  /** False if the disk is full. The next tick tries again. */
+  /** Writes `format` to the file FORMAT. Returns false if the disk is full; the next tick then tries again. */
   #record(format: StoreFormat): boolean {
     if (this.#isRecorded && this.#format === format) return true;
     try {

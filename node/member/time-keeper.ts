@@ -1,6 +1,7 @@
 /**
- * Records at which time the cluster had committed each log index. The member asks for a read index every second, even if nothing
- * seems to be written. Its own applied index is no evidence, because the member can be far behind without knowing it.
+ * Records marks, each of which says by which time the cluster had committed a log index. The member asks for a read index every
+ * second, even if nothing seems to be written. Its own applied index is no evidence, because the member can be far behind without
+ * knowing it.
  */
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
@@ -8,7 +9,7 @@ import type { LogReaders } from "../consensus/log-readers.ts";
 import type { Replica } from "../consensus/replica.ts";
 import type { LogTimes } from "../recorder/log-times.ts";
 
-/** A moment by both clocks. One may stand still while the machine is suspended, and the other may be set. */
+/** A moment by both clocks. The monotonic clock may stand still while the machine is suspended, and the wall clock may be set. */
 interface Moment {
   readonly atMs: number;
   readonly unixMs: number;
@@ -21,7 +22,7 @@ export interface TimeKeeperContext extends Replica {
 
 export class TimeKeeper {
   readonly #context: TimeKeeperContext;
-  /** When the last confirmed read index was asked for: later entries were committed after that. Null before the first. */
+  /** When the last confirmed read index was requested; null before the first. Entries beyond that index were committed later. */
   #confirmed: Moment | null = null;
   #isAsking = false;
 
@@ -46,7 +47,10 @@ export class TimeKeeper {
     });
   }
 
-  /** The time is that of the answer, so that no entry is newer than its mark. */
+  /**
+   * Records a mark for the applied index. The mark has the time of the answer, so that no entry is newer than its mark. It is
+   * flagged as late if its entries may have been committed more than MARK_DELAY_MS_MAX earlier.
+   */
   #note(): void {
     const { loop, machine, logReaders, logTimes } = this.#context;
     const { atMs, unixMs } = this.#now();

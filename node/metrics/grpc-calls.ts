@@ -84,7 +84,9 @@ export function exposeCalls(registry: Registry, { calls, clients }: CallParts): 
   );
 }
 
-/** A unary call has one message in each direction, and a response only with the status OK. */
+/**
+ * Exposes the message counts. Those of a unary method are derived: each call has one request, and a response if its status is OK.
+ */
 function exposeMessages(registry: Registry, methods: readonly MethodLabels[]): void {
   exposeLabeled(
     registry,

@@ -43,7 +43,7 @@ function virtualBytes(): number {
   });
 }
 
-/** The counters belong to the network namespace of the process. In Kubernetes that is the pod. */
+/** Exposes the network traffic. The counters cover the whole network namespace of the process, which in Kubernetes is the pod. */
 function exposeTraffic(registry: Registry): void {
   const counter = (name: string, help: string, field: string): void =>
     expose(registry, "counter", name, help, () => trafficOf(field));
@@ -59,7 +59,7 @@ function exposeTraffic(registry: Registry): void {
   );
 }
 
-/** The file has a line with names, followed by a line with values. */
+/** Returns an IP counter from /proc/self/net/netstat, which has a line with names, followed by a line with values. */
 function trafficOf(field: string): number {
   return fromProc(() => {
     const lines = readFileSync("/proc/self/net/netstat", "utf8").split("\n");

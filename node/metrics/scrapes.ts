@@ -3,7 +3,10 @@ import { collectDefaultMetrics, Registry } from "prom-client";
 import { expose, exposeLabeled } from "../../src/process/metrics.ts";
 
 export class MemberRegistry extends Registry {
-  /** Scraped first and apart, or its lag of the event loop would be the time that the other metrics take to render. */
+  /**
+   * The runtime's metrics, which are rendered first and separately. Otherwise the measured lag of the event loop would be the
+   * time that the other metrics take to render.
+   */
   readonly #runtime = new Registry();
   #inFlight = 0;
   #succeeded = 0;

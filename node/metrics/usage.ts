@@ -68,9 +68,12 @@ function groupsOf(member: Member): (readonly [label: string, group: UsageGroup])
   ];
 }
 
-/** A scrape has no user, and needs no certificate on --listen-metrics-urls. So by default it tells little that is not public. */
+/**
+ * Whether `prefix` may appear as a label. A scrape has no user, and needs no certificate on --listen-metrics-urls. So by default,
+ * no prefix is shown if authentication is enabled, and only Kubernetes' prefixes are shown if clients need certificates.
+ */
 function mayName({ config, machine }: Member, prefix: string): boolean {
-  // Without its slash, it is the beginning of a long key.
+  // A prefix that does not end with a slash is only the beginning of a long key.
   if (!prefix.endsWith("/")) return false;
   if (config.prefixMetrics !== "auto") return config.prefixMetrics === "on";
   if (machine.auth.enabled) return false;

@@ -1,10 +1,16 @@
-/** Collects the evidence that a peer's process has died: its connections are closed, and nothing listens at its address. */
+/**
+ * Collects the evidence that a peer's process has died: its connections are closed, and nothing listens at its address. If the
+ * peer is the leader, this evidence lets Raft replace it before the election timeout (src/raft/failover.ts).
+ */
 import type { Handshake } from "../../src/api/gen/peer.ts";
 import { RETRY_FIRST_MS } from "./dialer.ts";
 
-/** A leader with an older protocol renews leases without a quorum, and relies on not being replaced early. */
+/**
+ * The first version of the peer protocol whose leaders may be replaced early. An older leader renews leases without a quorum, and
+ * relies on not being replaced early.
+ */
 const EARLY_ELECTION_PROTOCOL = 4;
-/** Enough for each of nine voters to campaign in its turn (src/raft/failover.ts). */
+/** Quick redials stop after this many refused connections. That is enough for each of nine voters to campaign in its turn. */
 const QUICK_REFUSALS_MAX = 16;
 const REDIALS_PER_ELECTION = 40;
 
@@ -16,7 +22,7 @@ export class Absence {
   /** Whether the peer has accepted this member's own stream. */
   #isAnswering = false;
   #mayBeReplaced = false;
-  /** Attempts to connect that were refused in a row, all after the last connection was closed. */
+  /** How many attempts in a row to connect were refused since the last connection was closed. */
   #refusals = 0;
 
   /** `onDisconnected` is called when no connection is left, and again after each attempt that fails. */
@@ -42,7 +48,10 @@ export class Absence {
     this.#refusals = 0;
   }
 
-  /** Called when this member's stream has ended, or could not be opened. Returns how soon to try again; null for no hurry. */
+  /**
+   * Called when this member's stream has ended, or could not be opened. Returns the delay in milliseconds before the next
+   * attempt, or null for the usual backoff.
+   */
   onOutgoingClosed(isRefused: boolean): number | null {
     const wasAnswering = this.#isAnswering;
     this.#isAnswering = false;

@@ -11,18 +11,18 @@ import { ETCD_VERSION, QUORATE_VERSION } from "../runtime/version.ts";
  */
 export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 5;
-/** The first version whose members propose only what can be decoded. */
+/** The first version whose members propose only commands that can be decoded. */
 export const CHECKING_PROTOCOL = 4;
 /** The first version whose members know that a vote can be suspended. */
 export const SUSPENSION_PROTOCOL = 5;
 
-/** A member that gets this refusal stops. Members of all versions compare the text, so it must not change. */
+/** A member that a peer rejects with this text stops. Members of all versions compare the text, so it must not change. */
 export const REMOVED_REFUSAL = "the member has been removed from the cluster";
 
-/** The fields of a handshake that show whether a member has forgotten something (node/admission/admission.ts). */
+/** The fields of a handshake that show whether a member has lost entries or votes (node/admission/admission.ts). */
 export type Evidence = Pick<Handshake, "standing" | "sighting" | "running" | "reinstatement">;
 
-/** `peerUrls` are those of this member; none if they are unknown, or do not matter. */
+/** Returns this member's handshake for the peer `to`. `peerUrls` are this member's own; omit them if unknown or irrelevant. */
 export function makeHandshake(
   self: Identity,
   to: MemberId,
@@ -44,8 +44,8 @@ export function makeHandshake(
 }
 
 /**
- * Why this member rejects a peer with the handshake `theirs`; empty if it accepts it. `protocolNeeded` is the lowest version of
- * the protocol with which a member can apply the log.
+ * Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. `protocolNeeded` is the
+ * lowest version of the protocol with which a member can apply the log.
  */
 export function refusalOf(
   self: Identity,

@@ -1,6 +1,7 @@
 /**
- * Sends Raft messages to one peer, over one long stream. All messages of a `Ready` share one gRPC message. Messages
- * that cannot be sent are dropped and reported, since Raft repeats what still matters.
+ * A link sends Raft messages to one peer, over one long stream. All messages of a `Ready` share one gRPC message. Messages that
+ * cannot be sent are dropped and reported, since Raft repeats what still matters. The link also sends probes: repeated
+ * handshakes, which the peer answers.
  */
 import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import type { Handshake, HealthReport, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
@@ -25,7 +26,7 @@ import { exponentialBounds, Histogram } from "../stats/histogram.ts";
 import { REMOVED_REFUSAL } from "./handshake.ts";
 
 const BACKOFF: Backoff = { firstMs: RETRY_FIRST_MS, longestMs: RETRY_MAX_MS };
-/** Where a peer has accepted a link. Each connection has an object of its own. */
+/** The URL at which a peer has accepted a link. Each new connection gets a new object, even for the same URL. */
 export interface Route {
   readonly url: string;
 }
@@ -43,16 +44,19 @@ export interface LinkEvents {
   reportFor(peer: MemberId): HealthReport | null;
 }
 
-/** With more bytes queued, the peer counts as unreachable. */
+/** If more than this many bytes are queued, the peer counts as unreachable. */
 const QUEUED_BYTES_MAX = 64 * 1024 * 1024;
-/** With more bytes queued, news is dropped, so that it does not delay Raft. */
+/** If more than this many bytes are queued, news about lease holders is dropped, so that it does not delay Raft. */
 const NEWS_QUEUED_BYTES_MAX = 8 * 1024 * 1024;
 /**
- * The peer answers a probe each second, or returns its window while a message is still arriving. After so long without either it
- * counts as unreachable.
+ * A peer that sends nothing for this long counts as unreachable. A healthy peer answers a probe each second, or sends HTTP/2
+ * window updates while it is still receiving a large message.
  */
 const SILENCE_MS_MAX = 4_000;
-/** After a pause of this process, timers run before the answers are read. So time alone does not show that the peer is silent. */
+/**
+ * How many checks in a row must also find the peer silent. Time alone is no proof, because after a pause of this process, timers
+ * run before the answers are read.
+ */
 const SILENT_CHECKS_MIN = 3;
 
 export class Link {
@@ -66,7 +70,7 @@ export class Link {
   #peerUrls: readonly string[];
   /** The URLs that the peer itself reports. */
   #reportedUrls: readonly string[] = [];
-  /** Where the stream goes, or the last one went; empty before the first. */
+  /** The URL of the current stream, or of the last one; empty before the first. */
   #url = "";
   #route: Route | null = null;
   #stream: ClientStream | null = null;
@@ -90,10 +94,12 @@ export class Link {
   connectError = "";
   /** The peer has accepted the link. */
   #connected = false;
-  /** From the peer's last answer. */
+  /** The peer's versions, from its last answer. */
   #etcdVersion = "";
   #protocolMax = 0;
-  /** Since when the peer has answered without interruption. A change of its URLs does not count as one if it answers there. */
+  /**
+   * Since when the peer has answered without interruption. A change of its URLs is no interruption if it answers at the new ones.
+   */
   #activeSinceMs: number | null = null;
   /** Seconds from a handshake or probe to its answer. */
   readonly roundTrips: Histogram = new Histogram(exponentialBounds(0.0001, 2, 16));
@@ -126,7 +132,7 @@ export class Link {
     return this.#connected;
   }
 
-  /** Of the last connection; null if there was none since the peer's URLs changed. */
+  /** The route of the last connection; null if there was none since the peer's URLs changed. */
   get route(): Route | null {
     return this.#route;
   }
@@ -185,7 +191,9 @@ export class Link {
     stream.flush();
   }
 
-  /** `bytes` are PeerMessages, encoded once for all links. */
+  /**
+   * Sends news about lease holders, unless the link is down or congested. `bytes` are PeerMessages, encoded once for all links.
+   */
   sendNews(bytes: Uint8Array): void {
     const stream = this.#stream;
     if (stream === null || stream.queuedBytes > NEWS_QUEUED_BYTES_MAX) return;
@@ -296,7 +304,10 @@ export class Link {
     );
   }
 
-  /** The first URL of either list decides whether TLS is used: a failed connection must not lead to one without it. */
+  /**
+   * Returns the next URL to try. If a list of URLs begins with a TLS URL, its plaintext URLs are skipped, so that a failed TLS
+   * connection never leads to one without TLS.
+   */
   #nextUrl(): string {
     const usable = [this.#peerUrls, this.#reportedUrls].flatMap((urls) =>
       urls.filter((url) => isTls(url) || !isTls(urls[0] ?? "")),

@@ -14,7 +14,7 @@ import { type Evidence, makeHandshake } from "./handshake.ts";
 export interface LinksEvents extends LinkEvents {
   /** Called with snapshot messages, which are sent on a stream of their own. */
   onSnapshot(message: Extract<Message, { kind: "snapshot" }>): void;
-  /** Called for each handshake. */
+  /** Returns the evidence to include in a handshake to `peer`. */
   evidenceFor(peer: MemberId): Evidence;
 }
 
@@ -33,10 +33,16 @@ export class Links {
   /** This member's peer URLs in the member list, and then those that it advertises. */
   #ownUrls: readonly string[] = [];
   #voters: readonly MemberId[] = [];
-  /** Voters that joined after the member list of this member, which needs them to catch up. The value is their open stream. */
+  /**
+   * Voters that this member's outdated member list does not have yet, each with the stream that it has opened to this member.
+   * They get a link, because this member may need them in order to catch up.
+   */
   readonly #unlisted = new Map<MemberId, object>();
 
-  /** `advertisedUrls` lead peers to a member that has moved: the member list cannot be corrected without a quorum. */
+  /**
+   * `advertisedUrls` are sent in handshakes, so that peers can find this member after it has moved. The member list cannot tell
+   * them, because it cannot be corrected without a quorum.
+   */
   constructor(
     self: Identity,
     connect: PeerConnector,
@@ -145,7 +151,7 @@ export class Links {
     return this.#links.get(peer)?.protocolMax ?? 0;
   }
 
-  /** Why peers reject this member, if so many do that it cannot be part of a quorum; else empty. */
+  /** Returns why peers reject this member, if too many do for it to be part of a quorum; otherwise "". */
   refusal(): string {
     const refusals = this.#voters.map((id) => this.#links.get(id)?.refusal ?? "");
     const willing = refusals.filter((refusal) => refusal === "").length;

@@ -10,8 +10,9 @@ import type { Config } from "../config/config.ts";
 const GATE = "SetMemberLocalAddr";
 
 /**
- * How a member finds its peers, and from where it connects. If it cannot use its address, as behind NAT or for a peer of the
- * other IP version, the system chooses one. etcd fails then, at the cost of a quorum that would hold without the gate.
+ * Returns the function that resolves a peer's addresses, and chooses the local address from which to connect. If the member
+ * cannot use its advertised address, as behind NAT or for a peer of the other IP version, the system chooses one. etcd fails to
+ * connect in that case, and can lose a quorum that it would have without the gate.
  */
 export function peerLocator(
   { featureGates, advertisePeerUrls: urls }: Pick<Config, "featureGates" | "advertisePeerUrls">,

@@ -13,8 +13,8 @@ export class ProgressDeadline {
   }
 
   /**
-   * Begins a wait for the other member. It counts ticks of a timer instead of reading a clock, so that a pause of this process
-   * costs one second: what the other member sent meanwhile has not been read yet.
+   * Begins a wait for the other member. The wait counts ticks of a timer instead of reading a clock, so that a pause of this
+   * process counts as only one second. After such a pause, what the other member sent meanwhile has not been read yet.
    */
   start(seconds: number = NO_PROGRESS_SECONDS): void {
     this.stop();

@@ -20,15 +20,19 @@ const ROW_HEAD_BYTES = 8;
 /** Far larger than any stored row, because requests are limited. */
 const ROW_BYTES_MAX = 1024 * 1024 * 1024;
 
-/** What a row takes in the stream. A summary counts as the record that it stands for. */
+/**
+ * Returns the size of a row in the stream. A row may be a summary, which LevelDB holds in place of a record in a value file. The
+ * stream carries the whole record then.
+ */
 export function packedBytesOf([key, value]: BackendRow): number {
   const summary = summaryOf(key, value);
   return ROW_HEAD_BYTES + key.length + (summary === null ? value.length : summary.size + CRC_BYTES);
 }
 
 /**
- * Packs rows into a buffer for `giveBuffer`. `read` fetches the records of summaries. Rejects with "corruption" if a record is
- * damaged: the peer would reject every attempt, and this member would not learn that it is the damaged one.
+ * Packs rows into a pooled buffer, which the caller returns with `giveBuffer`. `read` fetches the records that are in value
+ * files. Rejects with "corruption" if a record is damaged. Without this check, the peer would reject every attempt, and this
+ * member would not learn that its own data is damaged.
  */
 export async function packRows(
   rows: readonly BackendRow[],
@@ -68,7 +72,7 @@ export class RowUnpacker {
     return this.#rest.length;
   }
 
-  /** The rows that `chunk` completes, which may be views of it. */
+  /** Returns the rows that `chunk` completes. They may be views of `chunk`. */
   add(chunk: Uint8Array): BackendOperation[] {
     const bytes =
       this.#rest.length === 0

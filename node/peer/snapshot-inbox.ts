@@ -67,7 +67,10 @@ export class SnapshotInbox {
     }
   }
 
-  /** A leader sends one snapshot at a time to a peer, so a second one in the same term means that it has given up the first. */
+  /**
+   * Begins a transfer. It replaces an incomplete one, unless that one has a later term. Even the same term is enough, because a
+   * leader sends one snapshot at a time to a peer, and so has given up the first.
+   */
   #begin(call: StreamCall, header: SnapshotHeader): SnapshotReceiver {
     const before = this.#transfer;
     if (before !== null && !before.receiver.hasEnded) {
@@ -75,7 +78,7 @@ export class SnapshotInbox {
         throw new Error("another snapshot is being received");
       before.receiver.abort("a newer snapshot replaces it");
     }
-    // Both use the same directory, so the earlier one has to be deleted first.
+    // Both transfers use the same directory, so the earlier one's store has to be deleted first.
     const after = before?.receiver.settled();
     const receiver = new SnapshotReceiver(answersOf(call), this.#target, this.#logger, after);
     this.#transfer = { header, receiver, call };

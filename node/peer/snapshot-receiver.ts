@@ -45,11 +45,14 @@ export class SnapshotReceiver {
   #store: { readonly backend: Backend; readonly path: string } | null = null;
   #offset = 0;
   #acknowledged = 0;
-  /** Ends when all chunks that have arrived are handled, one after the other. */
+  /** The chain of steps that handle the chunks one after the other. Resolves when all chunks that have arrived are handled. */
   #work: Promise<void>;
-  /** Steps in `#work`. While there are any, the transfer waits for this member, not for the sender. */
+  /** The number of steps in `#work`. While there are any, the transfer waits for this member, not for the sender. */
   #steps = 0;
-  /** A new stream that has had no reply yet. Its first one must count all chunks of the stream before. */
+  /**
+   * The new stream of a resumed transfer, until its first reply. That reply waits until all chunks of the previous stream are
+   * handled, because it tells the sender where to continue.
+   */
   #resumingOn: SnapshotAnswers | null = null;
   #isComplete = false;
   #ended = false;
@@ -68,7 +71,7 @@ export class SnapshotReceiver {
     this.#deadline.start();
   }
 
-  /** Whether the whole snapshot is here, and needs its sender no longer. */
+  /** Whether the whole snapshot has arrived, so that the sender is no longer needed. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
@@ -84,12 +87,12 @@ export class SnapshotReceiver {
     this.#then(async () => {
       const chunk = decodeSnapshotChunk(bytes);
       await this.#take(chunk);
-      // Only the header is kept.
+      // Return the buffer to the pool, unless it holds the header, which is kept.
       if (chunk.header === null) giveBuffer(bytes);
     });
   }
 
-  /** Continues on another stream, and tells the sender where. */
+  /** Continues on another stream, and tells the sender at which offset to continue. */
   resume(answers: SnapshotAnswers): void {
     this.#answers.end();
     this.#answers = answers;

@@ -14,13 +14,13 @@ import { NO_PROGRESS_SECONDS, ProgressDeadline } from "./progress-deadline.ts";
 import { packedBytesOf, packRows } from "./snapshot-format.ts";
 import { TransferPace } from "./transfer-pace.ts";
 
-/** Limit of one read of the store. `TransferPace` limits its rows. */
+/** The size limit of one read of the store. `TransferPace` limits the number of rows. */
 const READ_BYTES = 128 * 1024;
 /** About a millisecond of work. With its other fields, a chunk fits a buffer of 256 KiB. */
 const CHUNK_BYTES = 255 * 1024;
-/** Bytes that were sent, and that the peer has not acknowledged yet. */
+/** The most bytes that may be sent, but not yet acknowledged by the peer. */
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
-/** Before its last reply, a member that installs a snapshot reads all of its keys. */
+/** How long to wait for the last reply. The peer first installs the snapshot, for which it reads all keys. */
 const INSTALL_SECONDS_MAX = 600;
 const RESUME_AFTER_MS = 200;
 
@@ -99,10 +99,10 @@ export class SnapshotSender {
   #unacknowledged: Unacknowledged[] = [];
   #offset = 0;
   #acknowledged = 0;
-  /** Chunks before this offset were written to a stream that has broken, and that may still refer to them. */
+  /** Buffers of chunks before this offset must not be reused: a broken stream may still refer to them. */
   #reusableFrom = 0;
   #isResumable = false;
-  /** From the break of a stream until the peer has said where the next one continues. */
+  /** True from the break of a stream until the peer has said where the next stream continues. */
   #isBroken = false;
   #hasSentAll = false;
   #complete = false;
@@ -207,7 +207,7 @@ export class SnapshotSender {
   }
 }
 
-/** The rows of each chunk. Only a single row makes one larger than `CHUNK_BYTES`. */
+/** Splits rows into chunks of at most `CHUNK_BYTES`. A row that is larger than that gets a chunk of its own. */
 function* chunksOf(slice: readonly BackendRow[]): Generator<readonly BackendRow[]> {
   let [from, bytes] = [0, 0];
   for (const [at, row] of slice.entries()) {
@@ -221,7 +221,7 @@ function* chunksOf(slice: readonly BackendRow[]): Generator<readonly BackendRow[
   yield slice.slice(from);
 }
 
-/** New memory for each chunk would make V8 collect all garbage several times a second. */
+/** Encodes a chunk into a pooled buffer. New memory for each chunk would make V8 collect all garbage several times a second. */
 function encode(chunk: SnapshotChunk): Buffer {
   const encoded = encodeSnapshotChunk(chunk);
   const bytes = takeBuffer(encoded.length).subarray(0, encoded.length);

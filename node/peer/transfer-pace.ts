@@ -1,10 +1,13 @@
 /** Limits the speed of an outgoing snapshot, so that clients still get their share of the main thread and of the processors. */
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
-/** The rows that take about a millisecond to read and send. A write needs several turns, and may wait for a read in each. */
+/**
+ * This many rows take about a millisecond to read and send. Reads are kept that short, because a client's write needs several
+ * turns of the event loop, and may wait for one read in each turn.
+ */
 const ROWS_PER_MS = 100;
 const ROWS_MAX = 2_000;
-/** The sleep for each millisecond that the main thread has waited for a processor. */
+/** How long to sleep for each millisecond that the main thread has waited for a processor. */
 const SLEEP_PER_WAITED_MS = 2;
 const SLEEP_MS_MAX = 30;
 
@@ -12,7 +15,7 @@ export class TransferPace {
   /** How many rows the next read may take. It is always positive, because an empty read ends the snapshot. */
   rows: number = ROWS_PER_MS;
   readonly #runQueueMs: () => number;
-  /** The waiting that earlier pauses have accounted for. */
+  /** The value of `#runQueueMs` that earlier pauses have already accounted for. */
   #countedMs: number;
 
   /** `runQueueMs`: the total time that the main thread has waited for a processor. */
@@ -27,7 +30,8 @@ export class TransferPace {
     await nextTurn();
     const totalMs = this.#runQueueMs();
     const otherWorkMs = Math.floor(performance.now() - totalMs - beganMs);
-    // A busy member has few turns. There the transfer takes its share and does not sleep, or the writes would outrun it.
+    // On a busy member, turns of the event loop are long and few. The transfer then reads for about as long as the other work
+    // took, and does not sleep. Otherwise new writes would outrun the transfer.
     this.rows = otherWorkMs > 1 ? Math.min(ROWS_MAX, ROWS_PER_MS * otherWorkMs) : ROWS_PER_MS;
     const waitedMs = totalMs - this.#countedMs;
     if (waitedMs < 1) return;

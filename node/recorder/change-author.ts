@@ -8,7 +8,10 @@ import type { KeyValue } from "../../src/api/gen/mvcc.ts";
 const OF_KEY = 1;
 const OF_RANGE = 2;
 
-/** For the whole revision: the cause is that of its deletions. Null for a revision of a followed etcd, which names no user. */
+/**
+ * Returns the user and the cause for the whole revision that a command made. If the command deletes keys, the cause is that of
+ * the deletions. Returns null for a revision of a followed etcd, which names no user.
+ */
 export function authorOf({ user, own, kind }: Command): ChangeAuthor | null {
   if (kind?.kind === "put") return { user, cause: ChangeCause.request };
   if (kind?.kind === "txn") return { user, cause: causeOf(deletionsOf(kind.value)) };
@@ -17,7 +20,10 @@ export function authorOf({ user, own, kind }: Command): ChangeAuthor | null {
   return { user, cause: own ? ChangeCause.leaseExpired : ChangeCause.leaseRevoked };
 }
 
-/** The author of one change in a revision. A put always names its key, whatever else the transaction has deleted. */
+/**
+ * Returns the author of one change, given the author of its revision. The cause of a put is always a plain request, whatever else
+ * the transaction has deleted.
+ */
 export function authorOfChange(author: ChangeAuthor | null, kv: KeyValue): ChangeAuthor | null {
   return author === null || kv.version === 0 ? author : { ...author, cause: ChangeCause.request };
 }
@@ -31,7 +37,7 @@ function deletionOf({ rangeEnd }: DeleteRangeRequest): number {
   return rangeEnd.length === 0 ? OF_KEY : OF_RANGE;
 }
 
-/** Those of all branches. */
+/** Returns the bits for the kinds of deletions in all branches of the transaction. */
 function deletionsOf({ success, failure }: TxnRequest): number {
   return deletionsIn(success) | deletionsIn(failure);
 }

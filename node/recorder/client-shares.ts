@@ -6,7 +6,7 @@ import type { Watcher } from "../../src/mvcc/watch/watcher.ts";
 import { TEXT_LENGTH_MAX } from "./event-record.ts";
 
 const CONNECTIONS_MIN = 100;
-/** On one connection. Each change of their range is sent so many times. */
+/** A connection is reported only if it has at least this many watchers. A change is sent once for each watcher of its key. */
 const WATCHERS_MIN = 10_000;
 const SAMPLED_WATCHERS = 1_000;
 
@@ -20,7 +20,10 @@ export function mostConnections(addresses: readonly string[]): ClientShare | nul
   return { count: own.length, address, user: "" };
 }
 
-/** A client may need a watcher for each of many keys, but many of the same range are usually ones that it forgot to cancel. */
+/**
+ * Returns the client with the most watchers that repeat the same keys, or null if none has many. A client may need a watcher for
+ * each of many keys, but many watchers of the same range are usually ones that it forgot to cancel.
+ */
 export function repeatedWatchers(
   watch: Pick<WatchStore, "watcherCount" | "streams">,
   clientOf: ClientOfWatcher,

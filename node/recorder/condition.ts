@@ -2,7 +2,10 @@ import type { Episode, EventRecord, NewEvent } from "./event-record.ts";
 
 const SUBJECT = ["cause", "address", "user"] as const;
 
-/** A state whose end is known, such as a full disk. Its episode ends with it, or when its cause or its client changes. */
+/**
+ * Records a state whose end is known, such as a full disk, as an episode: one event with a duration. The episode ends when the
+ * state ends, or when the cause or the client changes.
+ */
 export class Condition {
   readonly #record: EventRecord;
   #fields: NewEvent | null = null;
@@ -11,7 +14,10 @@ export class Condition {
     this.#record = record;
   }
 
-  /** `sinceMs`: for how long the state has lasted. */
+  /**
+   * Notes that the state holds now, and returns its episode. `sinceMs` is how long the state had lasted when it was first
+   * noticed.
+   */
   holds(fields: NewEvent, sinceMs: number = 0): Episode {
     const before = this.#fields;
     if (before !== null && SUBJECT.some((name) => before[name] !== fields[name]))

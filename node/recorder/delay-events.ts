@@ -18,14 +18,16 @@ export interface StallEvidence {
   readonly wasContinued: boolean;
   readonly cpuMs: number;
   readonly writeMs: number;
-  /** These two also cover up to a second before the stall. */
+  /**
+   * The time that the CPU quota or other processes kept the thread from running. Both also cover up to a second before the stall.
+   */
   readonly throttledMs: number;
   readonly runQueueMs: number;
 }
 
 export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
   const { stallMs, cpuMs, writeMs, throttledMs, runQueueMs } = evidence;
-  // A heartbeat's delay is never longer than the stall, so each cause needs to explain only half of it.
+  // A cause needs to explain only half of `stallMs`. That is a heartbeat's delay, which is never longer than the real stall.
   const half = stallMs / 2;
   if (evidence.wasContinued) return "paused";
   if (throttledMs >= half && cpuMs < stallMs) return "throttled";
@@ -39,10 +41,16 @@ export class DelayEvents {
   readonly #context: RecorderContext;
   readonly #group: ControlGroup;
   #withheld = { throttledMs: 0, runQueueMs: 0 };
-  /** Only a heartbeat on time renews the counters: at any other moment, they may include a stall that is yet to be noticed. */
+  /**
+   * Whether the counters in `#withheld` are due to be read again. That waits for a heartbeat that is on time, because at any
+   * other moment they may include a stall that is yet to be noticed.
+   */
   #isWithheldOld = false;
   #wasContinued = false;
-  /** The process stood still for so long just before the last heartbeat. A write may end only after that heartbeat. */
+  /**
+   * How long the process stood still just before the last heartbeat. This time is also subtracted from the next writes, because a
+   * write that the stall delayed may end only after that heartbeat.
+   */
   #excusedMs = 0;
   #writeBeganMs: number | null = null;
   #hangingMs = 0;
@@ -70,7 +78,7 @@ export class DelayEvents {
     this.#wasContinued = true;
   };
 
-  /** The event loop has used `cpuMs` since the last heartbeat. */
+  /** Called at each heartbeat, which is `lateMs` late. The event loop has used `cpuMs` since the previous one. */
   onHeartbeat(lateMs: number, cpuMs: number): void {
     this.#second.delayMs = Math.max(this.#second.delayMs, lateMs);
     this.#lookForHanging();
@@ -81,7 +89,7 @@ export class DelayEvents {
       return;
     }
     const withheld = this.#takeWithheld();
-    // Timers run before signals are delivered.
+    // Judge the stall later in this turn, because timers run before a SIGCONT is delivered.
     setImmediate(() => this.#onStall({ stallMs: lateMs, cpuMs, ...withheld }));
   }
 
@@ -124,7 +132,7 @@ export class DelayEvents {
     events.tally(events.episode({ kind: "stall", cause }, stallMs), 1, stallMs, stallMs);
     const isOwn = cause === "busy" || cause === "disk";
     this.#judgeWrites(writes, isOwn ? 0 : stallMs + config.heartbeatMs);
-    // The event loop times the store's commits, so any stall prolongs them.
+    // Discard the store's slow commits. They are timed on the event loop, so any stall makes them look slow.
     stats.slowCommits.take();
   }
 
@@ -149,7 +157,10 @@ export class DelayEvents {
     events.tally(episode, writes.slowCount, writes.slowTotalMs - excusedMs, worstMs);
   }
 
-  /** Counts heartbeats instead of time, so that a pause of the process does not count. */
+  /**
+   * Records a write of the WAL that has not ended for a long time. Counts heartbeats instead of reading a clock, so that a pause
+   * of the process does not count.
+   */
   #lookForHanging(): void {
     const { config, events, stats, wal } = this.#context;
     const beganMs = wal.writeBeganMs;

@@ -1,6 +1,6 @@
 /**
- * Keeps the leases that have ended recently. The member that explains an end counts it, logs it, and records an event, which
- * survives a restart. Its peers keep a copy in memory, in case that member is down when someone asks.
+ * Keeps the leases that have ended recently. One member determines why a lease ended. That member counts the end, logs it, and
+ * records an event, which survives a restart. Its peers keep a copy in memory, in case that member is down when a client asks.
  */
 import { hash } from "node:crypto";
 import {
@@ -20,22 +20,22 @@ import { equalBytes, fromKey, toKey } from "../../src/base/bytes.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import type { EventRecord } from "./event-record.ts";
 
-/** For each reason, so that the frequent ones do not displace the others. */
+/** How many ends are kept in memory. Each reason has its own limit, so that frequent reasons do not displace the others. */
 const KEPT_PER_REASON = 500;
 const LINES_PER_SECOND = 10;
-/** Of revocations, which a busy lock causes by the thousand. */
+/** The most revocations a second that are stored as events. A busy lock causes thousands. */
 const STORED_PER_SECOND = 10;
 const SECOND_MS = 1_000;
 const DIGEST_BYTES = 8;
-/** Events get the digests of so many keys and names. */
+/** An event stores the digests of at most this many keys and lock names, instead of the keys themselves. */
 const DIGESTS_MAX = 8;
 
 export type ExplainedEnd = LeaseEnd & { readonly lease: LeaseInfo; readonly reason: EndReason };
 
 export interface KeptEnd {
-  /** Without keys if it comes from the events. */
+  /** The lease has no keys if the end was read from a stored event. */
   readonly end: ExplainedEnd;
-  /** For an end from the events: the digests of what `namesOf` returns. */
+  /** For an end that was read from a stored event, the digests of what `namesOf` returned; otherwise null. */
   readonly digests: readonly Uint8Array[] | null;
 }
 
@@ -63,7 +63,10 @@ export class EndedLeases {
     this.#context = context;
   }
 
-  /** Returns whether the peers should know. Routine expiries are too many, and nobody asks about them afterwards. */
+  /**
+   * Records an end that this member has explained, and returns whether the peers should get a copy. They get none of routine
+   * expiries, which are too many and of no interest later.
+   */
   record(end: ExplainedEnd): boolean {
     const { reason, lease } = end;
     this.counts.set(reason, (this.counts.get(reason) ?? 0) + 1);
@@ -78,7 +81,7 @@ export class EndedLeases {
     return true;
   }
 
-  /** Keeps what a peer has explained. */
+  /** Keeps a copy of an end that a peer has explained. */
   copy(end: LeaseEnd): void {
     const { lease } = end;
     if (lease === null) return;
@@ -94,7 +97,7 @@ export class EndedLeases {
     this.#stored = 0;
   }
 
-  /** In no order. Those of earlier runs appear once the events are loaded. */
+  /** Yields the ends since the given time, in no order. Ends from before a restart appear once the events are loaded. */
   *since(sinceUnixMs: number): Generator<KeptEnd, void, undefined> {
     const recent = new Set<string>();
     for (const end of [...this.#rings.values()].flatMap(({ ends }) => ends)) {
@@ -104,7 +107,7 @@ export class EndedLeases {
     }
     for (const { detail } of this.#context.events.list({ sinceUnixMs, kinds: ["leaseEnded"] })) {
       const { lease, ...stored } = decodeLeaseEnd(detail);
-      if (lease === null) continue; // a summary
+      if (lease === null) continue; // an event that only counts ends that were left out
       const end = { ...stored, reason: toEndReason(stored.reason), lease: { ...lease, keys: [] } };
       if (!recent.has(nameOf(end))) yield { end, digests: lease.keys };
     }
@@ -118,7 +121,7 @@ export class EndedLeases {
   #keep(end: ExplainedEnd): void {
     const ring = this.#rings.get(end.reason) ?? { ends: [], droppedUnixMs: 0 };
     if (ring.ends.length === 0) this.#rings.set(end.reason, ring);
-    // Copies, since each key would keep a whole pool of buffers, or a peer's message, in memory.
+    // Copy the keys, since each would otherwise keep a whole pool of buffers, or a peer's message, in memory.
     const lease = { ...end.lease, keys: end.lease.keys.map((key) => new Uint8Array(key)) };
     if (ring.ends.push({ ...end, lease }) > KEPT_PER_REASON)
       ring.droppedUnixMs = ring.ends.shift()?.unixMs ?? 0;
@@ -164,7 +167,7 @@ export class EndedLeases {
   }
 }
 
-/** The keys of the lease, each followed by the name of the lock in whose queue it stands. */
+/** Returns the keys of the lease. A key that is in the queue of a lock is followed by the name of that lock. */
 export function namesOf({ id, keys }: LeaseInfo): Uint8Array[] {
   return keys.flatMap((key) => {
     const lock = lockNameOf(toKey(key), id);

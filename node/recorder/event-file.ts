@@ -19,14 +19,14 @@ import { replaceFile } from "../../src/process/replace-file.ts";
 const MAGIC = Buffer.from("QEVENTS1", "latin1");
 const CRC_BYTES = 4;
 const HEAD_BYTES = CRC_BYTES + 2;
-/** The file is rewritten once it has grown by so much, which drops replaced and evicted events. */
+/** The file is rewritten once it has grown by this much. The rewrite drops replaced and evicted events. */
 const GROWTH_BYTES_MAX = 256 * 1024;
-/** So many events are encoded or decoded in one turn of the event loop, which takes a few milliseconds at most. */
+/** The most events that are encoded or decoded in one turn of the event loop. That takes a few milliseconds at most. */
 export const EVENTS_PER_TURN = 500;
 
 export class EventFile {
   readonly #path: string;
-  /** What may be appended before the file is rewritten; 0 if it is not known to end with a whole record. */
+  /** How many bytes may be appended before the file is rewritten; 0 if the file is not known to end with a whole record. */
   #roomBytes = 0;
 
   constructor(path: string) {
@@ -37,7 +37,10 @@ export class EventFile {
     return this.#roomBytes <= 0;
   }
 
-  /** Never rejects. The file still needs a rewrite afterwards, so one that is damaged is never appended to. */
+  /**
+   * Returns the events up to the first damage, and never rejects. The next save always rewrites the file, so that nothing is
+   * appended to a damaged one.
+   */
   async read(): Promise<MemberEvent[]> {
     const bytes = await readFile(this.#path).catch(() => Buffer.alloc(0));
     if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return [];

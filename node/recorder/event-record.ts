@@ -1,6 +1,8 @@
 /**
- * The member's record of events. Three rules keep a flood from displacing what happened last night: a condition that lasts or
- * repeats is one episode, each cause has a budget, and a full record drops from the kind and cause that have the most.
+ * The member's record of events. Three rules keep a flood of events from displacing what happened last night:
+ * - A condition that lasts or repeats is recorded as an episode: one event with a duration.
+ * - Each kind and cause has a budget. Events beyond the budget are only counted, in one summary event.
+ * - A full record drops events of the kind and cause that have the most.
  */
 import type { EventCauses, EventKind } from "../../src/api/event-kinds.ts";
 import { memberEvent, type MemberEvent } from "../../src/api/gen/events.ts";
@@ -8,24 +10,24 @@ import type { Logger } from "../../src/base/ports.ts";
 import { EventFile } from "./event-file.ts";
 
 export const EVENTS_MAX = 10_000;
-/** A full record drops so many at once. */
+/** A full record drops this many events at once. */
 const DROPPED_EVENTS = 200;
-/** Each kind and cause may add so many events at once, and then one in each `REFILL_MS`. */
+/** The budget: each kind and cause may add this many events at once, and then one in each `REFILL_MS`. */
 export const BURST_EVENTS = 200;
 const REFILL_MS = 30_000;
-/** An episode ends when its condition has not occurred for so long. */
+/** An episode ends when its condition has not occurred for this long. */
 export const QUIET_MS = 30_000;
-/** A longer condition becomes several episodes, so that their figures tell when it was worst. */
+/** The longest episode. A longer condition becomes several episodes, so that their figures tell when it was worst. */
 const EPISODE_MS_MAX = 600_000;
-/** Clients choose their user names. */
+/** Texts in events are cut to this length, because clients can choose user names of any length. */
 export const TEXT_LENGTH_MAX = 64;
-/** A reason quotes the names in certificates. */
+/** The length limit of a reason. It is higher than for other texts, because a reason quotes the names in certificates. */
 export const REASON_LENGTH_MAX = 300;
-/** A longer one is left out. */
+/** An event's `detail` is left out if it is longer than this. */
 const DETAIL_BYTES_MAX = 512;
-/** After a failed write. The next one is the whole file. */
+/** The pause after a failed write of the file. The next write replaces the whole file. */
 const RETRY_MS = 30_000;
-/** A clock that is slewed moves far less in a second. */
+/** A change of the clock by at least this much is a jump. A clock that is only slewed moves far less in a second. */
 export const JUMP_MS_MIN = 1_000;
 
 export type NewEvent = {
@@ -35,14 +37,14 @@ export type NewEvent = {
   };
 }[EventKind];
 
-/** Whoever gets it from `EventRecord.episode` adds its figures at once, as whole numbers. */
+/** An event that can still change. The caller of `EventRecord.episode` must add its figures at once, as whole numbers. */
 export type Episode = { -readonly [Field in keyof MemberEvent]: MemberEvent[Field] };
 
 export interface EventFilter {
   readonly sinceUnixMs?: number;
   /** Empty for all. */
   readonly kinds?: readonly string[];
-  /** Only so many of the newest; 0 for all. */
+  /** The most events to return, which are the newest ones; 0 for all. */
   readonly limit?: number;
 }
 
@@ -53,7 +55,7 @@ export interface RecordClock {
 
 interface OpenEpisode {
   readonly event: Episode;
-  /** False if the budget was used up. A summary counts the episode then. */
+  /** False if the budget was used up. The episode is then only counted in a summary. */
   readonly isKept: boolean;
   readonly beganMs: number;
   readonly openedMs: number;
@@ -70,12 +72,12 @@ export class EventRecord {
   #events: Episode[] = [];
   #sequence = 0;
   readonly #open = new Map<string, OpenEpisode>();
-  /** By kind and cause: when the budget is whole again. */
+  /** For each kind and cause, the time at which its budget will be full again. */
   readonly #refilledAtMs = new Map<string, number>();
   readonly #unsaved = new Set<Episode>();
   #loading: Promise<void> | null = null;
   #saving: Promise<void> | null = null;
-  /** Infinite until the file was read, and after `close`. */
+  /** The earliest time for the next save. It is Infinity until the file has been read, and after `close`. */
   #savesFromMs = Infinity;
   #isFailing = false;
 
@@ -97,7 +99,7 @@ export class EventRecord {
 
   /**
    * Notes that a condition has held for the last `sinceMs`, and returns its episode. Conditions with the same kind, cause, peer,
-   * address, and user share one, unless their `subject` differs.
+   * address, user, and `subject` share an episode.
    */
   episode(fields: NewEvent, sinceMs: number = 0, subject: string = ""): Episode {
     const key = keyOf(fields) + subject;
@@ -119,7 +121,7 @@ export class EventRecord {
     return open.event;
   }
 
-  /** Adds to the episode's `count` things that took `totalMs` together, and `worstMs` at most. */
+  /** Adds `count` occurrences to the episode. They took `totalMs` together, and the longest took `worstMs`. */
   tally(episode: Episode, count: number, totalMs: number, worstMs: number): void {
     episode.count += count;
     episode.totalMs += Math.round(totalMs);
@@ -141,7 +143,7 @@ export class EventRecord {
     return found.slice(-limit);
   }
 
-  /** 0 without events. */
+  /** The time of the oldest event; 0 if there are no events. */
   get oldestUnixMs(): number {
     return this.#events[0]?.unixMs ?? 0;
   }
@@ -157,7 +159,7 @@ export class EventRecord {
   async close(): Promise<void> {
     await this.#loading;
     await this.#saving;
-    // There is no later chance, so it does not wait for the time of the next retry.
+    // Save now even if the next retry is not due yet, because there is no later chance.
     if (this.#savesFromMs < Infinity) this.#savesFromMs = -Infinity;
     this.#maybeSave();
     this.#savesFromMs = Infinity;
@@ -168,7 +170,8 @@ export class EventRecord {
     const earlier: Episode[] = await this.#file.read();
     for (const event of earlier) event.isOngoing = false;
     let last = earlier.at(-1)?.sequence ?? 0;
-    // Events from before the last jump are by yet another clock.
+    // If stored events end in the future, the clock was set back. Events before the last recorded jump are left out of this
+    // check, because their times come from yet another setting of the clock.
     const lastJump = earlier.findLastIndex(({ kind }) => kind === "clockJump");
     const worstMs =
       Math.max(...earlier.slice(Math.max(0, lastJump)).map(endOf)) - this.#clock.unixMs();
@@ -190,7 +193,7 @@ export class EventRecord {
     return memberEvent(Object.fromEntries(given.map(([name, value]) => [name, storable(value)])));
   }
 
-  /** Returns false, and counts the event in a summary, if its budget is used up. */
+  /** Takes one event from the budget. If the budget is used up, counts the event in a summary instead, and returns false. */
   #spend({ kind, cause }: NewEvent): boolean {
     const key = `${kind} ${cause}`;
     const nowMs = this.#clock.now();
@@ -263,7 +266,7 @@ function storable(value: unknown): unknown {
   return Number.isSafeInteger(Math.round(value)) ? Math.round(value) : 0;
 }
 
-/** Each time the oldest event of the most frequent cause within the most frequent kind. */
+/** Chooses `count` events to drop. Each choice is the oldest event of the most frequent cause within the most frequent kind. */
 function chooseDropped(events: readonly MemberEvent[], count: number): Set<MemberEvent> {
   const kinds = [...Map.groupBy(events.toReversed(), ({ kind }) => kind).values()].map((all) => ({
     length: all.length,

@@ -1,7 +1,7 @@
 /**
- * Finds the heaviest of any number of names in bounded memory, with the Space-Saving algorithm. This version drops names in
- * batches. A new name starts with the weight of the heaviest dropped name, so a name with more than 1/`kept` of all weight is
- * never lost for good.
+ * Finds the names with the greatest total weight among any number of names, in bounded memory. This is the Space-Saving
+ * algorithm, except that names are dropped in batches. A new name starts with the weight of the heaviest dropped name, so a name
+ * with more than 1/`kept` of all weight is never lost for good.
  */
 export class Heaviest<Value> {
   readonly #kept: number;
@@ -17,7 +17,7 @@ export class Heaviest<Value> {
     this.#onDropped = onDropped;
   }
 
-  /** Returns the value of the name, which is new if the name was not kept. */
+  /** Adds `weight` to the name, and returns the name's value. The value is newly created if the name was not being kept. */
   add(name: string, weight: number): Value {
     let entry = this.#entries.get(name);
     if (entry === undefined) {

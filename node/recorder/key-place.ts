@@ -1,16 +1,16 @@
 /**
- * Finds the folder in which a key is written. This runs for each write, so it parses and allocates only if it has not seen the
- * folder recently.
+ * Finds the place of a key: the prefixes under which its writes are counted. This runs for each write, so it parses and allocates
+ * only if it has not seen the key's folder recently.
  */
 import { keyIn } from "../../src/base/bytes.ts";
 import { rowPrefix } from "../../src/reports/usage-tally.ts";
 import { BY_RESOURCE } from "./usage.ts";
 
 const SLASH = 0x2f;
-/** As in `/registry/GROUP/RESOURCE/NAMESPACE/`. */
+/** A folder ends at this slash at the latest, as in `/registry/GROUP/RESOURCE/NAMESPACE/`. */
 const SLASHES_MAX = 5;
 const FOLDER_BYTES_MAX = 256;
-/** A power of two. */
+/** The size of the cache of places. It must be a power of two. */
 const SLOTS = 1_024;
 
 export interface Place {

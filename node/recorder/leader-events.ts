@@ -5,16 +5,19 @@ import { NO_MEMBER, type MemberId } from "../../src/raft/types.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
 
-/** In election timeouts. The members of a cluster do not start at the same moment. */
+/**
+ * How many election timeouts a starting member waits before it records that there is no leader. The members of a cluster do not
+ * all start at the same moment.
+ */
 const START_ELECTIONS = 5;
 
 interface Loss {
   readonly cause: EventCauses["noLeader"];
   readonly formerLeader: MemberId;
   readonly term: number;
-  /** When the member noticed it. */
+  /** When the member noticed the loss. */
   readonly atMs: number;
-  /** For how long the leader had been of no use by then. */
+  /** How long the leader had already been unusable when the member noticed the loss. */
   readonly unnoticedMs: number;
 }
 

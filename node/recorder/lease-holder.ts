@@ -1,14 +1,17 @@
 /**
- * The record that a member keeps about the client of a lease. The record is not replicated, and its times are from this member's
- * `performance.now()`.
+ * The record that a member keeps about the holder of a lease: the client that was granted the lease, or last renewed it. The
+ * record is not replicated, and its times are from this member's `performance.now()`.
  */
 import type { LeaseView } from "../../src/lease/lessor.ts";
 
-/** Clients count a lease's time from the moment they sent a renewal, so they give up a little before the whole TTL has passed. */
+/**
+ * The share of the TTL after which a client gives its lease up. It is less than 1, because clients count from the moment at which
+ * they sent a renewal.
+ */
 const GIVES_UP_AT = 0.9;
 /** Renewals that arrive within this share of the TTL after a late one may have been queued before the client gave up. */
 const QUEUED_FOR = 0.1;
-/** Grants that are closer together than this, and than a hundredth of their TTL, share their time. */
+/** Grants share one time and one holder if they are closer together than both this and a hundredth of their TTL. */
 const SHARED_MS_MAX = 1_000;
 
 export interface Span {
@@ -17,10 +20,10 @@ export interface Span {
 }
 
 export class ClientConnection {
-  /** 0 for the clients of older members, which do not tell who they are. */
+  /** The member to which the client is connected; 0 for clients of older members, which do not report their clients. */
   readonly member: bigint;
   readonly address: string;
-  /** The common name of the client's certificate. Empty if it has none, and at other members. */
+  /** The common name of the client's certificate. Empty if it has none, or if the client is connected to another member. */
   readonly name: string;
   closedMs: number | null = null;
   #lastGrant: Holder | null = null;
@@ -31,7 +34,10 @@ export class ClientConnection {
     this.name = name;
   }
 
-  /** Leases that are granted together share one holder, so that those which are never renewed take next to no memory. */
+  /**
+   * Returns the holder for a new lease. Leases that are granted together share one holder, so that those which are never renewed
+   * take next to no memory.
+   */
   holderOfGrant(user: string, ttlMs: number, nowMs: number): Holder {
     const last = this.#lastGrant;
     const isNear =
@@ -46,14 +52,17 @@ export class Holder {
   connection: ClientConnection;
   user: string;
   readonly grantedMs: number | null;
-  /** A client has tried to renew the lease. Until then the holder may be shared, and must not change. */
+  /** Whether a client has tried to renew the lease. Until then, several leases may share the holder, and it must not change. */
   readonly isKept: boolean;
   renewedMs: number | null = null;
   /** When a renewal was rejected for lack of permission; null if there was a successful one since. */
   rejectedMs: number | null = null;
-  /** The time between two renewals that was too long for the client, until it shows that it has not given up. */
+  /**
+   * A gap between two renewals that was long enough for the client to give the lease up. Null if there was none, or if a later
+   * renewal shows that the client has not given up.
+   */
   lapse: Span | null = null;
-  /** The last round of news for which the lease was queued. */
+  /** The last round of news to the peers (lease-news.ts) for which the lease was queued; -1 if there was none. */
   round = -1;
 
   constructor(
@@ -68,7 +77,7 @@ export class Holder {
     this.isKept = isKept;
   }
 
-  /** From when the client counts the lease's time. */
+  /** The time from which the client counts the TTL: the last renewal, or else the grant. -Infinity if both are unknown. */
   get lastMs(): number {
     return this.renewedMs ?? this.grantedMs ?? Number.NEGATIVE_INFINITY;
   }
@@ -82,7 +91,9 @@ export class Holder {
     this.rejectedMs = null;
   }
 
-  /** Whether the client must assume that it has lost the lease. It may still exist, since a new leader starts the TTL again. */
+  /**
+   * Whether the client must assume that it has lost the lease. The lease may still exist, since a new leader restarts the TTL.
+   */
   isOverdue(ttlMs: number, nowMs: number): boolean {
     return Number.isFinite(this.lastMs) && nowMs - this.lastMs >= GIVES_UP_AT * ttlMs;
   }
@@ -92,7 +103,10 @@ export function holderOf({ holder }: LeaseView): Holder | null {
   return holder instanceof Holder ? holder : null;
 }
 
-/** The lease's own holder, which may be changed. `connection` and `user` count only if no client is known yet. */
+/**
+ * Returns a holder that belongs to this lease alone, and so may be changed. Creates one if the lease has none, or shares one.
+ * `connection` and `user` are used only if no client is known yet.
+ */
 export function keptHolderOf(lease: LeaseView, connection: ClientConnection, user: string): Holder {
   const known = holderOf(lease);
   if (known?.isKept === true) return known;

@@ -20,12 +20,12 @@ import { LeaseOutages } from "./lease-outages.ts";
 import { judgeEnding } from "./lease-verdict.ts";
 import { certificateName } from "../tls/certificate-name.ts";
 
-/** Of the keys of a lease, so many are shown and kept after its end. */
+/** At most this many keys of a lease are shown, and kept after its end. */
 const KEYS_MAX = 16;
 const KEY_BYTES_MAX = 2_048;
-/** Revocations that fail leave their client behind. */
+/** The size limit of `#revokers`. It needs one, because a revocation that fails leaves its entry behind. */
 const REVOKERS_MAX = 10_000;
-/** All clients of a Unix socket have this address, so the end of one connection says nothing. */
+/** All clients of a Unix socket have this address, so the end of one such connection does not show which client has left. */
 const NO_ADDRESS = ":0";
 const OF_OLDER_MEMBER = new ClientConnection(0n, "", "");
 
@@ -41,7 +41,10 @@ export class LeaseHolders {
   readonly #news: LeaseNewsExchange;
   /** The open connections to this member that have used a lease, by address. */
   readonly #connections = new Map<string, ClientConnection>();
-  /** By lease and user, so that nobody is shown the address of another user that has asked at the same time. */
+  /**
+   * The clients that have asked to revoke a lease, by lease and user. The user is part of the key, so that a revocation never
+   * shows the address of another user that asked at the same time.
+   */
   readonly #revokers = new Map<string, ClientConnection>();
 
   constructor(context: HoldersContext) {
@@ -80,7 +83,7 @@ export class LeaseHolders {
     this.#news.tell(lease);
   }
 
-  /** A renewal has to wait. Even if it fails, the lease is not one that its client meant to expire. */
+  /** Called when a renewal has to wait. Notes that the client wants to keep the lease, even if the renewal then fails. */
   onAttempt(id: bigint, connection: ClientConnection, user: string): void {
     const lease = this.#context.machine.lessor.find(id);
     if (lease === undefined || holderOf(lease)?.isKept !== false) return;
@@ -102,7 +105,7 @@ export class LeaseHolders {
     this.onRenewed(id, OF_OLDER_MEMBER, "");
   }
 
-  /** A renewal lacked the permission. It says something about the holder only if it came from the holder's host. */
+  /** Called when a renewal was rejected for lack of permission. This is noted only if the renewal came from the holder's host. */
   onRejected(id: bigint, connection: ClientConnection): void {
     const lease = this.#context.machine.lessor.find(id);
     if (lease === undefined) return;

@@ -1,7 +1,7 @@
 /**
- * Exchanges with the peers which client uses each lease. So the leader can explain an expiry even if the client used another
- * member, which may be down by then. The news travels with the Raft messages, and older members ignore it. Lost news is not sent
- * again, because the next renewal repeats it.
+ * Exchanges news with the peers about the holder of each lease: the client that uses it. So the leader can explain an expiry even
+ * if the client used another member, which may be down by then. The news travels with the Raft messages, and older members ignore
+ * it. Lost news is not sent again, because the next renewal repeats it.
  */
 import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
 import { encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
@@ -13,15 +13,21 @@ import type { Links } from "../peer/links.ts";
 import { ClientConnection, holderOf, keptHolderOf } from "./lease-holder.ts";
 import type { LeaseOutages } from "./lease-outages.ts";
 
-/** Several messages must be missed before a peer counts as silent, which it does after an election timeout. */
+/**
+ * News is sent this many times in an election timeout. A peer counts as silent after one election timeout, so several messages
+ * must be missed for that.
+ */
 const ROUNDS_PER_ELECTION = 4;
-/** In one message. Encoding or applying so many takes about 2 ms. */
+/** The most leases in one message. Encoding or applying that many takes about 2 ms. */
 const LEASES_MAX = 4_000;
 const ENDS_MAX = 200;
 const OUTAGES_MAX = 8;
-/** More than a member accepts. The oldest are forgotten, whose closing was missed. */
+/**
+ * The most connections that are remembered, which is more than a member accepts. Beyond that, the oldest ones are forgotten,
+ * since their closing must have been missed.
+ */
 const CONNECTIONS_MAX = 50_000;
-/** Takes no bytes, and most ages are of what has never happened. */
+/** The age of something that has never happened. Most ages are of that kind, and 0 takes no bytes on the wire. */
 const NEVER = 0;
 
 interface NewsContext extends Replica {
@@ -40,9 +46,12 @@ export class LeaseNewsExchange {
   #round = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
   #leader: MemberId = NO_MEMBER;
-  /** A new leader has yet to be told about all leases: it may have been down when they were last renewed. */
+  /** Whether a new leader still needs a recap: news of all leases. It may have been down when they were last renewed. */
   #owesRecap = false;
-  /** Kept only while it advances: a Map's iterator holds on to each table that the Map has had since its last step. */
+  /**
+   * The position of the running recap. It is dropped while the recap cannot advance, because a Map's iterator holds on to each
+   * table that the Map has had since the iterator's last step.
+   */
   #recap: Iterator<LeaseView, undefined> | null = null;
 
   constructor(context: NewsContext, outages: LeaseOutages) {
@@ -50,7 +59,7 @@ export class LeaseNewsExchange {
     this.#outages = outages;
   }
 
-  /** The lease's holder has changed. */
+  /** Queues the lease for the next news, because its holder has changed. */
   tell(lease: LeaseView): void {
     const holder = holderOf(lease);
     if (holder === null || this.#changed.length >= LEASES_MAX) return;
@@ -63,12 +72,15 @@ export class LeaseNewsExchange {
     this.#closed.push(connection);
   }
 
-  /** Revocations can be frequent, and must leave room for the rest. */
+  /** Queues an ended lease for the next news. Revocations can be frequent, so they may fill only a quarter of the queue. */
   tellEnd(end: LeaseEnd): void {
     if (this.#ends.length < (end.revoker === null ? ENDS_MAX : ENDS_MAX / 4)) this.#ends.push(end);
   }
 
-  /** While `hasClients`, even empty news is sent, so that the peers can tell a silent client from a silent member. */
+  /**
+   * Sends the news if it is due. While `hasClients`, even empty news is sent, so that the peers can tell a silent client from a
+   * silent member.
+   */
   tick(nowMs: number, hasClients: boolean): void {
     const { config, links } = this.#context;
     const isFull = this.#changed.length >= LEASES_MAX / 2;
@@ -89,7 +101,7 @@ export class LeaseNewsExchange {
     this.#round++;
   }
 
-  /** Takes everything but the ends. */
+  /** Applies a peer's news, except for the ended leases, which the caller handles. */
   hear(peer: MemberId, news: LeaseNews, nowMs: number): void {
     const reported = news.outages
       .slice(-OUTAGES_MAX)
@@ -100,7 +112,8 @@ export class LeaseNewsExchange {
     if (endedMs !== null) this.#closeAll(peer, endedMs);
     for (const told of news.connections) {
       const connection = this.#connectionOf(told, nowMs);
-      // What is passed on has been delayed twice, and must not seem newer than the same renewal at first hand.
+      // News about another member's client has been delayed twice, which makes a renewal look later than it was. The slack keeps
+      // it from replacing a direct report of the same renewal.
       const slackMs = told.member === peer ? 0 : this.#context.config.electionMs;
       for (const holder of told.holders) this.#hearHolder(connection, holder, slackMs, nowMs);
     }
@@ -136,7 +149,9 @@ export class LeaseNewsExchange {
     return connection;
   }
 
-  /** The connections have ended with the peer's process, some time after it was last heard. */
+  /**
+   * Marks all client connections of a peer that has restarted as closed. They ended at some time after the peer was last heard.
+   */
   #closeAll(peer: MemberId, heardMs: number): void {
     for (const [name, connection] of this.#remote) {
       if (connection.member !== peer) continue;

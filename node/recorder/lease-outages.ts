@@ -1,16 +1,19 @@
 /**
- * Records the periods in which this member and its peers could not renew leases. Times are from this member's
- * `performance.now()`.
+ * Records outages: the periods in which this member or a peer could not renew leases. They show whether the cluster is to blame
+ * for an expiry. Times are from this member's `performance.now()`.
  */
 import type { ClusterFault } from "../../src/api/lease-ends.ts";
 import type { Span } from "./lease-holder.ts";
 
 const SPANS_MAX = 32;
-/** Clients renew after a third or a half of the TTL. A shorter outage leaves them time to try again. */
+/**
+ * Outages are blamed for an expiry if they took at least this share of the client's time to renew. Clients renew after a third or
+ * a half of the TTL, so a shorter outage leaves them time to try again.
+ */
 const BLAMED_SHARE = 1 / 3;
 
 export interface Outage extends Span {
-  /** Otherwise the member was too slow. */
+  /** True if the member had no leader, and false if it was too slow. */
   readonly isLeaderless: boolean;
 }
 
@@ -24,7 +27,7 @@ export interface Blame {
 export interface Chance extends Span {
   /** The member that the client has used last; 0 if unknown. */
   readonly member: bigint;
-  /** An outage that began after the client had left did it no harm. */
+  /** When the client left; Infinity if it has not. An outage that began after that did the client no harm. */
   readonly leftMs: number;
 }
 
@@ -36,7 +39,7 @@ interface PeerState {
 }
 
 export class LeaseOutages {
-  /** Oldest first. They do not overlap. */
+  /** This member's outages, oldest first. They do not overlap. */
   readonly own: Outage[] = [];
   readonly #self: bigint;
   readonly #electionMs: number;
@@ -64,7 +67,7 @@ export class LeaseOutages {
       this.#add(false, this.#advancedMs, nowMs);
   }
 
-  /** A renewal cannot be answered at once. `onAnswer` must follow, whatever the outcome. */
+  /** Called when a renewal cannot be answered at once. `onAnswer` must follow, whatever the outcome. */
   onWait(nowMs: number): void {
     if (this.#waiting++ === 0) this.#advancedMs = nowMs;
   }
@@ -75,7 +78,10 @@ export class LeaseOutages {
     if (this.#isLong(nowMs - askedMs)) this.#add(false, askedMs, nowMs);
   }
 
-  /** Called with each message of a peer's news. Returns when its former process was last heard, if it has restarted since. */
+  /**
+   * Called with each message of a peer's news. If the peer has restarted since its previous message, returns the time of that
+   * message; otherwise null.
+   */
   onHeard(
     peer: bigint,
     startedUnixMs: number,
@@ -91,8 +97,10 @@ export class LeaseOutages {
   }
 
   /**
-   * The outage that took much of the client's chance; null if there was none. Every renewal needs the leader, so its outages
-   * count for the clients of all members. Silence comes last, since a member that was stalled has heard nothing either.
+   * Returns the fault that took much of the client's time to renew, or null if there was none. Looks at these, in order:
+   * - This member's outages, if it served the client or is the leader, which every renewal needs.
+   * - The outages that the client's member has reported.
+   * - The silence of the client's member. This comes last, because a stall of this member also makes its peers look silent.
    */
   blame(chance: Chance, isLeader: boolean): Blame | null {
     const { member } = chance;
@@ -121,7 +129,10 @@ export class LeaseOutages {
   }
 }
 
-/** Renewals wait for some time before a member notices that its leader is gone. That wait belongs to the same outage. */
+/**
+ * Returns the blame for `outages` if they were long enough, and otherwise null. If any of them was leaderless, the fault is
+ * "leaderLost", because renewals first wait for some time before a member notices that its leader is gone.
+ */
 function blameReported(member: bigint, outages: readonly Outage[], chance: Chance): Blame | null {
   const outageMs = overlapMs(outages, chance);
   if (!isBlamed(outageMs, chance)) return null;

@@ -6,9 +6,9 @@ import type { Blame, LeaseOutages } from "./lease-outages.ts";
 export interface Ending {
   readonly holder: Holder | null;
   readonly ttlMs: number;
-  /** The leader has ended it. Otherwise a client has revoked it. */
+  /** True if the leader has ended the lease, and false if a client has revoked it. */
   readonly isExpired: boolean;
-  /** It has a key in the queue of a lock, so its client meant to renew it. */
+  /** Whether the lease has a key in the queue of a lock, which shows that its client meant to renew it. */
   readonly isQueued: boolean;
   readonly nowMs: number;
 }
@@ -35,8 +35,9 @@ export function judgeEnding(ending: Ending, outages: LeaseOutages): Verdict {
 }
 
 /**
- * An outage seldom ends a lease itself, since a new leader starts the TTL again. But the client gives up once it has had no
- * answer for the TTL, and then revokes the lease or lets it expire. So what counts is the TTL after the last renewal.
+ * Returns the outage of the cluster that made the client lose its lease, or null. An outage seldom ends a lease itself, since a
+ * new leader starts the TTL again. But the client gives up once it has had no answer for a whole TTL, and then revokes the lease
+ * or lets it expire. So the period to examine is one TTL from the last renewal.
  */
 function blameCluster(
   { ttlMs, isExpired, nowMs }: Ending,

@@ -10,11 +10,16 @@ import { type EventRecord, REASON_LENGTH_MAX } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
 const SLOW_MS = 20;
-/** One slow or missing answer is no news: it may have waited for either event loop. */
+/**
+ * A peer is recorded after this many slow or missing answers in a row. A single one may only have waited for either event loop.
+ */
 const PROBES_IN_A_ROW = 3;
-/** For a peer that has not answered yet. The members of a cluster do not start at the same moment. */
+/** A peer that has never answered is recorded only after this many probes, because members do not start at the same moment. */
 const FIRST_PROBES = 5;
-/** A reason outlasts so many probes without it, because an attempt can time out or go to another URL of the peer. */
+/**
+ * An episode keeps its reason until this many probes in a row have failed without one. A single attempt can lack the reason
+ * because it timed out, or went to another URL of the peer.
+ */
 const REASON_PROBES = 10;
 
 export class PeerEvents {
@@ -45,7 +50,7 @@ export class PeerEvents {
     });
   }
 
-  /** The link to a removed member stays open for a while. */
+  /** Returns the links to current members. The link to a removed member stays open for a while, and is left out. */
   #links(): readonly Link[] {
     const { links, machine } = this.#context;
     return links.all().filter(({ peer }) => !machine.members.isRemoved(peer));
@@ -63,7 +68,7 @@ class Peer {
   readonly #link: Link;
   readonly #record: EventRecord;
   readonly #roundTrips = new Recent();
-  /** The link's histogram at the last look. */
+  /** The totals of the link's round-trip histogram at the last tick. */
   #seen = { count: 0, sum: 0 };
   #answeredMs = performance.now();
   #missed = 0;
@@ -119,7 +124,8 @@ class Peer {
     const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
     const fields = { kind: "peerUnreachable", cause, peer, reason } as const;
     let episode = this.unreachable.holds(fields, performance.now() - this.#answeredMs);
-    // A reason applies to its whole episode, so a long time without one needs an episode of its own.
+    // An episode (one recorded event) has one reason for its whole duration. So a long time without a reason gets its own
+    // episode.
     if (this.#missedWithoutReason >= REASON_PROBES && (reason === "") !== (episode.reason === "")) {
       this.unreachable.end();
       episode = this.unreachable.holds(fields);
@@ -129,7 +135,7 @@ class Peer {
   }
 }
 
-/** Null if one of the URLs leads to an address. */
+/** Returns why the peer's host names do not resolve, or null if at least one of them does. */
 function nameFaultOf(peerUrls: readonly string[]): LookupFault | null {
   const faults = peerUrls.map((url) => lookupFaultOf(dialHost(parseHostUrl(url)?.hostname ?? "")));
   return faults.includes(null) ? null : (faults[0] ?? null);

@@ -4,11 +4,17 @@
  */
 import type { Config } from "../config/config.ts";
 
-/** Growth counts at its least in the last three slices. The long ones see a client that writes in batches. */
+/**
+ * Growth is measured in the last three slices of time, and the lowest of the three rates counts. This is done for each of these
+ * slice lengths. The long slices detect a client that writes in batches.
+ */
 const SLICE_SECONDS = [5, 60];
 const SLICES = 3;
 const SAMPLES_MAX = SLICES * Math.max(...SLICE_SECONDS) + 1;
-/** A forecast reaches at most this multiple of the time that it is based on. Otherwise a large rollout would cause a warning. */
+/**
+ * A forecast looks ahead by at most this multiple of the time that it is based on. Otherwise the brief growth during a large
+ * rollout would cause a warning.
+ */
 const REACH = 60;
 /** The interval of kube-apiserver's compactions, and of automatic ones by revision. */
 const USUAL_INTERVAL_MS = 300_000;
@@ -26,13 +32,13 @@ export interface SpaceSample {
   /** What counts toward the quota. */
   readonly usedBytes: number;
   readonly keys: number;
-  /** The puts so far that have created a key, and their size. */
+  /** The number of puts so far that have created a key, and their total size. */
   readonly createdKeys: number;
   readonly createdBytes: number;
   readonly compactRevision: number;
 }
 
-/** Null if there is none. */
+/** Returns the forecast with the earliest end, or null if there is none. */
 export function soonest(forecasts: readonly (Forecast | null)[]): Forecast | null {
   const known = forecasts.filter((forecast) => forecast !== null);
   return known.toSorted((a, b) => a.fullInMs - b.fullInMs)[0] ?? null;
@@ -57,7 +63,7 @@ export class QuotaForecast {
     if (this.#compactionsMs.push(sample.atMs) > COMPACTIONS_KEPT) this.#compactionsMs.shift();
   }
 
-  /** Null if the store does not grow steadily. */
+  /** Returns when `roomBytes` will be used up, or null if the store does not grow steadily. */
   of(roomBytes: number): Forecast | null {
     return soonest(SLICE_SECONDS.map((seconds) => this.#over(seconds, Math.max(0, roomBytes))));
   }
@@ -65,7 +71,7 @@ export class QuotaForecast {
   #over(sliceSeconds: number, roomBytes: number): Forecast | null {
     const now = this.#samples.at(-1);
     if (now === undefined) return null;
-    // Both in bytes per millisecond.
+    // Two rates in bytes per millisecond: all growth, and the growth from new keys, which no compaction frees.
     let all = Infinity;
     let lasting = Infinity;
     let to = now;
@@ -84,7 +90,7 @@ export class QuotaForecast {
     return fullInMs <= REACH * growthMs ? { fullInMs, growthMs } : null;
   }
 
-  /** The time within which a compaction can be relied on. */
+  /** Returns the time within which the next compaction can be expected, with a margin. */
   #reliefInMs(atMs: number): number {
     const automatic = this.#automatic;
     const beganMs = this.#beganMs ?? atMs;
@@ -97,14 +103,17 @@ export class QuotaForecast {
         : Math.max(USUAL_INTERVAL_MS, lastMs - beganMs);
     const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedMs;
     const dueInMs = lastMs + intervalMs - atMs;
-    // One compaction may be left out, as after a change of the leader, or the start of kube-apiserver. After that, the next
-    // one is taken to be as far away as the last, since the interval may be wrong.
+    // One compaction may be skipped, as after a change of the leader or the start of kube-apiserver. If the delay is longer, the
+    // interval may be wrong. Then assume that the next compaction is as far in the future as the last one is in the past.
     if (dueInMs < -1.5 * intervalMs) return atMs - lastMs;
     return Math.max(0, dueInMs) + intervalMs / 2;
   }
 }
 
-/** About the size of the keys that were added, which no compaction frees. The size of deleted keys is not known. */
+/**
+ * Estimates the size of the keys that were added, which no compaction frees. The size of deleted keys is not known, so this
+ * multiplies the net number of new keys by the mean size of the created ones.
+ */
 function addedKeyBytes(from: SpaceSample, to: SpaceSample): number {
   const meanBytes =
     (to.createdBytes - from.createdBytes) / Math.max(1, to.createdKeys - from.createdKeys);

@@ -17,7 +17,7 @@ export class Recent {
     return this.#values.reduce((sum, value) => sum + value, 0);
   }
 
-  /** `quantile` is 0 for the least and 1 for the greatest. Returns 0 without figures. */
+  /** Returns a quantile of the figures: 0 gives the least, and 1 the greatest. Returns 0 if there are no figures. */
   at(quantile: number): number {
     const sorted = this.#values.toSorted((a, b) => a - b);
     return sorted[Math.floor((sorted.length - 1) * quantile)] ?? 0;

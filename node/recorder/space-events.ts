@@ -6,7 +6,7 @@ import { AlarmType, type AlarmMember } from "../../src/api/gen/maintenance.ts";
 import { Condition } from "./condition.ts";
 import type { RecorderContext } from "./context.ts";
 
-/** Space is low if it is below both: a tenth of a large disk is plenty. */
+/** Free space is low only if it is below both limits, because a tenth of a large disk is still plenty. */
 const LOW_SHARE = 0.1;
 const LOW_BYTES = 4 * 1024 ** 3;
 

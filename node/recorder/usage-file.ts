@@ -1,6 +1,6 @@
 /**
- * The last count of all keys, and samples of the counts of 30 days, which tell the growth. The older samples are, the further
- * apart: 45 of them at most, and more for a day after the clock was set.
+ * Stores the last count of all keys, and samples of the counts of the last 30 days, which show the growth. Older samples are kept
+ * further apart, so there are at most 45, except for a day after the clock was set.
  *
  * ```
  * member/usage = version, 1 byte: 1 | StoredUsage of usage.proto | CRC-32C of the bytes before, 4 bytes big-endian
@@ -31,7 +31,10 @@ const CRC_BYTES = 4;
 const SAMPLE_GAP_MS_MIN = 600_000;
 const DAY_MS = 86_400_000;
 const KEPT_MS = 30 * DAY_MS;
-/** Counts are at most half an hour apart, unless the member was down or its clock was set. */
+/**
+ * A longer gap between two counts means that the member was down or its clock was set. Counts are normally at most half an hour
+ * apart.
+ */
 const COUNT_GAP_MS_MAX = 7_200_000;
 const DOUBTED_SAMPLES_MAX = 90;
 
@@ -40,7 +43,7 @@ export class UsageFile {
   readonly #stored: StoredUsage;
   #stepUnixMs = -Infinity;
 
-  /** Never rejects. */
+  /** Reads the file, or starts empty if the file is missing or unusable. Never rejects. */
   static async open(path: string, clusterId: bigint): Promise<UsageFile> {
     const stored = await readFile(path)
       .then(decodeFile)
@@ -60,7 +63,7 @@ export class UsageFile {
     return this.#stored.last;
   }
 
-  /** The sample that is nearest to `unixMs`, of those before `beforeUnixMs`. Its `liveBytes` include the history. */
+  /** Returns the sample nearest to `unixMs` among those before `beforeUnixMs`, or null. Its `liveBytes` include the history. */
   earlier(unixMs: number, beforeUnixMs: number): UsageCount | null {
     const [nearest] = this.#stored.samples
       .filter((sample) => sample.unixMs < beforeUnixMs && isCurrent(sample, beforeUnixMs))
@@ -68,14 +71,15 @@ export class UsageFile {
     return nearest === undefined ? null : decodeUsageCount(nearest.count);
   }
 
-  /** Returns whether the count has also become a sample. */
+  /** Stores `count` as the last count. Returns whether it was also added to the samples. */
   add(count: UsageCount): boolean {
     const { unixMs, total, rows } = count;
     const stored = this.#stored;
     const gapMs = unixMs - (stored.last?.unixMs ?? unixMs);
     if (gapMs < 0 || gapMs > COUNT_GAP_MS_MAX) this.#stepUnixMs = unixMs;
     stored.last = count;
-    // The clock may be wrong after a step, so for a day the samples from before it are neither thinned nor dropped.
+    // A step is a gap between counts that suggests that the clock was set. The new time may be wrong, so for a day the samples
+    // from before the step are neither thinned nor dropped.
     const isInDoubt = unixMs - this.#stepUnixMs < DAY_MS;
     const fromUnixMs = isInDoubt ? this.#stepUnixMs : 0;
     const current = stored.samples
@@ -112,12 +116,15 @@ function sizeOf(group: UsageGroup): UsageGroup {
   return usageGroup({ kind: group.kind, name: group.name, liveBytes: bytesOf(group) });
 }
 
-/** The oldest sample that `thinned` keeps is somewhat older than `KEPT_MS`. */
+/**
+ * Whether a sample is neither from the future nor too old. The limit is twice `KEPT_MS`, because the oldest sample that `thinned`
+ * keeps is somewhat older than `KEPT_MS`.
+ */
 function isCurrent({ unixMs }: StoredUsageSample, nowUnixMs: number): boolean {
   return unixMs <= nowUnixMs && nowUnixMs - unixMs < 2 * KEPT_MS;
 }
 
-/** Drops a sample if its neighbors are less than half their age apart. */
+/** Returns fewer samples. A sample is dropped if the gap between its two neighbors is less than half the age of the newer one. */
 function thinned(samples: readonly StoredUsageSample[], nowUnixMs: number): StoredUsageSample[] {
   const kept: StoredUsageSample[] = [];
   for (const [at, sample] of samples.entries()) {

@@ -1,6 +1,7 @@
 /**
- * Counts what fills the store, from the sizes in the index. Each request gets its own count. The member also counts all keys from
- * time to time. That count serves the metrics, the measurement of growth, and the requests whose own count would take too long.
+ * Counts what fills the store, from the sizes in the index. A count groups the keys, for example by prefix, and has one row for
+ * each of the largest groups. Each request gets its own count. The member also counts all keys from time to time. That periodic
+ * count serves the metrics, the measurement of growth, and the requests whose own count would take too long.
  */
 import {
   type UsageCount,
@@ -26,7 +27,7 @@ export type Rows = Grouping & { readonly limit: number };
 
 const ALL = "" as Key;
 export const BY_RESOURCE: Grouping = { prefix: ALL, by: UsageGrouping.resource, depth: 1 };
-/** What the periodic count keeps. Four segments reach the namespaces of a custom resource. */
+/** The groupings that the periodic count keeps. A depth of four segments reaches the namespaces of a custom resource. */
 const PERIODIC: readonly Rows[] = [
   ...[1, 2, 3, 4].map((depth) => ({ prefix: ALL, by: UsageGrouping.prefix, depth, limit: 64 })),
   // Groups by the first byte, for the total of the prefix `/`.
@@ -35,24 +36,32 @@ const PERIODIC: readonly Rows[] = [
   { prefix: ALL, by: UsageGrouping.namespace, depth: 1, limit: 128 },
 ];
 
-/** Write rates are those of so many seconds. */
+/** Write rates are measured over this many seconds. */
 const WRITE_SECONDS = 300;
-/** About what the periodic count takes for each key. */
+/** Roughly the time that the periodic count takes for each key. */
 const KEY_MS = 0.001;
 /** The pause between periodic counts is this multiple of their work, so that they take 0.2 % of a processor. */
 const PAUSE_FACTOR = 500;
 const PAUSE_MS_MIN = 60_000;
 const PAUSE_MS_MAX = 1_800_000;
-/** The pause if the last count is misleading, and the store is idle or nearly full, or a client has got that count. */
+/**
+ * The shorter pause, also as a multiple of the work. It applies if a client was given the last count instead of its own. It also
+ * applies if the last count is misleading, and the store is idle or nearly full.
+ */
 const HURRIED_FACTOR = 20;
-/** Idle means no writes for so long, and few reads. */
+/** The store is idle if it had no writes, and fewer than `IDLE_READS_MAX` reads, in this many seconds. */
 const IDLE_SECONDS = 3;
 const IDLE_READS_MAX = 1_000;
 const NEARLY_FULL = 0.8;
-/** A count is misleading once the size of all keys has changed by this share and by this size, or new keys take that much. */
+/**
+ * A count is misleading once the change since then reaches both this share of the total and `CHANGED_BYTES_MIN`. The change is
+ * that of the total size, or the size of the new keys if that is larger.
+ */
 const CHANGED_SHARE = 1 / 16;
 const CHANGED_BYTES_MIN = 1024 * 1024;
-/** A periodic count sleeps this multiple of each slice, unless a client waits for it. */
+/**
+ * After each slice of work, a periodic count sleeps for this multiple of the slice's time, unless a client wants the count soon.
+ */
 const SLEEP_FACTOR = 3;
 
 interface UsageContext extends Replica {
@@ -69,14 +78,17 @@ export class Usage {
   #revisions: { readonly atMs: number; readonly revision: number; readonly reads: number }[] = [];
   #store: Store | null = null;
   #forecast: QuotaForecast | null = null;
-  /** The end of the last periodic count, or the start; what it took; and the store's totals at its beginning. */
+  /**
+   * About the last periodic count: when it ended (at first, when the member started), how long it worked, and the store's totals
+   * when it began.
+   */
   #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0, createdBytes: 0 };
   #isCounting = false;
   #isWanted = false;
   #saving: Promise<void> = Promise.resolve();
   #isUnsaved = false;
   #isStopped = false;
-  /** Clients' calls that need a count of their own, and those of them whose count has begun. */
+  /** The number of client calls that need a count of their own, and the number of those whose count has begun. */
   calls = 0;
   counts = 0;
 
@@ -89,7 +101,7 @@ export class Usage {
     return this.#file?.last ?? null;
   }
 
-  /** At the latest growth; null if the store does not grow steadily. */
+  /** When the quota will be reached at the latest rate of growth; null if the store does not grow steadily. */
   get forecast(): Forecast | null {
     return this.#forecast?.of(this.#context.space.roomBytes) ?? null;
   }
@@ -171,7 +183,7 @@ export class Usage {
     return { ...tally.finish(), unixMs, revision, writesMs };
   }
 
-  /** The part of the last periodic count that answers a request; null if that has too little of it. */
+  /** Returns the part of the last periodic count that answers a request, or null if that count has too few of the wanted rows. */
   lastFor(wanted: Rows): UsageCount | null {
     const { last } = this;
     const total = last && this.#totalIn(last, wanted.prefix);
@@ -183,23 +195,24 @@ export class Usage {
     return { ...last, total, rows, largest };
   }
 
-  /** Adds to a count under `prefix` what its groups had in an earlier one. */
+  /** Returns `count`, a count under `prefix`, with each group's size in the `earlier` count as `earlierBytes`; -1 if unknown. */
   compare(count: UsageCount, prefix: Key, earlier: UsageCount | null): UsageCount {
     const sizes = new Map(earlier?.rows.map((row) => [idOf(row), bytesOf(row)]));
-    // A group that is missing was absent, or no larger than the last one that was kept.
+    // A group that the earlier count lacks either did not exist, or was no larger than the smallest row that was kept: the floor.
     const floors = PERIODIC.map((kept) => {
       const smallest = earlier?.rows.filter((row) => isRowOf(kept, row))[kept.limit - 1];
       return { kept, floorBytes: smallest === undefined ? 0 : bytesOf(smallest) };
     });
     const withEarlier = (row: UsageGroup): UsageGroup => {
       if (earlier === null) return { ...row, earlierBytes: -1 };
-      // It counts as new if that makes an error of a tenth at most.
+      // Such a group counts as new, with an earlier size of 0, if the floor is at most a tenth of its present size.
       const isNew = floors.some(
         ({ kept, floorBytes }) => floorBytes <= bytesOf(row) / 10 && isRowOf(kept, row),
       );
       return { ...row, earlierBytes: sizes.get(idOf(row)) ?? (isNew ? 0 : -1) };
     };
-    // The namespaces of the periodic count are those of all resources.
+    // The periodic count sums up a namespace over all resources, so it cannot be compared with a namespace of only some
+    // resources.
     const isComparable = (row: UsageGroup): boolean =>
       row.kind !== UsageKind.keysOfNamespace ||
       isRowOf({ prefix, by: UsageGrouping.namespace, depth: 1 }, row);
@@ -214,7 +227,10 @@ export class Usage {
     };
   }
 
-  /** The group of a periodic count with the keys under `prefix`. People leave out the last slash, which often changes nothing. */
+  /**
+   * Returns the group of a periodic count that has the keys under `prefix`, or null. People often leave out the last slash, so
+   * the group `prefix/` is used if it has the same keys.
+   */
   #totalIn({ total, rows }: UsageCount, prefix: Key): UsageGroup | null {
     if (prefix === ALL) return total;
     const { store } = this.#context.machine;
@@ -226,7 +242,7 @@ export class Usage {
     return rows.find((row) => idOf(row) === id) ?? null;
   }
 
-  /** Never rejects: the member works without the count. */
+  /** Runs the periodic count. Never rejects, because the member works without the count. */
   async #countAll(isNews: boolean): Promise<void> {
     const { machine, logger } = this.#context;
     const recordBytes = machine.buffer.totals(Bucket.keys).bytes;

@@ -1,6 +1,7 @@
 /**
  * Counts the writes of this member's clients, by client and prefix. A client is one user's program on one host, however many
- * connections it has. When a prefix is dropped from a summary, its count moves to a remainder, so a client's total stays correct.
+ * connections it has. Only the prefixes with the most writes are kept. The counts of the others move to a remainder, so a
+ * client's total stays correct.
  */
 import type { RequestOp } from "../../src/api/gen/kv.ts";
 import type { WriterCount } from "../../src/api/gen/usage.ts";
@@ -31,8 +32,8 @@ interface Caller {
 const OTHERS: Caller = { id: "", host: "", user: "", program: "" };
 
 /**
- * What an operation writes if it is executed. The request's bytes are borrowed, so this is taken from them before it is proposed.
- * The operations of a branch that may write form a list.
+ * What an operation writes if it is executed. The request's bytes are only borrowed, so the intent is extracted before the
+ * request is proposed. In a transaction, the operations of each branch that may write form a linked list.
  */
 export class Intent {
   readonly caller: Caller;
@@ -41,7 +42,7 @@ export class Intent {
   readonly bytes: number;
   success: Intent | null = null;
   failure: Intent | null = null;
-  /** The position in its branch. */
+  /** The position of the operation in its branch. */
   at = 0;
   next: Intent | null = null;
 
@@ -84,7 +85,7 @@ class Period {
 export class Writers {
   readonly #sizeOf: (key: Key) => number | null;
   readonly #places = new Places();
-  /** The last one at each address. A proxy or a Unix socket has many. */
+  /** The last caller at each address. A proxy or a Unix socket has many callers at one address. */
   readonly #callers = new Map<string, Caller>();
   #current: Period;
   #before: Period;
@@ -108,7 +109,7 @@ export class Writers {
     this.#current = new Period(nowMs);
   }
 
-  /** Pass the result to `onApplied` or `onNoSpace`. */
+  /** Returns the intent of a write. Pass it to `onApplied` or `onNoSpace` later. */
   intentOf(
     call: Pick<ServerCall, "header" | "remoteAddress">,
     user: string,
@@ -118,7 +119,7 @@ export class Writers {
     let caller = this.#callers.get(call.remoteAddress);
     if (caller?.user !== user || caller.program !== word) {
       const host = withoutPort(call.remoteAddress);
-      // A slice of a string would keep the whole header in memory.
+      // Copy the name, because a slice of a string would keep the whole header in memory.
       const program = Buffer.from(word).toString();
       caller = { id: `${host} ${program} ${user}`, host, user, program };
       if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
@@ -136,13 +137,15 @@ export class Writers {
     }
   }
 
-  /** Counts the puts of a rejected write, since a flood that goes on must stay visible after it has used up its space. */
+  /**
+   * Counts the puts of a write that was rejected for lack of space, so that a flood stays visible after it has used up its space.
+   */
   onNoSpace(intent: Intent): void {
     if (intent.bytes > 0) this.#count(intent, 1, 1);
     for (let op = intent.success ?? intent.failure; op !== null; op = op.next) this.onNoSpace(op);
   }
 
-  /** A client and a prefix may have several counts. */
+  /** Returns the counts of both periods. The same client and prefix may appear several times. */
   counts(): WriterCount[] {
     return [this.#before, this.#current].flatMap((period) =>
       [...period.clients, ["", period.rest] as const].flatMap(([, { caller, prefixes, rest }]) =>

@@ -18,7 +18,7 @@ import type { RecheckedStream } from "../auth/open-streams.ts";
 import type { RpcContext } from "./context.ts";
 import type { Access, Admission, Unary } from "./row.ts";
 
-/** `principal` is null for a call without a user. A request that is `invalid` is so for every user. */
+/** `principal` is null for a call without a user. `invalid` means that the request would be rejected for every user. */
 type AccessResult =
   | { readonly kind: "allowed"; readonly principal: Principal | null }
   | { readonly kind: "denied" | "invalid"; readonly error: ApiError };
@@ -66,7 +66,9 @@ export class Guard<Request> {
     return new WaitingStream(this.#context, call, () => this.#openNow(call, open));
   }
 
-  /** `request` is null for a stream, which has no request yet when it is checked. */
+  /**
+   * Returns why `principal` may not make the call, or null. `request` is null for a stream, which is checked before any request.
+   */
   permissionError(principal: Principal, request: Request | null): ApiError | null {
     const { authorizer } = this.#context.machine;
     const check = this.#check;
@@ -77,8 +79,8 @@ export class Guard<Request> {
   }
 
   /**
-   * Before a call is denied, this member catches up with the cluster: the user, the token or the permission may be newer than the
-   * entries that it has applied.
+   * Runs the handler if the call is permitted. Before a call is denied, this member catches up with the cluster and checks again,
+   * because the user, the token, or the permission may be newer than the entries that it has applied.
    */
   #runIfPermitted<Call extends ServerCall>(
     call: Call,
@@ -90,7 +92,7 @@ export class Guard<Request> {
     if (found.kind === "allowed") run(context, call, message, found.principal);
     else if (found.kind === "invalid") fail(call, found.error);
     else if (context.leader() === NO_MEMBER && !isTokenAhead(context, call)) {
-      // This member cannot know whether it is behind. Others may permit the call.
+      // Without a leader, this member cannot know whether it is behind. Do not deny the call, which other members may permit.
       fail(call, API_ERRORS.noLeader);
     } else {
       const kept = copyBytes(message);

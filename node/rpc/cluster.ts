@@ -82,7 +82,7 @@ export function memberRemove(context: ClusterContext, call: UnaryCall, message: 
   validateUpToDate(context, validate)
     .then(() => transferBeforeRemoval(context, id))
     .then(() => changeMembers(context, change, validate))
-    // The removed member may be deleted as soon as this is answered.
+    // Make the removal durable here first, because the removed member may be deleted as soon as the call is answered.
     .then(() => context.loop.saved())
     .then(
       () => {
@@ -112,7 +112,10 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
   );
 }
 
-/** Only the leader knows how much of the log the learner has. The list is the leader's too, since other members may lag. */
+/**
+ * Promotes a learner. The leader runs this, because only the leader knows how much of the log the learner has. The member list in
+ * the response is also the leader's, since other members may lag.
+ */
 export const memberPromote: LeaderCall<typeof Peer.memberPromote> = {
   via: Peer.memberPromote,
   kind: "write",
@@ -149,7 +152,10 @@ function toApiMember(member: Member): ApiMember {
   return { id, name, peerUrls, clientUrls, isLearner };
 }
 
-/** The state machine compares only the text, and must go on doing so for the entries that exist. */
+/**
+ * Returns an error if another member has one of these peer URLs, even in another spelling. The state machine compares only the
+ * text of URLs. That cannot change, because existing entries must keep their outcome.
+ */
 function takenUrlError(context: ClusterContext, { id, peerUrls }: Member): ApiError | null {
   const others = context.machine.members.list().filter((other) => other.id !== id);
   const taken = others.flatMap((other) => other.peerUrls);

@@ -39,7 +39,7 @@ export function downgrade(context: ClusterContext, call: UnaryCall, message: Uin
   );
 }
 
-/** Resolves with the cluster version, `major.minor`. Null for an unknown action. */
+/** Runs the action, and resolves with the cluster version as `major.minor`. Returns null for an unknown action. */
 function runAction(
   context: ClusterContext,
   action: number,

@@ -89,7 +89,7 @@ export function proclaim(local: LocalCalls, call: UnaryCall, message: Uint8Array
   });
 }
 
-/** Changes the value of the candidate's key. Fails if the key is no longer the same one. */
+/** Changes the value of the candidate's key. Fails if the key was deleted, even if it was created again since. */
 async function putValue(
   { local, caller }: Session,
   { key, rev }: LeaderKey,

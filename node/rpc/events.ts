@@ -66,7 +66,7 @@ async function answer(
   recorder.flush();
   const found = vitalsOnly ? [] : events.list({ sinceUnixMs, kinds });
   const newest = found.slice(-limit);
-  // Messages of one type can be concatenated.
+  // Encode the events in batches. Concatenated protobuf messages of one type decode as a single message.
   const parts: Uint8Array[] = [];
   for (let at = 0; at < newest.length && !call.ended; at += EVENTS_PER_TURN) {
     if (at > 0) await nextTurn();

@@ -13,7 +13,7 @@ import type { LeaderCall } from "./row.ts";
 const FREEZE_MS = 10_000;
 const FREEZE_MS_MAX = 600_000;
 
-/** Begins after everything that was committed before the call, such as the end of a switch. */
+/** Reports the status. First waits for everything that was committed before the call, such as the end of a takeover. */
 export const status: LeaderCall<typeof Peer.followStatus> = {
   via: Peer.followStatus,
   kind: "read",

@@ -7,7 +7,8 @@ import type { LeaderCall } from "./row.ts";
 
 export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
   via: Peer.followCatchUp,
-  kind: "write", // an error tells at once that the other cluster does not answer
+  // A write is not retried, so the client learns at once that the followed cluster does not answer.
+  kind: "write",
   async run(context) {
     await context.sourceReader.catchUp();
     return {};
@@ -29,8 +30,8 @@ export function whenNewEnough(context: KvContext, call: UnaryCall, read: () => v
 }
 
 /**
- * Begins a linearizable read. In a cluster that follows another one, it first waits for everything that the other one has
- * acknowledged. `read` gets whether it has, for `takeoverError`.
+ * Begins a linearizable read. In a cluster that follows another one, first waits for everything that the followed cluster has
+ * acknowledged. `isFresh` tells `read` whether that wait took place; `takeoverError` needs to know.
  */
 export function whenFresh(
   context: KvContext,

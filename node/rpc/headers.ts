@@ -12,7 +12,7 @@ export function headerOf(context: CallContext, revision: number): ResponseHeader
   };
 }
 
-/** For a response that has nothing but the header. */
+/** Returns an answer that replies with nothing but the header. */
 export function answerWithHeader(
   encode: (response: { readonly header: ResponseHeader }) => Uint8Array,
 ): Answer<CallContext> {

@@ -21,12 +21,15 @@ import { outdated } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
 const CHANGES_MAX = 100;
-/** A response ends with the value that exceeds this. */
+/** A response ends after the value with which its total size exceeds this. */
 const VALUE_BYTES_MAX = 2 * 1024 * 1024;
 /** How long the member waits for a quorum before it answers with what it has. */
 const QUORUM_WAIT_MS = 1_000;
 
-/** The last call of each member. Calls take turns, so that many of them need no more memory and time per turn than one. */
+/**
+ * The last call at each member. Calls run one after the other, so that many calls need no more memory, and no more time in a turn
+ * of the event loop, than a single one.
+ */
 const lastCalls = new WeakMap<LogContext, Promise<void>>();
 
 export const list: Unary = (context, call, message, principal) => {
@@ -45,7 +48,7 @@ export const list: Unary = (context, call, message, principal) => {
   );
 };
 
-/** Resolves with whether this member has every write that was acknowledged before. */
+/** Tries to catch up, and resolves with whether this member now has every write that was acknowledged before the call. */
 function catchUp(context: LogContext): Promise<boolean> {
   return new Promise((resolve) => {
     if (context.leader() === NO_MEMBER) return resolve(false);
@@ -101,7 +104,7 @@ function explain({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyC
   const now = { index, revision: store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.around(kv.modRevision, now);
   const { unixMs } = next;
-  // What came from a followed cluster was written there at any earlier time.
+  // The earliest time is unknown (0) for a change from a followed cluster, which may have been written there at any earlier time.
   if (following.isActive || kv.modRevision <= following.record.endedRevision || previous === null)
     return { kv, unixMs, earliestUnixMs: 0, author };
   const sinceMs = previous.unixMs < unixMs ? previous.unixMs : 0;

@@ -1,4 +1,7 @@
-/** The Holders service. Long lists are searched in slices, between which other calls are served. */
+/**
+ * The Holders service lists leases, ended leases, locks, and watchers, with their clients. Long lists are searched in slices,
+ * between which other calls are served.
+ */
 import { toError } from "../../src/api/api-errors.ts";
 import type {
   ClientInfo,
@@ -32,9 +35,9 @@ import type { Unary } from "./row.ts";
 import { clientOfWatcher, mayWatch } from "./watch.ts";
 
 const LISTED_MAX = 5_000;
-/** Leases, keys or watchers. A few milliseconds of work at most. */
+/** How many leases, keys, or watchers one slice visits. That is a few milliseconds of work at most. */
 const VISITS_PER_SLICE = 1_000;
-/** The keys of watchers and the names of locks may be long. A response lists no more of them than this. */
+/** The most bytes of watchers' keys or of lock names in one response. Both may be long. */
 const NAME_BYTES_MAX = 4 * 1024 * 1024;
 const ALL_KEYS = Uint8Array.of(0);
 
@@ -66,7 +69,10 @@ class Listing {
     return this.grants === null || user === this.#user;
   }
 
-  /** No permission covers a lease without keys, and its ID is enough to revoke it. So only its own users may see it. */
+  /**
+   * Whether the caller may see a lease without keys. No permission covers such a lease, and its ID is enough to revoke it. So
+   * only root and the users of `clients` may see it.
+   */
   mayKnowKeyless(...clients: readonly (Pick<ClientInfo, "user"> | null)[]): boolean {
     return (
       this.grants === null || clients.some((client) => client !== null && this.mayKnow(client))
@@ -81,7 +87,7 @@ class Listing {
     return { ...lease, holder: this.client(lease.holder) };
   }
 
-  /** Counts one visit. If it returns true, `await rest()`. */
+  /** Counts one visit, and returns true at the end of a slice. The caller must then `await rest()`. */
   isTired(): boolean {
     return ++this.#visits % VISITS_PER_SLICE === 0;
   }
@@ -92,7 +98,7 @@ class Listing {
   }
 }
 
-/** Keeps the first items of two ranks, so that those of the first are listed even if they come last. */
+/** Keeps up to `limit` items of two ranks. Items of the first rank are preferred, even if they are added last. */
 class Shortlist<Item> {
   total = 0;
   readonly #limit: number;
@@ -200,7 +206,11 @@ async function findEnds(asked: Listing, request: EndedLeasesRequest): Promise<En
   };
 }
 
-/** Keys that are no longer known may be any. But the only key of an end from the events is known once `key` has matched it. */
+/**
+ * Whether the caller may see an ended lease, which needs permission to read all its keys. If some keys are no longer known, they
+ * could be any keys, so the answer is no. An end that was read from a stored event has only digests of its keys. But if it had a
+ * single key, and `key` has matched the digest, then that key is known.
+ */
 function maySeeEnd(asked: Listing, { end, digests }: KeptEnd, key: Uint8Array): boolean {
   if (asked.grants === null) return true;
   const { id, keys, keyCount, holder } = end.lease;

@@ -138,12 +138,15 @@ function failForSpace({ writers }: KvContext, call: UnaryCall, error: ApiError):
   fail(call, error);
 }
 
-/** An entry adds a level of nesting. One that is too deep to decode would end every member. */
+/**
+ * Decodes a transaction with the extra level of nesting that it will have in a log entry, and throws if it is too deep. An entry
+ * that cannot be decoded would stop every member.
+ */
 function decodeAsLogged(message: Uint8Array): TxnRequest {
   return mergeTxnRequest(openReader(message, 0, message.length, 1), txnRequest());
 }
 
-/** Throws if an entry with the result could not be decoded. */
+/** Encodes a transaction for the log. Throws if the resulting entry could not be decoded. */
 function encodeForLog(request: TxnRequest): Uint8Array {
   const body = copyBytes(encodeTxnRequest(request));
   decodeAsLogged(body);

@@ -51,7 +51,7 @@ export interface LocalCallsOptions {
 
 /** Larger replies end the call with RESOURCE_EXHAUSTED. */
 const REPLY_BYTES_MAX = 128 * 1024 * 1024;
-/** Bytes of a reply in parts that are collected in one turn of the event loop. */
+/** How many bytes are collected in one turn of the event loop, for a reply that comes in parts. */
 const TURN_BYTES = 1024 * 1024;
 const UNKNOWN_METHOD = { status: Status.unimplemented, text: "unknown method" } as const;
 
@@ -194,7 +194,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     });
   }
 
-  /** The JSON API answers with a body alone. */
+  /** Does nothing, because the JSON API answers with a body alone. */
   sendHeader(): void {}
 
   reply(message: Uint8Array): void {
@@ -255,7 +255,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     this.send(Buffer.concat(parts));
   }
 
-  /** Parts are copied. */
+  /** Calls back at once, because `sendParts` has already copied the parts. */
   onSent(callback: () => void): void {
     callback();
   }
@@ -315,7 +315,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     observer?.onEnd(this.#method, this.path, status, elapsedMs, this);
   }
 
-  /** Deferred, because the service may still be running. */
+  /** Calls the receiver's `onClose` in a microtask, because the service's code may still be running. */
   #closeReceiver(): void {
     const receiver = this.#receiver;
     this.#receiver = null;

@@ -39,7 +39,10 @@ import { toCallError, type Caller, type LocalCalls } from "./local-call.ts";
 const WATCH_LOST = "lost watcher waiting for delete";
 /** TTL of the lease that is granted to a request without one, in seconds. It is never renewed. */
 const LEASE_TTL_SECONDS = 60;
-/** For calls that must end by themselves, because their outcome decides what to clean up. The request timeout limits them. */
+/**
+ * The signal for calls that must run to their end, because their outcome decides what to clean up. The request timeout still
+ * limits them.
+ */
 export const NEVER_ABORTED: AbortSignal = new AbortController().signal;
 
 /** Calls this member's own methods on behalf of a client. */
@@ -105,7 +108,7 @@ export function queueKey(prefix: Uint8Array, lease: bigint): Uint8Array {
   return Buffer.concat([prefix, Buffer.from(lease.toString(16))]);
 }
 
-/** True if the key was created at that revision; with 0, if the key does not exist. */
+/** Returns a comparison that holds if the key was created at `revision`. With 0, it holds if the key does not exist. */
 export function createdAt(key: Uint8Array, revision: number): Compare {
   return compare({
     result: CompareResult.equal,
@@ -132,7 +135,7 @@ export function rowsOf(op: ResponseOp | undefined): RangeResponse["kvs"] {
   return op?.response?.kind === "responseRange" ? op.response.value.kvs : [];
 }
 
-/** Finds the key that was created first. */
+/** Returns the request for the key in the queue that was created first. */
 export function firstInQueue(prefix: Uint8Array): RangeRequest {
   return rangeRequest({
     key: prefix,
@@ -180,8 +183,8 @@ export function watchPrefix(
 }
 
 /**
- * Watches until `visit` returns true. `visit` calls `consumed` once it no longer needs the response: too many that are not
- * consumed pause the watch. Rejects if the watch ends first.
+ * Watches until `visit` returns true, and rejects if the watch ends first. `visit` must call `consumed` once it no longer needs
+ * the response, because the watch pauses while too many responses are unconsumed.
  */
 export function watchUntil(
   { local, caller }: Session,

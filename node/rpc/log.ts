@@ -1,8 +1,9 @@
 /**
- * The service quorate.Log: sends the committed log, from the write-ahead log's files.
+ * The service quorate.Log: sends the committed log to readers, such as standbys, from the write-ahead log's files. Along with the
+ * entries go marks, each of which says by which time an index was committed.
  *
- * A reader that is slow or paused costs one message of memory and what `QUEUED_BYTES_MAX` allows. It may fall behind the log's
- * oldest entry, and hears `gone` then.
+ * A reader that is slow or paused costs the memory of one message, plus up to `QUEUED_BYTES_MAX`. If it falls behind the log's
+ * oldest entry, it gets the response `gone`.
  */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../../src/api/follow-errors.ts";
@@ -23,16 +24,16 @@ import { linearize, READ_ERRORS } from "../consensus/propose.ts";
 import { QUORATE_VERSION } from "../runtime/version.ts";
 import type { LogContext } from "./context.ts";
 
-/** Data in one message. A larger entry has a message of its own. */
+/** The most data in one message. A larger entry has a message of its own. */
 const MESSAGE_BYTES = 1024 * 1024;
-/** With more bytes queued for the client, nothing is read from the log. */
+/** While more than this many bytes are queued for the client, nothing is read from the log. */
 const QUEUED_BYTES_MAX = 1024 * 1024;
-/** A reader that has everything gets new entries together, so that it costs little while many clients write. */
+/** The default interval between messages to a reader that has caught up. Batching keeps it cheap while many clients write. */
 const INTERVAL_MS = 10;
 const INTERVAL_MS_MAX = 1_000;
-/** Pings of one stream that may wait for their answer. */
+/** The most pings of one stream that may wait for their answer. */
 const PINGS_MAX = 64;
-/** Buffers of sent messages that are kept for the next ones, and the size up to which they are. */
+/** How many buffers of sent messages are kept for reuse, and the largest size that is kept. */
 const SPARE_MAX = 3;
 const SPARE_BYTES_MAX = 2 * MESSAGE_BYTES;
 const READER_NAME = /^[\w.-]{0,64}$/;
@@ -61,7 +62,7 @@ class LogCall implements StreamReceiver, LogStream {
   #entries: readonly Entry[] = [];
   readonly #memory = new EntryMemory();
   readonly #spare: Uint8Array[] = [];
-  /** The last entry whose time was sent. */
+  /** The index of the last mark that was sent. */
   #marked = 0;
   #sentAtMs = 0;
   #intervalMs = INTERVAL_MS;
@@ -144,9 +145,10 @@ class LogCall implements StreamReceiver, LogStream {
       fail(this.#call, API_ERRORS.clusterIdMismatch);
       return;
     }
-    // The reader may have been at a member that is ahead of this one. And a new member has no log before its first snapshot.
+    // Catch up first. The reader may come from a member that is ahead of this one, and a new member has no log before its first
+    // snapshot.
     if (open.fromIndex === 0 || open.fromIndex > loop.applied + 1) await linearize(this.#context);
-    // A snapshot counts as applied before the log restarts after it.
+    // A received snapshot counts as applied before the WAL is reset to continue after it. Wait for that reset.
     while (wal.isResetting) await new Promise<void>((resolve) => wal.afterAppends(resolve));
     if (this.#call.ended) return;
     const first = this.#firstIndex();
@@ -174,7 +176,7 @@ class LogCall implements StreamReceiver, LogStream {
     return reader === "" || logReaders.begin(reader, this.#next - 1, performance.now());
   }
 
-  /** Throws if this log is not a continuation of what the reader has. Everything that is committed has been applied here. */
+  /** Throws if this log does not continue what the reader has. The caller has caught up, so lag cannot explain a difference. */
   #checkHistory({ previousTerm }: LogOpen): void {
     const { wal, loop } = this.#context;
     const previous = this.#next - 1;
@@ -193,13 +195,16 @@ class LogCall implements StreamReceiver, LogStream {
     throw new QuorateError(code, text);
   }
 
-  /** The oldest entry that readers get. What was written while the cluster followed another one belongs to that one's log. */
+  /**
+   * Returns the oldest entry that readers can get. Entries from the time when this cluster followed another one are left out,
+   * because they belong to that cluster's log.
+   */
   #firstIndex(): number {
     const { wal, machine } = this.#context;
     return Math.max(wal.firstIndex(), machine.following.record.endedIndex + 1);
   }
 
-  /** Acknowledges everything up to `index`, or nothing if it is 0. */
+  /** Notes that the reader is alive and has everything up to `index`. With 0, it acknowledges nothing. */
   #onWord(index: number): void {
     const { logReaders } = this.#context;
     const name = this.#open?.reader ?? "";
@@ -216,7 +221,7 @@ class LogCall implements StreamReceiver, LogStream {
     loop.linearize({
       onReadable: () => {
         this.#pings--;
-        // The reader will wait for these entries.
+        // Send delayed entries at once, because the reader will now wait for them.
         logReaders.onPing();
         const { revision } = this.#context.machine.store;
         this.#send({ kind: "pong", value: { number, index: loop.applied, revision, unixMs } });
@@ -267,13 +272,16 @@ class LogCall implements StreamReceiver, LogStream {
     }
   };
 
-  /** What was applied is durable here, except for a snapshot: the log is read again once it begins after that. */
+  /**
+   * Whether there are applied entries to send. Applied entries are durable here, except right after a snapshot. Then the WAL must
+   * not be read until it has been reset to continue after the snapshot.
+   */
   #hasNew(): boolean {
     const { wal, loop } = this.#context;
     return this.#next <= loop.applied && !wal.isResetting;
   }
 
-  /** Reads what needs no waiting for the disk. Returns false if the log no longer has the next entry. */
+  /** Reads the entries that are available without waiting for the disk. Returns false if the log no longer has the next entry. */
   #read(): boolean {
     if (this.#next < this.#firstIndex()) return false;
     const { wal, loop } = this.#context;

@@ -67,7 +67,9 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
   );
 }
 
-/** As in etcd, it shows the target of a downgrade only once the older release can open this member's data. */
+/**
+ * Returns the storage version. As in etcd, it shows a downgrade's target only once the older release can open this member's data.
+ */
 function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string {
   const isBehind = machine.versions.downgrade.enabled && storeFormat.format > 1;
   return isBehind ? CLUSTER_VERSION : clusterVersionOf(machine);
@@ -75,7 +77,7 @@ function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string 
 
 export const alarm: Unary = (context, call, message, principal) => {
   const { action, alarm: type, memberId } = decodeAlarmRequest(message);
-  // The store has one byte for the type. Another type would overwrite an alarm there, but not in memory.
+  // The store keeps the type in one byte. A larger type would overwrite another alarm in the store, but not in memory.
   if (action === AlarmAction.activate && (type & 0xff) !== type) {
     fail(call, { code: "invalidArgument", text: `quorate: ${type} is not the type of an alarm` });
     return;
@@ -107,7 +109,7 @@ export const hashKv: Unary = (context, call, message, principal) => {
     hash(message);
     return;
   }
-  // Another member may have acknowledged the revision already. Without a quorum, this member answers with what it has.
+  // Catch up first, because another member may have acknowledged the revision. Without a quorum, answer with what is here.
   const kept = copyBytes(message);
   linearize(context)
     .catch(() => {})
@@ -179,7 +181,7 @@ export function moveLeader(
   );
 }
 
-/** Resolves with null once `target` leads. */
+/** Resolves with null once `target` leads, or with the error that prevented the transfer. */
 async function transferLeadership(
   context: MaintenanceContext,
   target: MemberId,

@@ -30,8 +30,9 @@ export function strictReconfigError(
 }
 
 /**
- * Rejects with the error of `validate`. Before it is called, this member applies every change that was acknowledged earlier:
- * otherwise two changes that each look safe could lose the quorum. Without a quorum it is called at once.
+ * Catches up, calls `validate`, and rejects with its error, if any. Catching up applies every change that was acknowledged
+ * earlier. Otherwise two changes that each look safe could together lose the quorum. Without a quorum, `validate` is called at
+ * once.
  */
 export async function validateUpToDate(
   context: ClusterContext,
@@ -63,7 +64,7 @@ export async function changeMembers(
       if (reply.kind === "error") throw toError(reply.error);
       return;
     } catch (error) {
-      // With this error the change is not in the log.
+      // This error means that the change is not in the log, so it is safe to retry.
       const pending = error instanceof QuorateError && error.message === PENDING_TEXT;
       if (!pending || attempt === PENDING_ATTEMPTS) throw error;
       await new Promise((resolve) => setTimeout(resolve, PENDING_RETRY_MS));
@@ -72,8 +73,9 @@ export async function changeMembers(
 }
 
 /**
- * Waits until the leader has applied what this member has. A leader drops a forwarded change until it has applied the previous
- * one, which a member with a faster disk may already have acknowledged. Errors are ignored: the proposal meets them too.
+ * Waits until the leader has applied everything that this member has applied. The leader drops a forwarded change until it has
+ * applied the previous one, and a member with a faster disk may acknowledge that one first. Errors are ignored, because the
+ * proposal will run into them, too.
  */
 async function awaitLeaderApplied(context: ClusterContext): Promise<void> {
   const index = context.machine.appliedIndex;

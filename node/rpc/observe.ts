@@ -43,7 +43,7 @@ class ObserveCall implements StreamReceiver {
     try {
       const { name } = decodeLeaderRequest(copyBytes(message));
       this.#run(queuePrefix(name)).catch((error: unknown) => {
-        // Unlike etcd, which ends the stream with OK and hides the error.
+        // End with the error. etcd hides it, and ends the stream with OK.
         this.#call.end(Status.unknown, QuorateError.from(error).message);
       });
     } catch (error) {
@@ -84,7 +84,7 @@ class ObserveCall implements StreamReceiver {
       consumed();
       const put = events.find(({ type }) => type === EventType.put);
       if (header === null || put?.kv === undefined || put.kv === null) return false;
-      // The response may contain later revisions. `#follow` must read those after this put.
+      // The header gets the put's revision, because the response may contain later revisions, which `#follow` must read, too.
       found = { header: { ...header, revision: put.kv.modRevision }, kv: put.kv };
       return true;
     });

@@ -98,14 +98,14 @@ export function buildPeerRouter(
   return router;
 }
 
-/** Returns null for a method that is not served. */
+/** Builds the handler of one method, or returns null if the method is not served. */
 type PeerRow<Spec> = (spec: Spec) => Method | null;
 
 function stream(open: (call: StreamCall) => StreamReceiver): PeerRow<{ kind: "bidiStream" }> {
   return ({ kind }) => ({ kind, open });
 }
 
-/** The response is encoded only when it is sent, since all encoders share one output buffer. */
+/** Wraps `handle` as a unary method. The response is encoded only when it is sent, since all encoders share one output buffer. */
 function unary<Request, Response>(
   handle: (request: Request) => Response | Promise<Response>,
 ): PeerRow<MethodSpec<Request, Response, "unary">> {
@@ -180,7 +180,10 @@ class PeerStream implements StreamReceiver {
     this.#theirs = null;
   }
 
-  /** An entry that cannot be decoded would end every member, and again at each start. Its client gets a timeout instead. */
+  /**
+   * Passes on an older peer's proposals, but drops those that cannot be decoded. Such an entry would stop every member, and again
+   * at each start. Its client gets a timeout instead.
+   */
   #proposeChecked(message: ProposeMessage): void {
     const { logger, loop } = this.#context;
     const entries = message.entries.filter(({ data }) => isCommand(data));

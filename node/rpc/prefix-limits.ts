@@ -1,6 +1,7 @@
 /**
  * Keeps one runaway client from filling the quota: above its limit, a prefix gets no new or clearly larger keys. The member that
- * receives a write decides before it proposes it, so members need not have the same limits, and writes in flight can exceed one.
+ * receives a write checks the limit before it proposes the write. So members need not have the same limits, and writes in flight
+ * can exceed a limit.
  */
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import type { PutRequest, RequestOp, TxnRequest } from "../../src/api/gen/kv.ts";
@@ -16,15 +17,18 @@ import { linearize } from "../consensus/propose.ts";
 import type { Replica } from "../consensus/replica.ts";
 import { systemScheduler } from "../runtime/scheduler.ts";
 
-/** A kubelet deletes a pod only after it has written the final status, which can have 12 KiB of termination messages. */
+/**
+ * How much a put may enlarge an existing key under a full prefix. A kubelet deletes a pod only after it has written the final
+ * status, which can have 12 KiB of termination messages.
+ */
 const GROWTH_BYTES_MAX = 16 * 1024;
-/** Of the writes that wait in `catchUp`. Without a quorum, each waits for the whole request timeout. */
+/** The size limit of all writes that wait in `catchUp`. Without a quorum, each waits for the whole request timeout. */
 const WAITING_BYTES_MAX = 16 * 2 ** 20;
-/** For each prefix. A flood with short-lived keys crosses its limit all the time. */
+/** The pause between two warnings about the same prefix. A flood of short-lived keys crosses the limit again and again. */
 const WARNING_PAUSE_MS = 60_000;
 
 export interface LimitState extends PrefixLimit {
-  /** The current versions under the prefix. After a start, it is too low until they are counted. */
+  /** The size of the current versions under the prefix. After a start, it is too low until they have been counted. */
   readonly usedBytes: number;
 }
 
@@ -79,13 +83,16 @@ export class PrefixLimits {
   /** Whether a put in any branch is over a limit, judged by the entries that this member has applied. */
   mayReject(write: Write): boolean {
     if (write.kind === "deleteRange" || !this.#tracked.some(isReached)) return false;
-    // These clusters reject every write, with an error that says where to write instead.
+    // A cluster that follows another, or was frozen for a takeover, rejects every write with an error that says where to write.
     const { following, alarms } = this.#context.machine;
     if (following.isActive || alarms.isFrozen) return false;
     return (write.kind === "put" ? [write.value] : allPuts(write.value)).some(this.#rejectsPut);
   }
 
-  /** Comes before a rejection: if this member lags, a key may exist already, or its prefix may have room again. */
+  /**
+   * Catches up with the cluster before a write is rejected. If this member lags, the key may already exist, or its prefix may
+   * have room again.
+   */
   async catchUp(writeBytes: number): Promise<void> {
     if (this.#waitingBytes >= WAITING_BYTES_MAX) throw toError(API_ERRORS.tooManyRequests);
     this.#waitingBytes += writeBytes;
@@ -96,7 +103,10 @@ export class PrefixLimits {
     }
   }
 
-  /** Like `mayReject`, for the branch that is taken: the update of a deleted key must fail its compare, and is not a create. */
+  /**
+   * Like `mayReject`, but only for the branch that the transaction will take. For example, an update of a deleted key must fail
+   * its compare, and must not be rejected as if it created the key.
+   */
   rejects(write: Write): boolean {
     if (!this.mayReject(write)) return false;
     if (write.kind !== "txn") return true;
@@ -116,7 +126,7 @@ export class PrefixLimits {
     return before === 0 || key.length + put.value.length - before > GROWTH_BYTES_MAX;
   };
 
-  /** Never rejects: the next tick continues the count. */
+  /** Counts the size of a prefix. Never rejects: after an error, the next tick continues the count. */
   async #count(limit: Tracked): Promise<void> {
     limit.isCounting = true;
     try {

@@ -22,7 +22,7 @@ import { assertSameHistory } from "./refuse-peer.ts";
 /** Time limit for applying the entries that the snapshot must contain. */
 const APPLY_MS_MAX = 20_000;
 const POLL_MS = 20;
-/** Concurrent snapshots: each keeps a view of the store open. */
+/** The most snapshots that are sent at a time. Each keeps a view of the store open. */
 const STREAMS_MAX = 2;
 
 /** Shared by all rebuild streams of a member. */
@@ -50,7 +50,7 @@ export class RebuildStream implements StreamReceiver {
       this.#asked = true;
       void this.#serve(request).catch((error: unknown) => {
         failWith(this.#call, error);
-        // This member is damaged, too.
+        // This member is damaged, too. Rethrow, so that the process handles the damage.
         if (QuorateError.from(error).code === "corruption") throw error;
       });
     } else if (request.reply !== null) {
@@ -110,8 +110,8 @@ export class RebuildStream implements StreamReceiver {
       if (!context.isLeader()) {
         throw new QuorateError(API_ERRORS.notLeader.code, API_ERRORS.notLeader.text);
       }
-      // A quorum without the peer confirms this leader: its log has every entry that the peer had acknowledged (integrity-2 in
-      // node/integrity/DESIGN.md).
+      // The peer has lost its log. Once a quorum without the peer has confirmed this leader, the leader's log has every entry
+      // that the peer had acknowledged (integrity-2 in node/integrity/DESIGN.md).
       await linearize(context);
       needed = Math.max(least, context.raftStatus().lastIndex);
     }

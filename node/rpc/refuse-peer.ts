@@ -5,24 +5,25 @@ import type { MemberId } from "../../src/raft/types.ts";
 import { refusalOf } from "../peer/handshake.ts";
 import type { ClusterContext } from "./context.ts";
 
-/** Why this member rejects a peer with the handshake `theirs`; empty if it accepts it. */
+/** Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. */
 export function refusePeer(
   { identity, machine, loop }: ClusterContext,
   theirs: Handshake,
   protocolNeeded?: number,
 ): string {
-  // A removed member ends once the others reject it. None of them may forget the removal after that.
+  // Report a removal only once it is durable here. The removed member stops when its peers reject it, so none of them may forget
+  // the removal after that.
   const isRemoved = (id: MemberId): boolean =>
     loop.hasDurableMembers && machine.members.isRemoved(id);
   return refusalOf(identity, theirs, isRemoved, protocolNeeded);
 }
 
-/** Why peers may neither copy this member's data nor compare theirs with it; null if they may. */
+/** Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. */
 export function withheld({ admission: { problem } }: ClusterContext): QuorateError | null {
   return problem === null ? null : new QuorateError("unavailable", problem);
 }
 
-/** Throws unless the data of one of the two members may replace those of the other. */
+/** Throws unless this member and the peer share a history, so that the data of one may replace that of the other. */
 export function assertSameHistory(context: ClusterContext, theirs: Handshake): void {
   const refusal = refusePeer(context, theirs);
   if (refusal !== "") throw new QuorateError("failedPrecondition", refusal);

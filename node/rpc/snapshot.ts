@@ -1,9 +1,9 @@
 /**
- * Maintenance.Snapshot and Maintenance.Hash: the whole store as an etcd database file, and the checksum of it.
+ * Maintenance.Snapshot and Maintenance.Hash: the whole store as an etcd database file, and its checksum.
  *
  * A snapshot is read from a view of the store while it is sent, so it needs no disk space and little memory. Compaction goes on,
- * but records that it deletes stay on disk until the view is closed. The call of a client that receives less than half of
- * `QUEUED_BYTES_MAX` within `STALL_MS` therefore ends with an error.
+ * but the records that it deletes stay on disk until the view is closed. So a stalled call ends with an error: the client must
+ * receive at least half of `QUEUED_BYTES_MAX` within `STALL_MS`.
  */
 import {
   encodeHashResponse,
@@ -30,12 +30,14 @@ import type { Replica } from "../consensus/replica.ts";
 import type { CallContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 
-/** Leaves room for the other fields in a message of 32 KiB. For each larger one, grpc-go clears a buffer of 1 MiB. */
+/**
+ * The data in one message. With the other fields it fits into 32 KiB; for each larger message, grpc-go clears a buffer of 1 MiB.
+ */
 const BLOB_BYTES = 32 * 1024 - 64;
 /** Bytes that may be queued for a slow client. */
 const QUEUED_BYTES_MAX = 1024 * 1024;
 const STALL_MS = 60_000;
-/** Concurrent snapshots of each listener: each keeps a view of the store open. */
+/** The most snapshots that each listener sends at a time. Each keeps a view of the store open. */
 const STREAMS_MAX = 8;
 const TOO_MANY = "too many snapshots are in progress: try again later";
 const STALLED = "the client receives the snapshot too slowly";
@@ -60,7 +62,7 @@ export class SnapshotStreams {
   readonly open = (context: SnapshotContext, call: StreamCall): StreamReceiver =>
     new SnapshotCall(context, call, this);
 
-  /** False if there are too many. */
+  /** Counts one more snapshot, or returns false if too many are in progress. */
   enter(): boolean {
     if (this.#open >= STREAMS_MAX) return false;
     this.#open++;
@@ -192,7 +194,7 @@ class SnapshotCall implements StreamReceiver {
   }
 }
 
-/** Changes with every read and write. */
+/** Returns a number that changes with every read and write. */
 function requestCount({ machine }: SnapshotContext): number {
   return machine.store.counts.ranges + machine.buffer.appliedIndex;
 }

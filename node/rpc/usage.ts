@@ -1,4 +1,4 @@
-/** The Usage service. */
+/** The Usage service reports what fills the store, and which clients write the most. */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeUsageRequest,
@@ -31,11 +31,11 @@ import { headerOf } from "./headers.ts";
 import { outdated, type Principal } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
-/** After this time a count gives way to the last periodic one. */
+/** If a call's own count takes longer than this, the call is answered from the member's last periodic count, where possible. */
 const COUNT_MS = 1_200;
-/** Each count in progress takes a slice of every turn of the event loop. */
+/** The most counts in progress at a time. Each takes a slice of every turn of the event loop. */
 const COUNTS_MAX = 4;
-/** Calls beyond COUNTS_MAX wait, and look for a free place at this interval. */
+/** The most calls that count or wait to count. Those beyond COUNTS_MAX wait, and look for a free place every WAIT_MS. */
 const CALLS_MAX = 64;
 const WAIT_MS = 10;
 const DAY_MS = 86_400_000;
@@ -59,7 +59,10 @@ export const count: Unary = (context, call, message, principal) => {
   else answer(context, call, request, principal).catch((thrown: unknown) => failWith(call, thrown));
 };
 
-/** As with events, only root learns the clients of other users. What they write is for those who may read all keys. */
+/**
+ * Lists the writers. As with events, only root sees the clients of other users. A user who may read all keys sees what those
+ * clients write, but not who they are.
+ */
 export const listWriters: Unary = (context, call, _message, principal) => {
   const { writers, usage, machine } = context;
   const isRoot = principal === null || machine.auth.grantsOf(principal.user)?.root === true;
@@ -103,7 +106,7 @@ async function answer(
   call.context = abort;
   const file = await usage.load();
   const rows = { prefix, by, depth: depth || 1, limit: limit || ROWS_DEFAULT };
-  // Which rows and values the periodic count has kept depends on all keys.
+  // Only a user who may read all keys gets the periodic count, because all keys decide which rows and values it has kept.
   const last = seesAll ? usage.lastFor(rows) : null;
   const found = await countOrRecall(context, { ...request, rows, last }, readable, abort.signal);
   const error = outdated(context, principal);
@@ -205,7 +208,10 @@ async function countOrRecall(
   }
 }
 
-/** `now` and `earlier` are counts of all keys. Null if the quota is never reached at that growth. */
+/**
+ * Returns when the quota will be reached at the growth between `earlier` and `now`, which are counts of all keys. Returns null if
+ * the store has not grown, or if the counts are too close together.
+ */
 function trendOf(
   context: MaintenanceContext,
   now: UsageCount,

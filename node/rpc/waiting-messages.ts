@@ -4,7 +4,7 @@ import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
 import { fail } from "../consensus/fail.ts";
 
-/** More end the stream. */
+/** If more than this many bytes are queued, the stream ends with an error. */
 const BYTES_MAX = 64 * 1024;
 
 export class WaitingMessages {
@@ -24,7 +24,7 @@ export class WaitingMessages {
     else this.#messages.push(copyBytes(message));
   }
 
-  /** Passes them on in order, until the call ends. */
+  /** Passes the queued messages to `receive` in order, and stops if the call ends. */
   handOver(receive: (message: Uint8Array) => void): void {
     const messages = this.#messages;
     this.#messages = [];

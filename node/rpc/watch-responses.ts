@@ -10,12 +10,15 @@ import type { CallContext } from "./context.ts";
 /** A fragment may exceed the maximum request size by this, as in etcd. */
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
 /**
- * For a message of more than 32 KiB, grpc-go takes a buffer of 1 MiB and clears all of it. That costs as much as eight smaller
- * messages. The rest of the 32 KiB is for the header.
+ * The most bytes of events that fit, with the header, into a message of 32 KiB. For a larger message, grpc-go takes a buffer of 1
+ * MiB and clears all of it, which costs as much as eight small messages. So a response is split if eight or so are enough.
  */
 const SMALL_BYTES_MAX = 32 * 1024 - 128;
 const SPLIT_BYTES_MAX = 8 * SMALL_BYTES_MAX;
-/** A response of this size often has to wait for the client, for which `StreamCall.send` would allocate new memory. */
+/**
+ * Responses of at least this size use a pooled buffer. They often have to wait for the client, and `StreamCall.send` would then
+ * allocate new memory.
+ */
 const POOLED_BYTES_MIN = 128 * 1024;
 const TAG_EVENTS = 0x5a;
 
@@ -66,7 +69,10 @@ function bytesOf(events: Events): number {
   return bytes;
 }
 
-/** Null if an event is too large for a part, or a part would end within a revision, whose events a client must get together. */
+/**
+ * Splits the events into parts of at most `SMALL_BYTES_MAX`. Returns null if one event is larger, or if a part would end within a
+ * revision, because a client must get the events of a revision together.
+ */
 function smallParts(events: Events): Events[] | null {
   const parts: Events[] = [];
   let from = 0;

@@ -8,7 +8,7 @@
 
 const LEVEL_WIDTH = 5;
 
-/** Takes an event as a line of JSON. Returns any other line unchanged. */
+/** Converts an event from a line of JSON to the console format. Returns any other line unchanged. */
 export function toConsoleLine(json: string): string {
   let event: unknown;
   try {

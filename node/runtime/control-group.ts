@@ -2,9 +2,9 @@
 import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-/** The counters are totals. */
+/** A control group's CPU quota. The counters are cumulative. */
 export interface CpuQuota {
-  /** Of the group that has the quota. */
+  /** The directory of the group that has the quota. */
   readonly directory: string;
   readonly cpus: number;
   readonly periods: number;
@@ -23,8 +23,9 @@ export class ControlGroup {
   }
 
   /**
-   * The nearest quota of this process's group or one above it, in version 1 or 2; null if there is none. Looking upward also
-   * finds that of a container which has its own group mounted as the root, but sees the host's path.
+   * Returns the CPU quota of this process's control group, or of the nearest group above it that has one; null if none has. Works
+   * with cgroup versions 1 and 2. Looking upward also finds the quota of a container that has its own group mounted as the root,
+   * but sees the host's path.
    */
   cpuQuota(): CpuQuota | null {
     const version1 = this.#pathIn(/^\d+:(?:[^:\n]*,)?cpu(?:,[^:\n]*)?:(\/.*)$/m);
@@ -37,7 +38,7 @@ export class ControlGroup {
     return null;
   }
 
-  /** For how long all tasks of the group have waited for memory at once. Only version 2 tells; null otherwise. */
+  /** The total time in which all tasks of the group have waited for memory at once. Null unless cgroup version 2 reports it. */
   memoryWaitMs(): number | null {
     const path = this.#pathIn(VERSION_2);
     const text = path === null ? "" : read(this.#root, "sys/fs/cgroup", path, "memory.pressure");
@@ -51,7 +52,9 @@ export class ControlGroup {
     return Number(read(this.#root, "proc/self/schedstat").split(" ")[1]) / 1e6 || 0;
   }
 
-  /** Reads the file each time, since a process can be moved to another group. */
+  /**
+   * Returns the group's path from the matching line of /proc/self/cgroup. Reads it each time, since a process can change groups.
+   */
   #pathIn(line: RegExp): string | null {
     return this.isKnown ? (line.exec(read(this.#root, "proc/self/cgroup"))?.[1] ?? null) : null;
   }
@@ -59,14 +62,14 @@ export class ControlGroup {
 
 const VERSION_2 = /^0::(\/.*)$/m;
 
-/** Without a quota, the file has -1. */
+/** Returns the quota in CPUs, or 0 if there is none. The file has -1 in that case. */
 function cpusOfVersion1(directory: string): number {
   const quota = Number(read(directory, "cpu.cfs_quota_us"));
   const period = quota > 0 ? Number(read(directory, "cpu.cfs_period_us")) : 0;
   return period > 0 ? quota / period : 0;
 }
 
-/** Without a quota, the file begins with "max". */
+/** Returns the quota in CPUs, or 0 if there is none. The file begins with "max" in that case. */
 function cpusOfVersion2(directory: string): number {
   const [quota = 0, period = 0] = read(directory, "cpu.max").split(" ").map(Number);
   return quota > 0 && period > 0 ? quota / period : 0;
@@ -78,7 +81,7 @@ function countersIn(stat: string): Omit<CpuQuota, "directory" | "cpus"> {
   return {
     periods: counter("nr_periods"),
     throttledPeriods: counter("nr_throttled"),
-    // Version 2 has the first, and version 1 the second, in nanoseconds.
+    // Version 2 has `throttled_usec`, and version 1 has `throttled_time`, in nanoseconds.
     throttledMs: counter("throttled_usec") / 1e3 + counter("throttled_time") / 1e6,
   };
 }

@@ -14,21 +14,21 @@ export const UNUSED_SIGNALS = [
   "SIGPWR",
 ] as const;
 const STANDARD_STREAMS = [0, 1, 2] as const;
-/** A shell reports a process that a signal ended by this number plus the signal's. */
+/** If a signal ended a process, a shell reports this number plus the signal's number as the exit code. */
 const SIGNAL_EXIT_BASE = 128;
 const DIES_WITHIN_MS = 1_000;
 
 /**
- * Programs in Go ignore these signals, so scripts that rotate logs may send them. In Node, SIGUSR1 opens a debugger to every user
- * of the machine, and the others end the process.
+ * Ignores the signals that programs in Go ignore, because scripts that rotate logs may send them. In Node, SIGUSR1 would open a
+ * debugger to every user of the machine, and the others would end the process.
  */
 export function ignoreUnusedSignals(): void {
   for (const signal of UNUSED_SIGNALS) process.on(signal, () => {});
 }
 
 /**
- * SIGHUP means that the terminal was closed. Processes without one ignore it: Node resets the signal at its start, even
- * if `nohup` or a service manager had it ignored.
+ * Calls `end` on SIGINT and SIGTERM, and on SIGHUP if the process has a terminal, which was then closed. Without a terminal,
+ * SIGHUP is ignored here, because Node resets the signal at its start even if `nohup` or a service manager had it ignored.
  */
 export function onEndSignal(end: (signal: EndSignal) => void): void {
   const hasTerminal = STANDARD_STREAMS.some((descriptor) => isatty(descriptor));

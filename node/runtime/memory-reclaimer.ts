@@ -1,11 +1,13 @@
 /**
- * Returns memory to the system after a burst of load. V8 keeps the pages of collected garbage in a pool, and does not
- * collect all garbage by itself; after a burst, both together can exceed the live data. Only a collection of the type
- * `last-resort` empties the pool, and V8 starts one 15 seconds after the last request, or never. Since a
- * collection blocks the event loop, it runs only while the member is idle, and only if it will take a small part of an
- * election timeout. With a few writes per second, the loop is idle as well, but each write would be delayed, so more
- * memory must be at stake. The same holds in a short pause between two bursts: such a collection also discards the
- * optimized code of every function that refers to a kind of object of which none is alive, as between requests.
+ * Returns memory to the system after a burst of load. V8 keeps the pages of collected garbage in a pool, and does not collect all
+ * garbage by itself. After a burst, the pool and the garbage together can exceed the live data. Only a collection of the type
+ * `last-resort` empties the pool, and V8 starts one 15 seconds after the last request, or never. So this file starts one.
+ *
+ * A collection blocks the event loop. It therefore runs only while the member is idle, and only if it will take a small part of
+ * an election timeout. After recent writes or load, it also needs more memory to be at stake, for two reasons:
+ * - With a few writes per second, the event loop looks idle, but the collection would delay those writes.
+ * - In a short pause between two bursts, the collection would discard optimized code. V8 does that for every function that refers
+ *   to a kind of object of which none is alive, as is the case between requests.
  */
 import { performance } from "node:perf_hooks";
 import { getHeapStatistics } from "node:v8";
@@ -26,7 +28,7 @@ export interface ProcessMemory {
   busy(): number;
   /** How many writes were applied since the last call. */
   writes(): number;
-  /** Whether writes are waiting, as for a disk that stalls. The event loop is idle then, but the member is not. */
+  /** Whether writes are waiting, for example for a stalled disk. The event loop is idle then, but the member is not. */
   isWaiting(): boolean;
   /** Collects garbage and returns pages to the system. Blocks the event loop. */
   collect(): void;
@@ -36,16 +38,19 @@ export const RECLAIMER_TICK_MS = 500;
 const MIB = 1024 * 1024;
 /** Above this share of busy time, the member is serving requests. */
 const IDLE_MAX = 0.1;
-/** The same above this many writes in a tick. Hundreds a second hardly keep a fast processor busy, but all of them would wait. */
+/**
+ * Above this many writes in a tick, the member also counts as serving. Hundreds of writes a second hardly keep a fast processor
+ * busy, but a collection would delay all of them.
+ */
 const IDLE_WRITES_MAX = 16;
 const IDLE_TICKS = 2;
-/** A starting member is idle while it waits for an election, but should not be blocked. */
+/** No collection runs for this long after the start. A member that waits for an election is idle, but should not be blocked. */
 const START_MS = 10_000;
 /** Up to this share of busy time, there are no requests at all. */
 const QUIET_MAX = 0.02;
 /**
- * Memory growth that is worth a collection. While requests are served, the young generation alone soon takes two thirds
- * of it again.
+ * Memory growth that is worth a collection. The threshold is higher while there are requests, because the young generation alone
+ * then soon takes back two thirds of that amount.
  */
 const GROWTH_BYTES_MIN = 24 * MIB;
 const GROWTH_BYTES_MIN_QUIET = 5 * MIB;
@@ -60,9 +65,12 @@ const ELECTION_PARTS = 4;
 /** Initial estimate for a collection: a fixed time, and a time for each MiB of the heap. */
 const FIXED_MS = 30;
 const MS_PER_MIB = 1.5;
-/** Factor per tick by which a bad measurement loses weight: half in twenty seconds. */
+/**
+ * The factor by which the measured cost of a collection shrinks in each tick in which that cost prevents one. It halves in twenty
+ * seconds, so that one slow collection does not prevent all later ones.
+ */
 const DECAY = 0.983;
-/** The same for delays by other processes: half in four seconds. */
+/** The same kind of factor for the slowdown that other processes caused. It halves in four seconds. */
 const DECAY_OTHERS = 0.92;
 
 export class MemoryReclaimer {

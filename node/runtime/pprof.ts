@@ -32,7 +32,8 @@ export async function encodeProfile(measured: Measured): Promise<Uint8Array> {
     if (known !== undefined) return known.id;
     const id = functions.size + 1;
     const path = url.replace(/^file:\/\//, "");
-    // pprof adds up functions of the same name, and removes what is in parentheses from the names in `systemName`.
+    // pprof adds up functions of the same name, so anonymous ones are named by their place. `systemName` is left unset, because
+    // pprof would remove the text in parentheses from it.
     const name = functionName || `anonymous ${path.replace(/.*\//, "")}:${lineNumber + 1}`;
     const [named, filename] = [strings.dedup(name), strings.dedup(path)];
     functions.set(key, { id, name: named, filename, startLine: lineNumber + 1 });

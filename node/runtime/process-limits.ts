@@ -7,7 +7,10 @@ import { getHeapStatistics } from "node:v8";
 const UNLIMITED = 2 ** 64;
 /** File descriptors that connections leave for files, threads and other members, as in etcd. */
 const RESERVED_DESCRIPTORS = 150;
-/** Each value file stays open. A rewritten one has about half of the full 16 MiB. */
+/**
+ * The store needs one descriptor for this many bytes of quota. Each value file stays open, and a rewritten one has about half of
+ * the full 16 MiB.
+ */
 const QUOTA_BYTES_PER_FILE = 8 * 1024 * 1024;
 /** Value files get at most this share of the other descriptors, since the store may never reach its quota. */
 const VALUE_FILE_SHARE_MAX = 1 / 4;
@@ -22,14 +25,15 @@ export function limitOf(name: string): number {
   });
 }
 
-/** 0 on systems without /proc. */
+/** Returns the number of open file descriptors, or 0 on systems without /proc. */
 export function openFiles(): number {
   return fromProc(() => readdirSync("/proc/self/fd").length);
 }
 
 /**
- * How many connections a server may have: `most`, or fewer if the process may open few files. Without descriptors for its files,
- * a member has to end. Value files count before they exist, because connections do not make way when the store grows.
+ * Returns how many connections a server may have: `most`, or fewer if the process may open few files. A member that has no
+ * descriptors left for its files has to stop. So descriptors are reserved for value files that do not exist yet, because
+ * connections are not closed when the store grows. `descriptors` is 0 if the limit is unknown.
  */
 export function connectionsFor(most: number, descriptors: number, quotaBytes: number): number {
   if (descriptors === 0) return most;
@@ -44,8 +48,9 @@ export function descriptorsFor(quotaBytes: number): number {
 }
 
 /**
- * The memory limit of the process's own control group, version 1 or 2, or its soft limit or `ulimit -d` if that is lower. Each
- * call reads it again. Null if there is none below the machine's memory: libuv then reports 0 or the largest 64-bit number.
+ * Returns the memory limit of the process's own control group (version 1 or 2), or its soft limit or `ulimit -d` if that is
+ * lower. Each call reads the limit again. Returns null if there is none below the machine's memory; libuv then reports 0 or the
+ * largest 64-bit number.
  */
 export function memoryLimitBytes(): number | null {
   const bytes = process.constrainedMemory();
@@ -56,7 +61,7 @@ export function heapLimitBytes(): number {
   return getHeapStatistics().heap_size_limit;
 }
 
-/** Returns 0 on systems without /proc. */
+/** Returns the result of `read`, or 0 if it throws, as it does on systems without /proc. */
 export function fromProc(read: () => number): number {
   try {
     return read();

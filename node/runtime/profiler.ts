@@ -8,12 +8,12 @@ import { getHeapStatistics } from "node:v8";
 import { sleep, systemTime } from "../../src/process/time.ts";
 import { type CallTree, encodeProfile } from "./pprof.ts";
 
-/** Go's distances between samples. */
+/** The intervals between samples, which are the same as in Go. */
 const CPU_PERIOD_MS = 10;
 const HEAP_PERIOD_BYTES = 512 * 1024;
 /**
- * V8 visits all code and the whole heap when a CPU profile begins, and collects all garbage for a heap profile. The times were
- * measured with up to a million keys.
+ * How long a profile blocks the event loop. V8 visits all code and the whole heap when a CPU profile begins, and collects all
+ * garbage for a heap profile. The times were measured with up to a million keys.
  */
 const PAUSES = { cpu: { fixedMs: 60, msPerMib: 2.5 }, heap: { fixedMs: 10, msPerMib: 1.25 } };
 /** These pauses take at most `1 / TIME_PARTS` of the time, however often profiles are requested. */
@@ -21,7 +21,7 @@ const TIME_PARTS = 10;
 
 export type ProfileKind = "cpu" | "heap";
 
-/** The caller takes one profile at a time. */
+/** Takes profiles of the main thread. The caller must take only one at a time. */
 export class Profiler {
   readonly #session = new Session();
   readonly #closing = new AbortController();
@@ -42,7 +42,7 @@ export class Profiler {
     return Math.round(fixedMs + (getHeapStatistics().used_heap_size / 2 ** 20) * msPerMib);
   }
 
-  /** Ends early if the profiler is closed. */
+  /** Takes a CPU profile over `durationMs`. Ends early if the profiler is closed. */
   async cpu(durationMs: number): Promise<Uint8Array> {
     const session = this.#session;
     await session.post("Profiler.enable");
@@ -93,7 +93,7 @@ export class Profiler {
   }
 }
 
-/** V8 also takes samples while the thread waits. They are left out, as in Go. */
+/** Converts V8's profile to call trees. The samples that V8 takes while the thread is idle are left out, as in Go. */
 function cpuTrees({ nodes }: CpuProfiler.Profile): CallTree[] {
   const byId = new Map(nodes.map((node) => [node.id, node]));
   const below = (parent?: CpuProfiler.ProfileNode): CallTree[] =>

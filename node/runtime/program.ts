@@ -4,7 +4,7 @@ import { basename } from "node:path";
 export const ETCD_PROGRAMS = ["etcd", "etcdctl", "etcdutl"] as const;
 export type Program = "quorate" | (typeof ETCD_PROGRAMS)[number];
 
-/** `script` is the path that Node was given, before any link in it is resolved. */
+/** Returns the program that was called. `script` is the path that Node was given, before any link in it is resolved. */
 export function programOf(script: string = process.argv[1] ?? ""): Program {
   return ETCD_PROGRAMS.find((name) => name === basename(script)) ?? "quorate";
 }
@@ -16,7 +16,10 @@ const ETCD_NAMES: readonly (readonly [RegExp, string])[] = [
   [/^quorate(?= -|$)/, "etcd"],
 ];
 
-/** `command` begins with `quorate`. A user who has called one of etcd's names gets it under such a name, if there is one. */
+/**
+ * Returns `command`, which begins with `quorate`, as this user would type it. If the process was started under one of etcd's
+ * names, the result uses the etcd program that has this command, if there is one.
+ */
 export function asCalled(command: string): string {
   const found = ETCD_NAMES.find(([pattern]) => pattern.test(command));
   return programOf() === "quorate" || found === undefined ? command : command.replace(...found);

@@ -7,7 +7,7 @@ export const systemRandom: Random = {
   between: (from, end) => from + Math.floor(fraction() * (end - from)),
 };
 
-/** Has 64 bits, and is never 0. */
+/** Returns a random 64-bit ID that is never 0. */
 export function randomId(): bigint {
   return randomBytes(8).readBigUInt64BE() | 1n;
 }

@@ -7,7 +7,9 @@ export function ownArguments(nodeFlags: readonly string[]): string[] {
   return isSea() ? process.argv.slice(2) : [...nodeFlags, ...process.argv.slice(1)];
 }
 
-/** Returns only if that fails. The caller must then end the process, and its supervisor restarts it. */
+/**
+ * Restarts the process, and returns only if that fails. The caller must then end the process, so that its supervisor restarts it.
+ */
 export function restartInPlace(logger: MemberLogger): void {
   logger.flush();
   try {

@@ -11,7 +11,9 @@ import type { Sha256Task } from "./sha256-thread.ts";
 
 /** Hashing fewer bytes takes less time than starting a thread. */
 export const THREAD_BYTES_MIN: number = 16 * 1024 * 1024;
-/** The thread may lag by all slots, which is several milliseconds of work. */
+/**
+ * Bytes go to the thread through slots of shared memory. The thread may fall behind by all slots: several milliseconds of work.
+ */
 const SLOT_BYTES = 256 * 1024;
 const SLOTS = 8;
 
@@ -22,7 +24,7 @@ export interface Sha256 extends Disposable {
   digest(): Promise<Uint8Array>;
 }
 
-/** For a stream of about `bytes` bytes. */
+/** Returns a hash for a stream of about `bytes` bytes. The size decides whether a thread is used. */
 export function openSha256(bytes: number): Sha256 {
   if (bytes >= THREAD_BYTES_MIN) return new ThreadSha256();
   const hash = createHash("sha256");
@@ -63,7 +65,7 @@ class ThreadSha256 implements Sha256 {
     for (let at = 0; at < bytes.length;) {
       while (this.#unanswered >= SLOTS) await this.#nextAnswer();
       const part = bytes.subarray(at, at + this.#from + SLOT_BYTES - this.#end);
-      // `set` would copy to memory that threads share byte by byte.
+      // `fill` is used because `set` would copy into shared memory byte by byte.
       this.#memory.fill(part, this.#end, this.#end + part.length);
       this.#end += part.length;
       at += part.length;

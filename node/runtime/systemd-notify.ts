@@ -13,7 +13,10 @@ const SOCK_DGRAM = 2;
 const MSG_DONTWAIT = 0x40;
 const RETRY_MS = 100;
 
-/** Unless the unit says `NotifyAccess=all`, systemd ignores a message that does not come from the main process. */
+/**
+ * Sends the notification from this process, because systemd ignores other senders unless the unit says `NotifyAccess=all`. Runs
+ * `systemd-notify` only if that fails.
+ */
 export function notifyReady(
   logger: Logger,
   path: string = process.env["NOTIFY_SOCKET"] ?? "",
@@ -37,8 +40,8 @@ export function notifyReady(
 }
 
 /**
- * Calls the C library, since Node has no datagrams for Unix sockets. A path that starts with `@` is an abstract name. False if
- * the receiver's queue is full, as it can be during a boot.
+ * Sends a datagram through the C library, since Node has no datagrams for Unix sockets. A path that starts with `@` is an
+ * abstract name. Returns false if the receiver's queue is full, as it can be during a boot.
  */
 function sendDatagram(path: string, message: Buffer): boolean {
   if (process.platform !== "linux") throw new Error("systemd exists only on Linux");

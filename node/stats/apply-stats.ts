@@ -1,6 +1,6 @@
 /**
- * Measures how long entries take to apply, by operation. Reading the clock for each entry would cost too much, so a
- * group of entries shares the mean of its time. Sums and counts stay exact, and a slow entry still shows.
+ * Measures how long entries take to apply, by operation. Reading the clock for each entry would cost too much, so entries are
+ * timed in groups, and each gets the mean of its group. Sums and counts stay exact, and a slow entry still shows.
  */
 import type { CommandKind } from "../../src/api/gen/command.ts";
 import { exponentialBounds, Histogram } from "./histogram.ts";

@@ -1,6 +1,6 @@
 /**
- * Turns sampled calls into spans, with the names that etcd's have. The spans are made when the call has ended, from the times
- * that are recorded for slow requests anyway, so no service knows of tracing.
+ * Turns sampled calls into spans, with the same names as etcd's spans. The spans are made when the call has ended, from the times
+ * that are recorded for slow requests anyway. So no service needs to know of tracing.
  */
 import {
   type Attributes,
@@ -21,14 +21,16 @@ import { SpanQueue } from "./span-queue.ts";
 /** The lengths of the headers in W3C's Trace Context. Longer ones are ignored, since a waiting span keeps them in memory. */
 const TRACEPARENT_LENGTH = 55;
 const TRACESTATE_LENGTH_MAX = 512;
-/** The last digit of a `traceparent` whose flag `sampled` is not set. */
+/** The last digits with which a `traceparent` does not have the flag `sampled`. */
 const UNSAMPLED_DIGITS = "02468ace";
-/** `Date.now()` has whole milliseconds. If it differs by more, the clock was set. */
+/**
+ * A larger shift of the wall clock means that it was set. Smaller ones occur because `Date.now()` has only whole milliseconds.
+ */
 const CLOCK_STEP_MS = 2;
 
-/** Such as DEADLINE_EXCEEDED, by status code. */
+/** The names of the statuses, such as DEADLINE_EXCEEDED, by status code. */
 const STATUS_TEXTS = Object.keys(Status).map((name) => snakeCase(name).toUpperCase());
-/** By OpenTelemetry's conventions, other statuses are the client's fault and no error of a server's span. */
+/** The statuses that mark a server's span as an error. By OpenTelemetry's conventions, all others are the client's fault. */
 const SERVER_ERRORS: ReadonlySet<Status> = new Set([
   Status.unknown,
   Status.deadlineExceeded,
@@ -42,13 +44,16 @@ export interface CallSpansOptions {
   readonly config: TracingConfig;
   readonly logger: Logger;
   readonly timeline: Timeline;
-  /** Whether authentication is on. The collector is no user, so it then gets no sizes and no addresses. */
+  /** Whether authentication is on. The collector is not an authenticated user, so it then gets no sizes and no addresses. */
   readonly isRestricted: () => boolean;
 }
 
 interface SampledCall {
   readonly parent: Context;
-  /** Monotonic. The server's own times are those of the event loop's turn, in which a short call takes no time. */
+  /**
+   * The monotonic time at the start. The server's own times do not serve: they stand still within a turn of the event loop, so a
+   * short call would seem to take no time.
+   */
   readonly startMs: number;
 }
 
@@ -88,7 +93,10 @@ export class CallSpans {
     await this.#queue.close();
   }
 
-  /** Null if the call is not traced. Decides like the SDK's `ParentBasedSampler`, which would allocate for every call. */
+  /**
+   * Returns the parent context if the call is to be traced, and otherwise null. Decides like the SDK's `ParentBasedSampler`,
+   * which is not used because it would allocate for every call.
+   */
   #sample(call: ServerCall): Context | null {
     const header = call.header("traceparent");
     if (header?.length === TRACEPARENT_LENGTH) {

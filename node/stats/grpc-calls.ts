@@ -16,7 +16,7 @@ import { isWrite } from "./request-trace.ts";
 
 /** The buckets of `grpc_server_handling_seconds`, in seconds: the defaults of Go's client library. */
 const HANDLING_BOUNDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
-/** Further versions are counted as `OTHER_VERSION`, since clients may send any text. */
+/** The most client versions that are told apart, since clients may send any text. Further ones count as `OTHER_VERSION`. */
 const CLIENT_VERSIONS_MAX = 32;
 const OTHER_VERSION = "other";
 /** etcd's label for a client that sends no version. */
@@ -75,7 +75,7 @@ export interface CallStatsOptions {
 export class CallStats implements CallObserver {
   readonly byPath: ReadonlyMap<string, MethodStats>;
   readonly extensive: boolean;
-  /** Set by the record of events. */
+  /** Called for each failed call. The recorder of events sets this callback. */
   onFailed: NonNullable<CallObserver["onFailed"]> = () => {};
   /** Calls of all methods that have ended. */
   endedCount = 0;
@@ -146,7 +146,7 @@ export class CallStats implements CallObserver {
     (succeeded ? times.succeeded : times.failed).observe(seconds);
   }
 
-  /** By API version and kind of call, without combinations that have not occurred. */
+  /** Returns the number of calls by API version and kind of call, without combinations that have not occurred. */
   clientRequests(): Sample[] {
     const samples: Sample[] = [];
     for (const { version, unary, stream } of this.#versions.values()) {

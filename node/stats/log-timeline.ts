@@ -1,11 +1,12 @@
 /**
- * Records when the log passed each index: appended, durable, committed, applied. There is one mark per turn or write
- * rather than per request, so only slow requests, which are looked up here by the index of their entry, cost anything.
+ * Records when the log passed each index at each stage: appended, durable, committed, and applied. A mark is an index with its
+ * time. There is one mark per turn or write, rather than per request. So requests cost nothing here, except for slow ones, which
+ * are looked up by the index of their entry.
  */
 
 /** Number of marks of each kind. With `COARSE_MS`, they cover at least eight seconds. */
 const MARKS = 4_096;
-/** Marks that are closer together are merged, with the time of the first. */
+/** Marks that are closer together than this are merged, and keep the time of the first. */
 const COARSE_MS = 2;
 
 /** A ring buffer of (index, time). Indexes ascend, unless entries were replaced. */
@@ -26,7 +27,7 @@ export class Marks {
     this.#times[at] = nowMs;
   }
 
-  /** When `index` passed, within 2 ms; null if it has not passed, or too long ago. */
+  /** Returns when `index` passed, to within 2 ms. Returns null if it has not passed yet, or if its mark was overwritten. */
   passedAt(index: number): number | null {
     let found: number | null = null;
     let following = Number.POSITIVE_INFINITY;
@@ -34,7 +35,7 @@ export class Marks {
     for (let mark = this.#count - 1; mark >= oldest; mark--) {
       const at = mark % MARKS;
       const marked = this.#indexes[at] ?? 0;
-      // Older marks belong to entries that were replaced.
+      // Stop at a mark before `index`, or at one with a higher index than the next mark: its entries were replaced later.
       if (marked < index || marked > following) return found;
       following = marked;
       found = this.#times[at] ?? null;

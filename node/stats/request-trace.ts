@@ -71,7 +71,7 @@ export function writePhases(
   };
 }
 
-/** The phases of a linearizable read. `times` is null while it waits for its turn. */
+/** The phases of a linearizable read. `times` is null until the read index is applied, and all time then counts as `queue`. */
 export function readPhases(times: ReadTimes | null, startMs: number, endMs: number): Phases {
   if (times === null || times.askedAtMs === 0) return { queue: endMs - startMs };
   const asked = clamp(times.askedAtMs, startMs, endMs);
@@ -85,7 +85,7 @@ export function readPhases(times: ReadTimes | null, startMs: number, endMs: numb
   };
 }
 
-/** The first one if several are equal. */
+/** Returns the phase that took the longest, or the first of several equal ones. */
 export function longestPhase(phases: Phases): Phase {
   let longest: Phase = "handle";
   let most = -1;

@@ -12,7 +12,7 @@ export class Sampling {
     return ++this.#untimed >= SAMPLE_EVERY;
   }
 
-  /** How many operations the measured one counts for. */
+  /** Returns how many operations the measured one stands for, and starts the next interval. */
   take(): number {
     const weight = this.#weight;
     this.#untimed = 0;

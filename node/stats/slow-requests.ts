@@ -14,7 +14,10 @@ const SECOND_MS = 1_000;
 const SURVEYS =
   /^\/(?:etcdserverpb\.Maintenance\/Hash(?:KV)?$|quorate\.(?:Events|Follow\/Status|History|Holders|Usage))/;
 
-/** Whether the method examines the member. Its time grows with the store, and a diagnosis must not cause warnings. */
+/**
+ * Whether the method examines the member. Such calls are never reported as slow: their time grows with the store, and a diagnosis
+ * must not cause warnings.
+ */
 export function isSurvey(path: string): boolean {
   return SURVEYS.test(path);
 }
@@ -36,7 +39,7 @@ export interface SlowRequestsOptions {
 }
 
 export class SlowRequests {
-  /** Set by the record of events. */
+  /** Called for each slow request. The recorder of events sets this callback. */
   onCounted: (call: ServerCall, phase: Phase, elapsedMs: number) => void = () => {};
   readonly #options: SlowRequestsOptions;
   readonly #counts = new Map<string, SlowRequestCount>();
@@ -105,7 +108,7 @@ export class SlowRequests {
   }
 }
 
-/** `queueMs: 3` and so on, with one decimal place. */
+/** Returns the phases as log fields, such as `queueMs: 3`, rounded to one decimal place. */
 function rounded(phases: Phases): Record<string, number> {
   const out: Record<string, number> = {};
   for (const [phase, ms] of Object.entries(phases)) out[`${phase}Ms`] = Math.round(ms * 10) / 10;

@@ -2,7 +2,7 @@ import { UsualWrite } from "./usual-write.ts";
 
 export interface TakenWrites {
   readonly worstMs: number;
-  /** The longest write that the event loop did itself. */
+  /** The longest slow write that the event loop did itself; 0 if there was none. */
   readonly loopWorstMs: number;
   readonly count: number;
   readonly totalMs: number;
@@ -10,12 +10,12 @@ export interface TakenWrites {
   readonly slowTotalMs: number;
 }
 
-/** Sums up the writes since the last `take`. A histogram cannot tell the longest. */
+/** Sums up the writes since the last `take`, and keeps the duration of the longest, which a histogram cannot tell. */
 export class SlowWrites {
   readonly slowMs: number;
   /** Duration of the last write. */
   lastMs = 0;
-  /** Only for the WAL, whose device knows the size of each write. */
+  /** The median duration of a write. It is tracked only for the WAL, whose device knows the size of each write. */
   readonly usual: UsualWrite = new UsualWrite();
   #sums = noWrites();
 

@@ -33,7 +33,7 @@ export class SpanQueue {
   readonly #provider: BasicTracerProvider;
   readonly #tracer: Tracer;
   #waiting = 0;
-  /** Since the last warning. */
+  /** How many spans were dropped since the last warning. */
   #dropped = 0;
   #warnedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -73,8 +73,8 @@ export class SpanQueue {
   }
 
   /**
-   * The tracer for exactly so many spans, which must end at once; null if there is no room for them. The SDK would drop single
-   * spans of a call, and only after they were made.
+   * Reserves room for `spans` spans, and returns the tracer, or null if there is no room. The caller must create exactly that
+   * many spans, and end them at once. Without this, the SDK would drop single spans of a call, and only after they were made.
    */
   reserve(spans: number): Tracer | null {
     if (this.#waiting + spans > WAITING_SPANS_MAX) {
@@ -92,7 +92,7 @@ export class SpanQueue {
 
   #export(spans: ReadableSpan[], done: (result: ExportResult) => void): void {
     this.#waiting -= spans.length;
-    // The span that fills a batch belongs to a call whose reply is not written yet.
+    // Export in a later turn, because the span that fills a batch belongs to a call whose reply is not written yet.
     setImmediate(() => {
       this.#exporter.export(spans, (result) => {
         if (result.error !== undefined) this.#onDropped(spans.length, result.error.message);

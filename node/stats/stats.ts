@@ -24,7 +24,7 @@ export class MemberStats {
   /** Duration of batches written to the store, and of the flushes that make them durable. */
   readonly storeCommits: Histogram = new Histogram(DISK_SECONDS);
   readonly storeFlushes: Histogram = new Histogram(DISK_SECONDS);
-  /** For the record of events. The limits are in milliseconds. */
+  /** Slow writes, for the record of events. The arguments are the milliseconds from which a write counts as slow. */
   readonly slowLogWrites: SlowWrites = new SlowWrites(50);
   readonly slowCommits: SlowWrites = new SlowWrites(1_000);
   readonly defragmentations: Histogram = new Histogram(exponentialBounds(0.1, 2, 13));

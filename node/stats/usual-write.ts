@@ -1,9 +1,9 @@
 /** Tracks the median duration of a durable write. Unlike the mean, the median does not rise if a few writes wait for the CPU. */
 
 const SAMPLES = 32;
-/** Larger writes take long on a good disk too. */
+/** Larger writes are ignored, because they take long even on a good disk. */
 const WRITE_BYTES_MAX = 256 * 1024;
-/** On an idle member, older samples would stand for a disk that may have recovered. */
+/** Samples older than this are ignored. On an idle member, they would describe a disk that may have recovered since. */
 const AGE_MS_MAX = 600_000;
 
 export class UsualWrite {
@@ -18,7 +18,7 @@ export class UsualWrite {
     this.#next = (this.#next + 1) % SAMPLES;
   }
 
-  /** The median is 0 without samples. */
+  /** Returns the number of recent samples and their median, which is 0 if there are none. */
   read(nowMs: number = performance.now()): { readonly samples: number; readonly medianMs: number } {
     const isRecent = (_: number, at: number): boolean => nowMs - (this.#atMs[at] ?? 0) < AGE_MS_MAX;
     const sorted = this.#tookMs.filter(isRecent).toSorted();

@@ -6,7 +6,7 @@ import { QuorateError } from "../../src/base/errors.ts";
 import { deleteWorkDirs } from "../../src/process/restore-dir.ts";
 import type { MemberLogger } from "../runtime/logger.ts";
 
-/** Never rejects: the data only take up space. */
+/** Deletes the data, and only logs a failure, because leftover data does no harm beyond taking up space. */
 export async function deleteCanceledRestores(dataDir: string, logger: MemberLogger): Promise<void> {
   try {
     for (const path of await deleteWorkDirs(dataDir))

@@ -10,8 +10,8 @@
  *   STORE                   name of the store directory in use: changes when a snapshot of a peer is installed
  *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
  *   wal/                    the write-ahead log, unless --wal-dir puts it elsewhere
- *   times                   when the member had applied which entry of the log (log-times.ts)
- *   authors                 which user has made which revision (author-file.ts)
+ *   times                   when the member had applied which entry of the log (node/recorder/log-times.ts)
+ *   authors                 which user has made which revision (node/recorder/author-file.ts)
  *   events                  what has happened to the member (node/recorder/event-file.ts)
  *   usage                   what has filled the store in the last 30 days (node/recorder/usage-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
@@ -22,7 +22,7 @@
  *   FORCED                  only if the last start had --force-new-cluster, which the next one then ignores
  *   RESTORING               only while `quorate snapshot restore` writes the directory
  *   ADOPTING, REVERTING     only while etcd's directory becomes this one, or the reverse (node/boot/adopt.ts, revert.ts)
- *   snap                    only after an adoption: a note, on which etcd fails
+ *   snap                    only after an adoption: a note that makes etcd fail to start on this directory
  *   kept-etcd.<n>/          etcd's files from before an adoption, as in wal/; kept-quorate.<n>/ has those from before a revert
  *   RESERVE                 only while the disk has little space: holds some back for the store (disk-space.ts)
  *   damaged/                the store that was replaced last, kept for analysis; a replaced log is in wal/damaged
@@ -72,14 +72,17 @@ export interface Identity {
   /** Distinguishes clusters that were created with the same flags, for example by a restore. */
   readonly incarnation: bigint;
   /**
-   * The recovery epoch, which an operator raises with each recovery of the cluster (src/api/boot.ts). 1 without one.
+   * The recovery epoch, which an operator raises with each recovery of the cluster (src/api/boot.ts). It is 1 without an
+   * operator.
    */
   readonly fenceIncarnation: number;
   /** Nonce of the last boot ticket that this disk used; null if there was none. */
   readonly usedNonce: string | null;
 }
 
-/** The fence of a member that was started without an operator's boot ticket. */
+/**
+ * The values for a member that was started without a boot ticket, which is an operator's permission to start (src/api/boot.ts).
+ */
 export const NO_FENCE: Pick<Identity, "fenceIncarnation" | "usedNonce"> = {
   fenceIncarnation: 1,
   usedNonce: null,
@@ -101,7 +104,7 @@ export class DataDir {
   readonly member: string;
   readonly wal: string;
   readonly space: DiskSpace;
-  /** The store that `STORE.new` names; null if it is none. */
+  /** The store that the draft `STORE.new` names; null if no draft is prepared. */
   #prepared: string | null = null;
 
   constructor(root: string, walDir: string | null) {
@@ -176,7 +179,7 @@ export class DataDir {
     }
   }
 
-  /** 1 if none is recorded yet. */
+  /** Returns the store format from the file FORMAT, or 1 if none is recorded yet. */
   readStoreFormat(): StoreFormat {
     const path = join(this.member, "FORMAT");
     return isThere(path) && readJson(path)["store"] === 2 ? 2 : 1;
@@ -230,7 +233,9 @@ export class DataDir {
     throw new QuorateError("corruption", `${pointer} is damaged: it names no store`);
   }
 
-  /** Whether there is a store beside the one in use: a snapshot that is being received, or the store that one has replaced. */
+  /**
+   * Whether there is a store beside the one in use: a snapshot that is being received, or an old store that a snapshot replaced.
+   */
   get hasOtherStores(): boolean {
     return entriesOf(this.member).filter(({ name }) => STORE.test(name)).length > 1;
   }
@@ -244,7 +249,7 @@ export class DataDir {
     return path;
   }
 
-  /** Writes what `useStore` needs for `path`, which then cannot fail because the disk is full. */
+  /** Writes a draft of the file STORE that names `path`, so that `useStore` cannot fail later because the disk is full. */
   prepareStore(path: string): void {
     writeDraftNow(join(this.member, "STORE"), `${basename(path)}\n`);
     this.#prepared = path;
@@ -257,7 +262,7 @@ export class DataDir {
     adoptDraftNow(join(this.member, "STORE"));
   }
 
-  /** Null if the file does not exist. */
+  /** Returns the content of the file, or null if it does not exist. */
   readText(name: SmallFile): string | null {
     const path = join(this.member, name);
     return isThere(path) ? readFileSync(path, "utf8") : null;
@@ -276,7 +281,7 @@ export class DataDir {
     return isThere(join(this.member, "REMOVED"));
   }
 
-  /** The member never starts again from this directory. */
+  /** Marks the member as removed, so that it never starts again from this directory. */
   markRemoved(reason: string): void {
     this.#write("REMOVED", reason);
   }
@@ -288,8 +293,8 @@ export class DataDir {
   }
 
   /**
-   * Not synced: after a power cut only its existence matters, and each start syncs the directory with RUNS. Errors are
-   * ignored, so that a member starts on a full disk.
+   * Writes the file LIFE, or deletes it if `text` is null. The file is not synced: after a power cut only its existence matters,
+   * and each start syncs the directory when it writes RUNS. Errors are ignored, so that a member can start on a full disk.
    */
   writeLastRun(text: string | null): void {
     const path = join(this.member, "LIFE");
@@ -314,7 +319,8 @@ export class DataDir {
 
   /** Moves the store to `damaged`, replacing what an earlier call moved there. */
   setStoreAside(): void {
-    // A store that differs from those of its peers may have given the same entries other revisions.
+    // Delete the authors of revisions, too: a store that differed from its peers' may have given the same entries other
+    // revisions.
     rmSync(this.authorsPath, { recursive: true, force: true });
     moveAside(this.storePath(), join(this.member, "damaged"));
   }
@@ -339,8 +345,8 @@ export class DataDir {
   }
 
   /**
-   * Deletes all other stores. If the store in use is missing, throws "corruption" instead: another may hold what is
-   * left of it.
+   * Deletes all stores but the one in use. If that one is missing, throws "corruption" instead, because another store may hold
+   * what is left of the data.
    */
   dropUnusedStores(): void {
     const used = this.storePath();
@@ -353,7 +359,7 @@ export class DataDir {
     }
   }
 
-  /** True for every member, since the log is created before the identity. */
+  /** Whether the log has any files. That is true for every member, since the log is created before the identity. */
   get hasLog(): boolean {
     return entriesOf(this.wal).some((entry) => LOG_FILE.test(entry.name));
   }
@@ -392,7 +398,7 @@ function moveAside(path: string, aside: string): void {
   syncDirectoryNow(dirname(path));
 }
 
-/** Throws if the path is not accessible: that must not count as absent. */
+/** Whether the path exists. Throws if it is not accessible, which must not count as absent. */
 function isThere(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false }) !== undefined;
 }
@@ -417,7 +423,9 @@ function hex(path: string, value: unknown): bigint {
   throw new QuorateError("corruption", `${path} is damaged: it has no valid identity`);
 }
 
-/** The fields are absent without an operator's boot ticket, and in directories of older releases. */
+/**
+ * Reads the recovery epoch and the nonce. Both are absent without an operator's boot ticket, and in older releases' directories.
+ */
 function fenceOf(
   path: string,
   { fenceIncarnation = NO_FENCE.fenceIncarnation, usedNonce = null }: Record<string, unknown>,

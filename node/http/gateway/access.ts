@@ -7,7 +7,7 @@ export interface AccessOptions {
   readonly corsOrigins: readonly string[];
 }
 
-/** etcd's answer to a client that shows a certificate: in the gateway it does not authenticate. */
+/** etcd's answer to a client that presents a certificate, because the gateway does not authenticate by certificates. */
 const CERTIFICATE_IGNORED: HttpResponse = {
   status: 400,
   headers: { "content-type": "text/plain; charset=utf-8" },
@@ -34,7 +34,7 @@ export class Access {
     this.#origins = new Set(options.corsOrigins);
   }
 
-  /** The response to a request that no route gets; null for all others. */
+  /** Returns the response to a request that must not reach a route: an error, a CORS preflight, or a redirect. Otherwise null. */
   findError(head: HttpHead): HttpResponse | null {
     const host = hostOf(head);
     if (!head.secure && !this.#isAllowedHost(host)) {
@@ -71,21 +71,21 @@ export function isGatewayPath(target: string): boolean {
   return target.startsWith("/v3/") || target.startsWith("/v3beta/");
 }
 
-/** The path and the query, without `?`. */
+/** Splits a request target into the path and the query, without the `?`. */
 export function splitTarget(target: string): readonly [string, string] {
   const at = target.indexOf("?");
   return at < 0 ? [target, ""] : [target.slice(0, at), target.slice(at + 1)];
 }
 
 /**
- * The target without `//`, `.` and `..` in its path; null if it has none. etcd redirects such requests, which clients send if
- * their endpoint ends with a slash.
+ * Returns the target without `//`, `.`, and `..` in its path, or null if the path is already clean. etcd redirects such requests,
+ * which clients send if their endpoint ends with a slash.
  */
 function cleanTarget(target: string): string | null {
   const [path] = splitTarget(target);
   if (!path.startsWith("/") || !/\/[/.]/.test(path)) return null;
   const clean = posix.normalize(path);
-  // Browsers take `/\` for the start of another host's name.
+  // Backslashes are escaped, because browsers read `/\` as the start of another host's name.
   return clean === path ? null : clean.replaceAll("\\", "%5C") + target.slice(path.length);
 }
 

@@ -9,7 +9,7 @@ export class BodyBudget {
     this.#bytesMax = bytesMax;
   }
 
-  /** The share of a new request. */
+  /** Returns the share of the budget for a new request. The share starts at zero bytes. */
   open(): BodyShare {
     return new BodyShare((change) => {
       if (change > 0 && this.#bytes + change > this.#bytesMax) {

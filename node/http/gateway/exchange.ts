@@ -4,9 +4,9 @@ import type { BodyShare } from "./body-budget.ts";
 
 export interface GatewayOptions {
   readonly local: LocalCalls;
-  /** Size of one encoded message. */
+  /** The size limit of one encoded message. */
   readonly messageBytesMax: number;
-  /** Size of all incomplete requests together. */
+  /** The size limit of all incomplete requests together. */
   readonly heldBytesMax: number;
 }
 
@@ -16,7 +16,7 @@ export interface Exchange {
   readonly caller: Caller;
   readonly stream: HttpStream;
   readonly body: BodyShare;
-  /** Added to each response: CORS. */
+  /** The CORS headers, which are added to each response. */
   readonly headers: Readonly<Record<string, string>>;
   /** Null if there is no deadline. */
   readonly timeoutMs: number | null;

@@ -82,8 +82,8 @@ const UNPREFIXED: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * The caller, for the gRPC services. Metadata are the headers `Grpc-Metadata-…`, and those of `UNPREFIXED`. As in etcd, the
- * gateway ignores certificates: its clients authenticate with a token.
+ * Describes the caller for the gRPC services. The metadata comes from the headers `Grpc-Metadata-…` and from those in
+ * `UNPREFIXED`. As in etcd, the gateway ignores certificates: its clients authenticate with a token.
  */
 function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Caller {
   return {

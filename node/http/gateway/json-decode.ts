@@ -10,7 +10,7 @@ import { parseBase64, parseInteger } from "./json-scalar.ts";
 
 type Fields = Record<string, unknown>;
 
-/** `value` is a JSON value that `checkJson` has accepted. */
+/** Converts JSON to a message of `type`. `value` must be a JSON value that `checkJson` has accepted. */
 export function decodeJson(type: AnyMessage, value: string): object {
   return new MessageReader(value).message(type);
 }
@@ -46,7 +46,7 @@ function lowerCamel(name: string): string {
   return name.replaceAll(/_+([a-z0-9A-Z])/g, (_, letter: string) => letter.toUpperCase());
 }
 
-/** The property of a message that contains a oneof. */
+/** Returns the name of the property under which a message holds this oneof. */
 export function oneofProperty(oneof: string): string {
   return lowerCamel(oneof);
 }
@@ -65,7 +65,7 @@ const KINDS: Readonly<Record<FieldSpec["type"], string>> = {
 
 const PLAIN = /[^"\\]*/y;
 
-/** An unknown name of an enum: the field stays unset. */
+/** Stands for an enum name that is not known. The field then stays unset. */
 const UNKNOWN = Symbol("unknown");
 
 class MessageReader {
@@ -151,7 +151,7 @@ class MessageReader {
     throw this.#error(from, `invalid value for ${KINDS[spec.type]} field ${jsonName}: ${raw}`);
   }
 
-  /** Returns null if the value does not have the field's type. */
+  /** Converts the JSON text of a scalar to the field's type. Returns null if the value does not have that type. */
   #scalar(spec: FieldSpec, raw: string, from: number): unknown {
     const text = raw.startsWith('"') ? this.#unquote(raw, from) : null;
     switch (spec.type) {

@@ -8,7 +8,7 @@ import { QuorateError } from "../../../src/base/errors.ts";
 import { ENUMS, MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { AnyMessage, FieldSpec } from "../../../src/api/method.ts";
 
-/** Characters of one part. */
+/** A part of the JSON is yielded once it has at least this many characters. */
 const PART_CHARACTERS = 64 * 1024;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;

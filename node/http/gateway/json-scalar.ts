@@ -13,8 +13,8 @@ const BOUNDS: Readonly<Record<string, readonly [bigint, bigint]>> = {
 const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
- * Reads an integer of `type`. Ids are returned as a bigint. Others are a number, limited to the safe integers as in the codecs.
- * Returns null if the text is no such integer. `1e2` and `5.0` are integers.
+ * Reads an integer of `type`, or returns null if the text is no such integer. `1e2` and `5.0` count as integers. An ID is
+ * returned as a bigint. Any other integer is returned as a number, clamped to the safe integers as in the codecs.
  */
 export function parseInteger(
   type: "int32" | "uint32" | "int64" | "uint64",

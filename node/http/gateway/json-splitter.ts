@@ -1,6 +1,6 @@
 /**
- * Cuts the body of a request into JSON values while it arrives. Each character is read twice: when it arrives, and when its
- * value is complete. So many small pieces cost no more than a large one.
+ * Cuts the body of a request into JSON values while it arrives. Each character is read only twice: when it arrives, and when its
+ * value is complete. A body therefore costs the same whether it arrives in many small pieces or in one.
  */
 import { QuorateError } from "../../../src/base/errors.ts";
 import { checkJson, isSpace } from "./json-syntax.ts";
@@ -70,8 +70,8 @@ export class JsonSplitter {
   }
 
   /**
-   * The end of the current value in `#rest`; null if it is incomplete. Brackets are only counted here, `checkJson` compares
-   * them.
+   * Returns the end of the current value in `#rest`, or null if the value is incomplete. Brackets are only counted here;
+   * `checkJson` checks that they match.
    */
   #scan(): number | null {
     if (this.#pieces.length === 0) this.#skipSpace();

@@ -1,7 +1,7 @@
 /** Checks JSON, with the error texts of Go's encoding/json, which clients of etcd's gateway know. */
 import { QuorateError } from "../../../src/base/errors.ts";
 
-/** How deep values may be nested. Go allows ten thousand, but no request needs a tenth of this. */
+/** How deep values may be nested. Go allows ten thousand levels, but no request needs even a hundred. */
 const DEPTH_MAX = 1_000;
 
 /** Characters of a string that need no escape. */

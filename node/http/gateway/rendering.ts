@@ -18,7 +18,7 @@ interface Message {
 export class Rendering {
   readonly #stream: HttpStream;
   readonly #message: Message;
-  /** The whole text if it is small, as usual; otherwise null, and `writeParts` sends it. */
+  /** The whole text if it fits into one part, as is usual. Otherwise null, and `writeParts` must send the text. */
   readonly whole: string | null;
   readonly #parts: Generator<string, void>;
   /** What was taken from `#parts` and not written yet. */
@@ -39,8 +39,9 @@ export class Rendering {
   }
 
   /**
-   * Writes all parts, and then calls `onDone`. A line is one HTTP chunk, as in etcd: etcd3gw and other clients parse each chunk
-   * by itself. A chunk begins with its size, so the line is converted twice, rather than kept in memory.
+   * Writes all parts, and then calls `onDone`. A line is one HTTP chunk, as in etcd, because etcd3gw and other clients parse each
+   * chunk by itself. A chunk begins with its size. To avoid keeping the line in memory, it is converted twice: first to measure
+   * it, and then to send it.
    */
   writeParts(onDone: () => void): void {
     const { type, bytes, line } = this.#message;
@@ -72,7 +73,7 @@ export class Rendering {
     else this.#later(() => this.#write(parts, "", onDone));
   }
 
-  /** Continues in a later turn, when the client has read enough; never, if it has gone. */
+  /** Calls `next` in a later turn, once the client has read enough. Never calls it if the client has gone. */
   #later(next: () => void): void {
     this.#stream.onDrained(QUEUED_BYTES_MAX, () => setImmediate(next));
   }

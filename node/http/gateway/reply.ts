@@ -48,5 +48,5 @@ export function respondWith(
   });
 }
 
-/** With so many bytes queued, no more of a message is converted to JSON. */
+/** Converting a message to JSON pauses while more than this many bytes are queued for the client. */
 export const QUEUED_BYTES_MAX: number = 256 * 1024;

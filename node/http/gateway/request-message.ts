@@ -11,7 +11,10 @@ export function textSizeMax(messageBytesMax: number): number {
   return messageBytesMax * 2;
 }
 
-/** `text` is a JSON value that `checkJson` has accepted; null for an empty message. */
+/**
+ * Returns the encoded request, or throws if it exceeds `bytesMax`. `text` is a JSON value that `checkJson` has accepted, or null
+ * for an empty message.
+ */
 export function encodeRequest(
   method: AnyMethod,
   text: string | null,
@@ -23,7 +26,7 @@ export function encodeRequest(
   throw tooLarge(message.length, bytesMax);
 }
 
-/** The error text of grpc-go. */
+/** Returns the error for an oversized message, with the text that grpc-go uses. */
 export function tooLarge(bytes: number, bytesMax: number): QuorateError {
   const text = `grpc: received message larger than max (${bytes} vs. ${bytesMax})`;
   return new QuorateError("resourceExhausted", text);

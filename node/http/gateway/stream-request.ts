@@ -103,7 +103,7 @@ export class StreamRequest implements HttpReceiver {
     }
   }
 
-  /** Calls a method that takes one message, as soon as that is complete. */
+  /** Calls a method that takes a single message, as soon as that message is complete. */
   #openOnce(last: boolean): void {
     try {
       const text = this.#body.next(last);
@@ -145,7 +145,7 @@ export class StreamRequest implements HttpReceiver {
     this.#writing = false;
   }
 
-  /** Writes one reply. Returns false if the client must read first; `#pump` is then called again by itself. */
+  /** Writes one reply. Returns false if the client must read first. In that case, `#pump` is called once the client has read. */
   #write(message: Uint8Array): boolean {
     const { stream } = this.#exchange;
     const type = assertDefined(MESSAGES[this.#method.responseType], "a message");

@@ -49,7 +49,7 @@ export class UnaryRequest implements HttpReceiver {
     this.#exchange.body.hold(0);
     this.#ignoresBody = true;
     this.#timer?.cancel();
-    // An abort makes an error with a stack trace, which is too slow for every request.
+    // Abort only an unanswered call: an abort creates an error with a stack trace, which is too slow to do for every request.
     if (!this.#answered) this.#abort.abort();
     this.#answered = true;
   }

@@ -130,7 +130,7 @@ class WebSocketStream implements HttpStream {
     return this.#webSocket.readyState === this.#webSocket.OPEN;
   }
 
-  /** The connection ends with its only stream. */
+  /** Does nothing, because a WebSocket's connection ends anyway when its only stream ends. */
   reconnect(): boolean {
     return false;
   }
