@@ -1,6 +1,6 @@
 /**
  * Entry point: `quorate-operator FLAGS` runs the operator, and `quorate-operator transfer …` runs in the Jobs of backups.
- * `quorate-operator archive …` is `quorate archive …`; the pods of archives use this name.
+ * `quorate-operator archive …` does the same as `quorate archive …`, and is the command that the archivers' pods run.
  */
 import { endOnUnhandledSignals } from "../src/process/first-process.ts";
 import { ensurePromptExit } from "../src/process/prompt-exit.ts";

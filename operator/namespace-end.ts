@@ -1,10 +1,10 @@
 /**
  * Removes the operator's finalizers from a namespace that is being deleted.
  *
- * With `--watch-namespaces` the operator has its rights from a RoleBinding in the namespace, which is deleted together with the
- * custom resources. After that it cannot remove a finalizer any more, and the namespace would never be gone. Kubernetes deletes
- * nothing in the first five seconds (`namespaceDeletionGracePeriod` of its namespace controller), so the operator looks more
- * often.
+ * With `--watch-namespaces`, the operator gets its rights from a RoleBinding in the namespace, which is deleted together with the
+ * custom resources. After that the operator cannot remove a finalizer, so the deletion of the namespace would never finish.
+ * Kubernetes deletes nothing in the first five seconds (`namespaceDeletionGracePeriod` of its namespace controller). The operator
+ * therefore checks the namespace at a shorter interval, and removes the finalizers while it still has its rights.
  */
 import type { ControllerDefinition } from "./runtime/context.ts";
 import type { KubeApi, KubeObject, Resource } from "./kube/api.ts";
@@ -27,14 +27,17 @@ export function namespaceController(): ControllerDefinition {
         namespace !== undefined && finalizers.some(isOwn) ? [namespace] : [],
     })),
     build: ({ api }) => ({
-      // The regular reconcile of all watched objects comes with their own keys.
+      // The periodic resync passes the keys of the watched objects, which are ignored. Only the key of a namespace counts.
       reconcile: async ({ namespace, name }) =>
         namespace === null ? await lookAt(api, name) : { afterMs: null },
     }),
   };
 }
 
-/** Goes on until the namespace is gone, since another object may get a finalizer at any time. */
+/**
+ * Removes the finalizers if the namespace is being deleted. Asks to run again until the namespace is gone, because another object
+ * may get a finalizer at any time.
+ */
 async function lookAt(kube: KubeApi, namespace: string): Promise<ReconcileResult> {
   const state = await stateOfNamespace(kube, namespace);
   if (state === "ending") await release(kube, namespace);

@@ -1,4 +1,4 @@
-/** The operator without its process: controllers, leader election, events and probes. */
+/** Runs the operator's controllers, leader election, events, and probes. `process.ts` handles flags and signals. */
 import { randomUUID } from "node:crypto";
 import { QuorateError } from "../src/base/errors.ts";
 import type { Logger, Random } from "../src/base/ports.ts";
@@ -26,7 +26,7 @@ export interface OperatorOptions {
   readonly onLost: (reason: string) => void;
 }
 
-/** A reconcile that runs for longer hangs: each of its calls has a deadline of seconds. */
+/** A reconcile that runs longer than this is stuck, because each of its calls has a deadline of seconds. */
 const RECONCILE_MS_MAX = 10 * 60_000;
 /** Time for sending the last events during shutdown. */
 const FLUSH_MS_MAX = 3_000;
@@ -159,7 +159,7 @@ export class Operator {
       random,
       logger,
       ...config.election,
-      // A restarted container must not take itself for the previous holder.
+      // The random part keeps a restarted container from mistaking the lease of its previous run for its own.
       identity: `${config.instance}_${randomUUID()}`,
       onLeading: () => this.#work(),
       onLost: (reason) => {
@@ -180,7 +180,7 @@ export class Operator {
       .map(({ controller }) => `a reconcile of controller ${controller.name} is stuck`);
   }
 
-  /** A replica that waits for the lease is ready too: it could take over. */
+  /** Returns the reasons why this replica is not ready. Waiting for the lease is no such reason: the replica could take over. */
   #unsyncedControllers(): readonly string[] {
     return this.#parts
       .filter(({ controller }) => !controller.synced)
@@ -188,7 +188,7 @@ export class Operator {
   }
 }
 
-/** An error of the API server explains itself; only unexpected errors are logged with a stack. */
+/** Logs a failed reconcile. Only unexpected errors get a stack, because an error of the API server explains itself. */
 function logFailure(logger: Logger, fields: object, error: unknown): void {
   if (error instanceof KubeError) {
     const { code, message: reason } = error;

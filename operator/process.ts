@@ -23,7 +23,10 @@ import { systemTime } from "../src/process/time.ts";
 
 const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
-/** Below the default termination grace period of a pod. The next leader continues from the journal. */
+/**
+ * The time limit for a shutdown, which is below a pod's default termination grace period. If a reconcile is cut short, the next
+ * leader continues from the operator's journal.
+ */
 const STOP_MS_MAX = 20_000;
 
 export async function main(args: readonly string[]): Promise<void> {
@@ -68,7 +71,7 @@ async function run(config: OperatorConfig, credentials: Credentials): Promise<vo
     random: new Prng(Date.now()),
     logger,
     metrics,
-    // The rights to single namespaces end with them.
+    // Rights that are granted in a namespace are deleted with it, so a further controller removes finalizers before that.
     controllers: config.namespaces === null ? CONTROLLERS : [...CONTROLLERS, namespaceController()],
     onLost: (reason) => exit("lost the leader election lease, exiting", new Error(reason)),
   });
@@ -89,7 +92,7 @@ function exitWithError(logger: Logger): Exit {
   };
 }
 
-/** The first signal shuts down in order, a second one exits at once. */
+/** Shuts the operator down gracefully on the first signal, and exits at once on a second one. */
 function stopOnSignals(
   operator: Operator,
   credentials: Credentials,

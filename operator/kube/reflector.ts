@@ -16,11 +16,13 @@ export interface ReflectorOptions {
   readonly labelSelector?: string;
   /** Reduces an object to the part that is kept; by default all of it. */
   readonly trim?: (object: KubeObject) => KubeObject;
-  /** Text of what matters in an object: changes that leave it the same are not reported. By default all are. */
+  /**
+   * Returns the relevant parts of an object as text. A change is reported only if this text changes. By default, every change is.
+   */
   readonly digest?: (object: KubeObject) => string;
   /**
-   * Called with the new version of an object, or the last one if it was deleted. After a change it is called for the old version
-   * first, since that may belong to another key. Must not throw and must return quickly.
+   * Called with the new version of an object, or with its last version if it was deleted. After a change it is called for the old
+   * version first, because a changed label or owner may map that version to another key. Must not throw and must return quickly.
    */
   readonly onChange: (object: KubeObject) => void;
   /** Called when a watch restarts, for metrics. */
@@ -28,7 +30,7 @@ export interface ReflectorOptions {
 }
 
 const BACKOFF: Backoff = { firstMs: 500, longestMs: 30_000 };
-/** A watch that ends sooner counts as a failure, even without an error. */
+/** A watch that ends in less than this time counts as a failure, even without an error. */
 const WATCH_MS_MIN = 1_000;
 const WATCH_SECONDS_MIN = 300;
 const WATCH_SECONDS_MAX = 600;
@@ -47,7 +49,7 @@ export class Reflector {
     this.#options = options;
   }
 
-  /** The received objects by key. Possibly outdated: nothing destructive may depend on them. */
+  /** The received objects by key. They may be outdated, so no destructive action may depend on them. */
   get objects(): ReadonlyMap<string, KubeObject> {
     return this.#objects;
   }
@@ -63,7 +65,9 @@ export class Reflector {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** Does nothing if it runs already. After `stop`, the objects are kept and brought up to date. */
+  /**
+   * Starts to list and watch, unless the reflector is running already. A start after `stop` updates the objects that were kept.
+   */
   start(): void {
     if (this.#run !== null) return;
     const run = new AbortController();
@@ -99,7 +103,7 @@ export class Reflector {
     }
   }
 
-  /** Returns the minimum delay in milliseconds before the next attempt. */
+  /** Logs the error, and returns the minimum delay in milliseconds before the next attempt. */
   #onError(thrown: unknown): number {
     const { logger, resource, onRestart } = this.#options;
     const error = thrown instanceof KubeError ? thrown : new KubeError("internal", String(thrown));

@@ -11,9 +11,9 @@ export interface Source {
   readonly resource: Resource;
   readonly labelSelector?: string;
   readonly trim?: (object: KubeObject) => KubeObject;
-  /** Text of what matters in an object: changes that leave it the same start no reconcile. */
+  /** Returns the relevant parts of an object as text. A change starts a reconcile only if this text changes. */
   readonly digest?: (object: KubeObject) => string;
-  /** Keys to reconcile after this object changed. `primary`: the known objects of the first source. Pure. */
+  /** Returns the keys to reconcile after `object` has changed. `primary` has the known objects of the first source. Pure. */
   readonly keysOf: (object: KubeObject, primary?: Iterable<KubeObject>) => readonly string[];
 }
 
@@ -92,7 +92,7 @@ export class Runner {
     return this.#queue.slowestMs;
   }
 
-  /** An object of the first source as its watch has seen it last; null if there is none. */
+  /** Returns an object of the first source as the watch last saw it, or null if the watch has no such object. */
   watched({ namespace, name }: ObjectRef): KubeObject | null {
     const key = namespace === null ? name : `${namespace}/${name}`;
     const own = this.#reflectors.filter(

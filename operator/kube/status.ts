@@ -36,7 +36,7 @@ export function isStatus(value: unknown): value is Status {
   return typeof value === "object" && value !== null && "kind" in value && value.kind === "Status";
 }
 
-/** `body`: parsed JSON or text; `retryAfter`: seconds of the header. */
+/** Builds the error for a response. `body` is parsed JSON or text, and `retryAfter` is the header Retry-After in seconds. */
 export function errorOf(status: number, body: unknown, retryAfter: number | null): KubeError {
   const parsed = isStatus(body) ? body : null;
   const message = parsed?.message ?? (typeof body === "string" ? body.trim() : "");

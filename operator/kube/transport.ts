@@ -1,4 +1,7 @@
-/** Sends requests to the API server: deadline, one retry with new credentials, errors as `KubeError`. */
+/**
+ * Sends requests to the API server. Each request has a deadline, and is repeated once with new credentials if the server rejects
+ * the old ones. Errors are thrown as `KubeError`.
+ */
 import type { Duplex, Readable } from "node:stream";
 import { type Dispatcher, errors, request } from "undici";
 import type { Time } from "../../src/process/time.ts";
@@ -66,7 +69,10 @@ export class Transport {
     }
   }
 
-  /** Resolves when the headers of a 2xx response arrive. The deadline ends there; `signal` ends the body too. */
+  /**
+   * Opens a stream, and resolves when the headers of a 2xx response arrive. The deadline covers only the wait for the headers,
+   * whereas `signal` also ends the body.
+   */
   async open(outgoing: Outgoing): Promise<Incoming> {
     const deadline = new Deadline(outgoing, outgoing.timeoutMs ?? this.#options.timeoutMs);
     try {
@@ -80,8 +86,8 @@ export class Transport {
   }
 
   /**
-   * Opens a connection to a port of a pod. `path` is that of the subresource `portforward`. If it fails, the same request without
-   * a WebSocket gets the reason from the API server.
+   * Opens a connection to a port of a pod. `path` is the path of the subresource `portforward`. If the WebSocket cannot be
+   * opened, the request is repeated without a WebSocket, to learn the reason from the API server.
    */
   async openPort(path: string, port: number): Promise<Duplex> {
     const { credentials, userAgent } = this.#options;
@@ -91,7 +97,7 @@ export class Transport {
     } catch (thrown) {
       const labels = { verb: "portForward", resource: "pods" };
       await this.call({ method: "GET", path, query, ...labels }).catch((reason: unknown) => {
-        // The API server accepts the request, but not without a WebSocket.
+        // "invalid" only means that the API server requires a WebSocket, so it does not explain the failure.
         if (!(reason instanceof KubeError && reason.code === "invalid")) throw reason;
       });
       throw unreachableError(thrown);
@@ -108,7 +114,10 @@ export class Transport {
     return assertOk(await this.#attempt(outgoing, await credentials.access(), deadline));
   }
 
-  /** A GET is repeated once if the server had closed the reused connection. A write never is: it may have been executed. */
+  /**
+   * Sends a request. A GET is repeated once if the server had closed the reused connection. A write is never repeated, because
+   * the server may have executed it.
+   */
   async #attempt(
     outgoing: Outgoing,
     access: Access,

@@ -1,4 +1,4 @@
-/** Reads the body of a watch: one JSON document a line. */
+/** Reads the body of a watch, which has one JSON document per line. */
 import type { Readable } from "node:stream";
 import type { KubeObject, WatchEvent } from "./api.ts";
 import { KubeError } from "./api.ts";
@@ -10,9 +10,9 @@ const NEWLINE = 0x0a;
 const LINE_BYTES_MAX = 16 * 1024 * 1024;
 
 /**
- * Ends when the server closes the body, when `signal` is aborted, and after `silenceMs` without a byte: the connection may be
- * dead, but the server may also have nothing to say. Throws the error that the server sends in the stream. Always destroys the
- * body.
+ * Yields the events of a watch. Ends when the server closes the body, when `signal` is aborted, or after `silenceMs` without a
+ * byte. Such silence is not an error: the connection may be dead, but the server may also have nothing to say. Throws the error
+ * that the server sends in the stream. Always destroys the body.
  */
 export async function* watchEvents(
   body: Readable,
@@ -39,7 +39,7 @@ export async function* watchEvents(
   }
 }
 
-/** Lines without their newline. An incomplete last line is dropped. */
+/** Yields the lines of the body without their newlines. An incomplete last line is dropped. */
 async function* linesOf(body: Readable, onBytes: () => void): AsyncGenerator<string> {
   let rest: Buffer[] = [];
   let size = 0;
@@ -91,7 +91,10 @@ function parse(line: string): { type: unknown; object: unknown } {
   }
 }
 
-/** Managed fields are as large as the rest of an object, and the operator rarely reads them. Updates without them keep them. */
+/**
+ * Removes the managed fields from the object, because they are as large as the rest of it and the operator rarely reads them. The
+ * API server keeps an object's managed fields if an update omits them.
+ */
 export function withoutManagedFields<T extends KubeObject>(object: T): T {
   Reflect.deleteProperty(object.metadata, "managedFields");
   return object;

@@ -1,13 +1,13 @@
 /**
- * Caches which prefix fills a store. Counting can take seconds, so it runs in the background, and a reconcile uses the latest
- * result.
+ * Caches which key prefix takes the most space in a cluster's store. Counting can take seconds, so it runs in the background, and
+ * a reconcile uses the latest result.
  */
 import { UsageKind, type UsageResponse } from "../../src/api/gen/usage.ts";
 import { printable } from "../../src/reports/report.ts";
 import type { LargestPrefix } from "./port.ts";
 
 export const RECOUNT_MS = 300_000;
-/** Also for members of older releases, which cannot count. */
+/** The wait after a failed count. A count always fails on members of older releases, which cannot count. */
 const RETRY_MS = 30_000;
 const STALE_MS = 3 * RECOUNT_MS;
 const NAME_BYTES_MAX = 120;
@@ -16,7 +16,7 @@ export class LargestPrefixCache {
   #found: { readonly largest: LargestPrefix | null; readonly atMs: number } | null = null;
   #dueMs = 0;
 
-  /** Calls `count` if the last answer is old, and does not wait for it. */
+  /** Returns the latest result, or null if there is no recent one. Starts a new `count` if one is due, without waiting for it. */
   read(nowMs: number, count: () => Promise<UsageResponse>): LargestPrefix | null {
     if (nowMs >= this.#dueMs) {
       this.#dueMs = nowMs + RECOUNT_MS;
@@ -29,7 +29,7 @@ export class LargestPrefixCache {
   }
 }
 
-/** Never a whole key: more people may read the cluster's status than its keys. */
+/** Returns the largest prefix. It is never a whole key, because more people may read the cluster's status than its keys. */
 function largestOf({ count }: UsageResponse): LargestPrefix | null {
   const row = count?.rows.find(({ kind }) => kind === UsageKind.keysWithPrefix);
   if (row === undefined || count?.total == null) return null;

@@ -45,7 +45,7 @@ export const ARCHIVE_COMMAND = command({
   },
 });
 
-/** One line, whose times can be given to `restore --at`. */
+/** Describes what the archive can restore in one line, whose times can be passed to `restore --at`. */
 export function archiveText(
   { restorableFrom, restorableTo, revision, provedAt }: ArchiveStatus,
   now: number,
@@ -56,7 +56,7 @@ export function archiveText(
   return `restorable ${restorableFrom} to ${restorableTo} (${ago} ago), revision ${revision ?? 0}, ${proof}`;
 }
 
-/** A moment in the cluster's own archive. */
+/** Returns the source for a restore to a moment in the cluster's own archive. */
 export function archivedMoment(
   { metadata: { name }, spec: { archive } }: QuorateCluster,
   at: MomentSpec,

@@ -31,14 +31,14 @@ export const COMMANDS: readonly PluginCommand[] = [
   REPORT_COMMAND,
 ];
 
-/** Every command accepts those of the others. */
+/** The flags of all commands. The parser accepts each of them for every command. */
 export const ALL_FLAGS = COMMANDS.reduce<FlagTable & typeof GLOBAL_FLAGS>(
   (all, { flags }) => ({ ...all, ...flags }),
   GLOBAL_FLAGS,
 );
 export const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesOneDash: false };
 
-/** What users try here, although it belongs to `quorate ctl`. */
+/** Commands of `quorate ctl` that users are likely to try as commands of the plugin. The error then gives a hint. */
 const CTL_WORDS = ["get", "put", "del", "watch", "txn", "endpoint", "alarm"];
 
 export interface Arguments {
@@ -56,13 +56,13 @@ export function helpText(): string {
 
 export interface Split {
   readonly command: PluginCommand;
-  /** The flags of all commands of the plugin. */
+  /** The plugin's global flags, with their values. */
   readonly own: readonly string[];
-  /** The cluster, and what is passed on. */
+  /** The cluster's name, followed by the arguments that are passed on to `quorate ctl`. */
   readonly rest: readonly string[];
 }
 
-/** Null unless the line has a command that is passed to `quorate ctl`. */
+/** Separates the plugin's own arguments from those for `quorate ctl`. Returns null unless the command is passed on to it. */
 export function splitPassed(args: readonly string[]): Split | null {
   const own: string[] = [];
   const rest: string[] = [];
@@ -82,7 +82,7 @@ export function splitPassed(args: readonly string[]): Split | null {
 }
 
 function readPassed({ command, own, rest: [cluster = "-", ...rest] }: Split): Arguments {
-  // Only `quorate ctl` knows whether the word after one of its flags is a value.
+  // The cluster must come first, because only `quorate ctl` knows whether the word after one of its flags is a value.
   if (cluster.startsWith("-"))
     throw usageError(`usage: kubectl quorate ${synopsis(command)} [FLAGS]`);
   const flags = parseFlags(GLOBAL_FLAGS, own, DIALECT).values;
@@ -90,7 +90,7 @@ function readPassed({ command, own, rest: [cluster = "-", ...rest] }: Split): Ar
   return { command, flags, operands: [cluster, ...format, ...rest], ignored: [] };
 }
 
-/** The help of a command that is passed on, from that of `quorate ctl`. */
+/** Returns the help of a command that is passed on, adapted from the help of `quorate ctl`. */
 export async function passedHelp({ command: { words }, rest }: Split): Promise<string> {
   const ask = (...more: string[]): Promise<string> => programOutput(["ctl", words, ...more, "-h"]);
   // In `lease kv history`, a word after the cluster continues the command's name.
@@ -101,7 +101,7 @@ export async function passedHelp({ command: { words }, rest }: Split): Promise<s
   return `${own}\nFlags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
 }
 
-/** Throws a `QuorateError` ("configuration") with a message for the user. */
+/** Parses the command line. Throws a `QuorateError` ("configuration") with a message for the user. */
 export function readArguments(args: readonly string[]): Arguments {
   const split = splitPassed(args);
   if (split !== null) return readPassed(split);

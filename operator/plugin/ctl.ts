@@ -1,6 +1,6 @@
 /**
- * `ctl`: runs `quorate ctl` on this machine, connected to the members through the API server. So files, pipes, prompts, Ctrl-C
- * and exit codes are those of a local command, and a member spends no memory on it.
+ * Implements `ctl`, which runs `quorate ctl` on this machine and connects it to the members through the API server. Files, pipes,
+ * prompts, Ctrl-C, and exit codes therefore work as for any local command, and the command uses none of a member's memory.
  */
 import { type StdioOptions, execFile, spawn } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -18,7 +18,7 @@ import { command } from "./command.ts";
 import { MemberProxy } from "./member-proxy.ts";
 import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 
-/** The launcher of `quorate`. This module is two folders below the root, as a source and in dist/bin. */
+/** The launcher of `quorate`. The path works in the sources and in dist/bin, since both put this module two folders deep. */
 const PROGRAM = fileURLToPath(new URL("../../node/bin/quorate.js", import.meta.url));
 const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
@@ -31,7 +31,10 @@ export interface Addition {
 }
 
 export interface CtlOptions {
-  /** `folder` is for files with credentials. Only this user can read it, and it lasts as long as the command. */
+  /**
+   * Returns further flags and variables for the command. `folder` is for files with credentials: only this user can read it, and
+   * it is deleted when the command ends.
+   */
   readonly prepare?: (
     session: Session,
     cluster: QuorateCluster,
@@ -40,7 +43,10 @@ export interface CtlOptions {
   ) => Promise<Addition>;
   readonly stdio?: StdioOptions;
   readonly env?: Environment;
-  /** Logs in as root with the operator's certificate if the user may read it. A password needs a quorum, and that does not. */
+  /**
+   * If true, the command logs in as root with the operator's certificate, provided that the user may read it. A login with a
+   * certificate works without a quorum, unlike a login with a password.
+   */
   readonly needsNoQuorum?: boolean;
 }
 
@@ -52,12 +58,12 @@ export const CTL_COMMAND = command({
   run: (session, _flags, [name, ...passed]) => runCtl(session, name, passed),
 });
 
-/** What `quorate` prints for a command that needs no cluster. */
+/** Runs a command of `quorate` that needs no cluster, and returns its output. */
 export async function programOutput(args: readonly string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, [PROGRAM, ...args])).stdout;
 }
 
-/** Passes the command's end to `session.endAs`. */
+/** Runs `quorate ctl` on the cluster `name`, and passes its exit code or signal to `session.endAs`. */
 export async function runCtl(
   session: Session,
   name: string,
@@ -79,7 +85,7 @@ export async function runCtl(
     const certificates = isTls ? await writeCertificates(session, secret, folder) : {};
     const added = await prepare?.(session, cluster, passed, folder);
     await proxy.start();
-    // Of a repeated flag the last one counts, so the user's come last.
+    // If a flag is repeated, the last one counts. So the user's flags come last.
     const args = passed.toSpliced(1, 0, ...(added?.args ?? []));
     ended = await runLoggedIn(args, logins, stdio, {
       ...withoutConnection(process.env),
@@ -101,7 +107,7 @@ export async function runCtl(
   session.endAs(ended);
 }
 
-/** Variables of `quorate ctl` that name another cluster. Flags still override what is set here. */
+/** Removes the variables of `quorate ctl` that would connect it to another cluster. Flags can still override the connection. */
 function withoutConnection(environment: Environment): Environment {
   const names = /^(ETCD|QUORATE)CTL_(ENDPOINTS|CACERT|CERT|KEY|INSECURE_.*|DISCOVERY_.*)$/;
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !names.test(name)));
@@ -136,7 +142,10 @@ async function writeCertificates(
   return variables;
 }
 
-/** The ways to log in as root, the most likely first. Empty if the cluster has no authentication, or the command names a user. */
+/**
+ * Returns the variables for each possible login as root, the most likely first. Returns none if the cluster has no
+ * authentication, or if the command names a user.
+ */
 async function rootLogins(
   session: Session,
   { spec }: QuorateCluster,
@@ -153,7 +162,10 @@ async function rootLogins(
   throw usageError(problem ?? `the Secret ${name} has no root password: use --user`);
 }
 
-/** Only the members know which of several logins is right. If they accept none, the command reports why. */
+/**
+ * Runs the command with the first login that the members accept, since only they know which one is right. If they accept none,
+ * the command runs with the first login and reports the error.
+ */
 async function runLoggedIn(
   passed: readonly string[],
   logins: readonly Environment[],

@@ -1,6 +1,6 @@
 /**
- * Implements `demote`, which makes a frozen cluster follow the cluster that has taken over from it. The command only edits the
- * spec, and the operator does the rest.
+ * Implements `demote`, which makes a frozen cluster follow the cluster that has taken over from it. A cluster is frozen when a
+ * switch to another cluster has made it reject writes. The command only edits the spec, and the operator does the rest.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import { findCondition } from "../api/conditions.ts";
@@ -38,7 +38,7 @@ function follows({ status }: QuorateCluster): boolean {
   return findCondition(status?.conditions, "Following")?.status === "True";
 }
 
-/** A merge patch removes only what it names. */
+/** Makes the cluster follow `to`. All other sources are set to null, because a merge patch removes only the fields it names. */
 async function setFollowed(session: Session, name: string, to: string): Promise<void> {
   if (to === name) throw usageError(`${name} cannot follow itself: specify the other cluster`);
   await clusterOf(session, to);

@@ -1,4 +1,4 @@
-/** `fence` and `unfence`: change the annotation on the cluster, and wait until the member has followed. */
+/** Implements `fence` and `unfence`, which edit the cluster's annotation and wait until the member stops or resumes serving. */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { sleep } from "../../src/process/time.ts";
@@ -43,7 +43,7 @@ async function setFence(
   session.out(flags["no-wait"] ? `${member}\n` : `${member} ${done}\n`);
 }
 
-/** Repeated if somebody else changes the cluster at the same time, who may fence another member. */
+/** Adds the member to the annotation, or removes it. Retries after a conflict, since another client may fence another member. */
 async function annotate(
   session: Session,
   name: string,
@@ -98,7 +98,7 @@ function memberOf(
   return status?.members?.find((member) => member.name === name);
 }
 
-/** Why the operator does not fence this member; null if it has not refused. */
+/** Returns the reason why the operator will not fence this member, or null if the status gives none. */
 function refusalOf({ status }: QuorateCluster, member: string): string | null {
   const stalled = status?.conditions?.find(({ type }) => type === "Stalled");
   const parts = stalled?.status === "True" ? stalled.message.split("; ") : [];

@@ -48,7 +48,7 @@ export async function follow<T extends Phased>(
   );
 }
 
-/** Null if the watch ended before the object was complete. */
+/** Watches the object, and returns it once it is complete. Returns null if the watch ends before that. */
 async function listAndWatch<T extends Phased>(
   session: Session,
   resource: Resource,

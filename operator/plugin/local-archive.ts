@@ -12,10 +12,13 @@ import type { Addition } from "./ctl.ts";
 import { type Session, refOf, usageError } from "./session.ts";
 
 const NONE: Addition = { args: [], env: {} };
-/** The SDK would prefer this machine's profile to the Secret's keys. */
+/** Unsets AWS_PROFILE, because the AWS SDK would prefer this machine's profile to the keys from the Secret. */
 const WITHOUT_PROFILE = { AWS_PROFILE: undefined };
 
-/** Never rejects: without the archive, the command still shows what the members have. The user's own flags take precedence. */
+/**
+ * Returns the flags and variables that give a command access to the archive. The user's own flags take precedence. Never rejects,
+ * because without the archive the command can still show what the members have.
+ */
 export async function archiveAccess(
   session: Session,
   { metadata, spec: { archive } }: QuorateCluster,
@@ -42,7 +45,10 @@ export async function archiveAccess(
   }
 }
 
-/** This machine's own credentials never go to an address that only an object in the cluster names. */
+/**
+ * Returns the settings for reading a QuorateBackupStore. Rejects a store without a Secret: this machine's own credentials must
+ * never go to an address that only an object in the cluster names.
+ */
 async function attachStore(session: Session, name: string | undefined): Promise<Attached> {
   if (name === undefined)
     throw usageError("it is on a volume; specify a local copy with --store-dir");

@@ -1,4 +1,4 @@
-/** `logs`: prints the members' logs, each line after its pod's name if there are several pods. */
+/** Implements `logs`, which prints the members' logs. If there are several pods, each line begins with its pod's name. */
 import { QuorateError } from "../../src/base/errors.ts";
 import * as flag from "../../src/process/flag.ts";
 import { POD } from "../kube/resources.ts";

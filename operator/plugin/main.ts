@@ -16,7 +16,7 @@ const EXIT_USAGE = 2;
 
 const words = process.argv.slice(2);
 const end = words.indexOf("--");
-/** Without the arguments that `ctl` passes on. */
+/** The plugin's own arguments, without those after `--`, which `ctl` passes on. */
 const own = end < 0 ? words : words.slice(0, end);
 if (words.length === 0 || words[0] === "help" || own.includes("--help") || own.includes("-h")) {
   const passed = splitPassed(words.slice(words[0] === "help" ? 1 : 0));
@@ -56,7 +56,7 @@ async function main(): Promise<void> {
   }
 }
 
-/** If a signal ended the command, the same signal ends this process: a shell then stops its loop or script as well. */
+/** Ends this process with the command's exit code or signal. Using the same signal makes a shell stop its loop or script too. */
 function endAs(how: number | NodeJS.Signals): void {
   if (typeof how === "number") process.exit(how);
   process.removeAllListeners(how);

@@ -14,7 +14,10 @@ import { KubeError } from "../kube/api.ts";
 import { POD } from "../kube/resources.ts";
 import { type Session, refOf, usageError } from "./session.ts";
 
-/** If a member has not answered after this time, the next one is tried as well: the API server waits long for a dead machine. */
+/**
+ * If a member has not answered within this time, the next member is tried as well, because the API server takes a long time to
+ * give up on a dead machine.
+ */
 const PATIENCE_MS = 1_000;
 const USER = "quorate";
 
@@ -32,7 +35,7 @@ export class MemberProxy {
   /** Members whose last connection ended before they had sent anything. They are tried last. */
   readonly #silent = new Set<string>();
   readonly #streams = new Set<Duplex>();
-  /** Opened by `start`, for the first client. */
+  /** The connection that `start` has opened, kept for the first client. */
   #spare: Connection | null = null;
   /** Why the last connection failed; null if none did. */
   problem: string | null = null;
@@ -42,7 +45,9 @@ export class MemberProxy {
     this.#cluster = cluster;
   }
 
-  /** Listens after it has reached a member. Rejects if it cannot, for example because a right is missing. */
+  /**
+   * Connects to a member, and then starts to listen. Rejects if no member can be reached, for example for lack of a permission.
+   */
   async start(): Promise<void> {
     this.#spare = await this.#openAny();
     this.#server.on("connect", (request: IncomingMessage, client: Duplex, head: Buffer) => {
@@ -54,7 +59,7 @@ export class MemberProxy {
     });
   }
 
-  /** With user and password. */
+  /** The URL of the proxy, including user and password. */
   get url(): string {
     const { port } = this.#server.address() as AddressInfo;
     return `http://${USER}:${this.#password}@127.0.0.1:${port}`;
@@ -88,7 +93,9 @@ export class MemberProxy {
     return isSameSecret(Buffer.from(header), Buffer.from(wanted));
   }
 
-  /** `target` is a host and port: those of a member, or of the Service for clients, behind which any member answers. */
+  /**
+   * Connects to `target`, a host and port. The host names one member, or the Service for clients, which stands for any member.
+   */
   async #connect(target: string): Promise<Connection> {
     const [, host = "", port = ""] = /^([^.:]+)[^:]*:(\d+)$/.exec(target) ?? [];
     if (Number(port) === CLIENT_PORT) {
@@ -130,7 +137,7 @@ export class MemberProxy {
     }
   }
 
-  /** Names of the pods, the best one first. */
+  /** Returns the names of the pods in the order in which to try them. */
   async #candidates(): Promise<string[]> {
     const { api, namespace } = this.#session;
     const labels = Object.entries(selectorOf(this.#cluster));
@@ -150,7 +157,7 @@ export class MemberProxy {
     return { pod, stream };
   }
 
-  /** A client that hangs up is no problem. */
+  /** Stores the error in `problem`, unless the error only means that a client has hung up. */
   #record(thrown: unknown): void {
     const isClientGone =
       thrown instanceof Error && !(thrown instanceof KubeError) && "code" in thrown;

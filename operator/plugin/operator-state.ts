@@ -10,7 +10,7 @@ import type { Session } from "./session.ts";
 import { age } from "../../src/base/columns.ts";
 
 export interface OperatorState {
-  /** False also if it is unknown. */
+  /** True if no operator is running. False if one is running, or if that is unknown. */
   readonly isAbsent: boolean;
   readonly text: string;
 }

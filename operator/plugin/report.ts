@@ -1,4 +1,6 @@
-/** `report`: collects objects, logs and the report of `doctor` in one archive. Secrets are read only to connect. */
+/**
+ * Implements `report`, which collects objects, logs, and the report of `doctor` in one archive. Secrets are read only to connect.
+ */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -19,7 +21,7 @@ import { type TarEntry, tar } from "./tar.ts";
 
 const LOG_LINES = 5000;
 const DOCTOR_FILE = "doctor.json";
-/** Kinds of which the report has the objects with the cluster's label. */
+/** The report includes the objects of these kinds that have the cluster's label. */
 const OF_CLUSTER: readonly Resource[] = [
   resources.STATEFUL_SET,
   resources.POD,
@@ -31,7 +33,7 @@ const OF_CLUSTER: readonly Resource[] = [
   resources.NETWORK_POLICY,
   resources.JOB,
 ];
-/** Kinds of which the report has all objects in the cluster's namespace. */
+/** The report includes all objects of these kinds in the cluster's namespace. */
 const IN_NAMESPACE: readonly Resource[] = [
   resources.QUORATE_BACKUP,
   resources.QUORATE_BACKUP_SCHEDULE,
@@ -67,7 +69,7 @@ export const REPORT_COMMAND = command({
 class Report {
   readonly #session: Session;
   readonly #entries: TarEntry[] = [];
-  /** Errors of what could not be read. */
+  /** One line for each thing that could not be read. */
   readonly #errors: string[] = [];
 
   constructor(session: Session) {
@@ -109,7 +111,7 @@ class Report {
     }
   }
 
-  /** The pod that archives the cluster's log, and those that have proved the archive. */
+  /** Adds the objects and logs of the cluster's archiver, and of the Jobs that have tested a restore from the archive. */
   async addArchive(cluster: string): Promise<void> {
     const { namespace } = this.#session;
     const labelSelector = `${ARCHIVE_LABEL}=${cluster}`;
@@ -151,7 +153,7 @@ class Report {
         stdio: ["ignore", "ignore", "inherit"],
         needsNoQuorum: true,
       });
-      // A problem that it has found is no failure here.
+      // Only a missing report counts as a failure, because `doctor` also exits with an error when it finds a problem.
       const text = await readFile(file, "utf8").catch(() => null);
       if (text === null) throw new Error(`it ended with ${ended}, and wrote no report`);
       this.#add(DOCTOR_FILE, text);

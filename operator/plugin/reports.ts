@@ -1,4 +1,4 @@
-/** The commands that look inside a cluster. Each is the command of `quorate ctl` with the same name, which declares its flags. */
+/** Declares the commands that look inside a cluster. Each runs the `quorate ctl` command of the same name, with its flags. */
 import { PLUGIN_CALL_VARIABLE } from "../../src/process/plugin-call.ts";
 import { type PluginCommand, command } from "./command.ts";
 import { type CtlOptions, runCtl } from "./ctl.ts";

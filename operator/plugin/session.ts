@@ -30,7 +30,7 @@ export function refOf(session: Session, name: string): ObjectRef {
   return { namespace: session.namespace, name };
 }
 
-/** Throws a `QuorateError` if there is no such cluster. */
+/** Reads the cluster. Throws a usage error if it does not exist. */
 export async function clusterOf(session: Session, name: string): Promise<QuorateCluster> {
   const found = await session.api.get<QuorateCluster>(QUORATE_CLUSTER, refOf(session, name));
   if (found === null)
@@ -38,7 +38,10 @@ export async function clusterOf(session: Session, name: string): Promise<Quorate
   return found;
 }
 
-/** For a command that has changed the cluster and waits for the effect: a missing cluster is no usage error anymore. */
+/**
+ * Reads the cluster again while a command changes it or waits for the effect. If the cluster is missing now, it was deleted, so
+ * the error is "aborted" instead of a usage error.
+ */
 export async function changedCluster(session: Session, name: string): Promise<QuorateCluster> {
   const found = await session.api.get<QuorateCluster>(QUORATE_CLUSTER, refOf(session, name));
   if (found === null) throw new QuorateError("aborted", `QuorateCluster ${name} was deleted`);

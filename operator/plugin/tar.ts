@@ -3,18 +3,18 @@
 const BLOCK = 512;
 
 export interface TarEntry {
-  /** At most 100 bytes, with `/` as separator. That of a folder ends with it. */
+  /** At most 100 bytes, with `/` as separator. The path of a folder ends with `/`. */
   readonly path: string;
   readonly bytes: Uint8Array;
   readonly mode?: number;
 }
 
-/** An archive of files and folders that belong to root. `seconds`: modification time of all of them, since 1970. */
+/** Returns an archive in which all entries belong to root, and have the modification time `seconds` (since 1970). */
 export function tar(entries: readonly TarEntry[], seconds: number): Uint8Array {
   return Buffer.concat(tarParts(entries, seconds));
 }
 
-/** The pieces of that archive, among them the very arrays of the entries. */
+/** Returns the same archive as `tar`, in pieces. The contents of the entries are not copied. */
 export function tarParts(entries: readonly TarEntry[], seconds: number): Uint8Array[] {
   const parts: Uint8Array[] = [];
   for (const { path, bytes, mode = 0o644 } of entries) {

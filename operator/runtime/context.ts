@@ -23,7 +23,7 @@ export interface ScheduleBackups {
   readonly intervalSeconds: number | null;
 }
 
-/** Metrics of backups. Null: the object was deleted. */
+/** Sets the metrics of backups. `backups` is null if the object was deleted. */
 export interface BackupGauges {
   cluster(ref: ObjectRef, backups: ClusterBackups | null): void;
   schedule(ref: ObjectRef, backups: ScheduleBackups | null): void;
@@ -54,7 +54,7 @@ export interface BuiltController {
   readonly close?: () => Promise<void>;
 }
 
-/** By type. Apart from Stalled, only the conditions that the object has are set. */
+/** The statuses to set while reconciles fail, by type. Stalled is always set, the others only if the object already has them. */
 export type FailureConditions = Partial<Record<ConditionType, ConditionStatus>>;
 
 export interface ControllerDefinition {

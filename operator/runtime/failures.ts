@@ -13,7 +13,7 @@ export const OBJECT_FAILS: FailureConditions = {
   Stalled: "True",
 };
 
-/** Errors that may pass by themselves are reported after this time. A report is renewed at most this often. */
+/** An error that may be temporary is reported once it has lasted this long. A report is renewed at most once in this time. */
 const PATIENCE_MS = 30_000;
 
 interface Reported extends KubeObject {
@@ -23,7 +23,7 @@ interface Reported extends KubeObject {
 export interface FailureOptions extends Pick<OperatorContext, "api" | "time" | "recorder"> {
   readonly resource: Resource;
   readonly conditions: FailureConditions;
-  /** The object as its watch has seen it last; null if there is none. */
+  /** Returns the object as the watch last saw it, or null if the watch has no such object. */
   readonly watched: (ref: ObjectRef) => KubeObject | null;
 }
 
@@ -39,7 +39,7 @@ export function reportingFailures(options: FailureOptions, reconcile: Reconcile)
       if (!(seen?.status?.conditions ?? []).some((each) => isReport(conditions, each)))
         return result;
       await withdraw(options, ref);
-      // The controller writes the conditions again.
+      // Reconcile again at once, so that the controller writes its own conditions in place of the withdrawn ones.
       return { afterMs: 0 };
     } catch (thrown) {
       const now = time.now();
@@ -48,7 +48,7 @@ export function reportingFailures(options: FailureOptions, reconcile: Reconcile)
       const isLasting = isRefusal(thrown) || now - streak.since >= PATIENCE_MS;
       if (isLasting && now - streak.reportedAt >= PATIENCE_MS) {
         streak.reportedAt = now;
-        // If the status cannot be written either, the first error says more.
+        // A failure to write the status is ignored, because the reconcile's own error says more.
         await report(options, ref, thrown).catch(() => {});
       }
       throw thrown;
@@ -90,7 +90,7 @@ async function withdraw(options: FailureOptions, ref: ObjectRef): Promise<void> 
     await write(options, object, { conditions });
 }
 
-/** Only if the object has not changed, since another controller may write its status too. */
+/** Writes the status only if the object has not changed since it was read, because another controller may write it too. */
 async function write(
   { api, resource }: FailureOptions,
   { metadata, status }: Reported,

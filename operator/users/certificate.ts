@@ -17,15 +17,16 @@ const VALID_MS = 365 * 86_400_000;
 export interface CertificateSources {
   /** The certificate authority of the cluster. */
   readonly authority: Secret | null;
-  /** The Secret of all clients. While the authority is replaced, it shows which one signs for clients at the moment. */
+  /** The Secret with the certificate for all clients. While the CA is being replaced, it shows which CA signs for clients now. */
   readonly clientTls: Secret;
   /** The Secret of the user; null if it does not exist. */
   readonly held: Secret | null;
 }
 
 /**
- * Keeps a valid certificate, or issues a new one. Returns null if the authority cannot sign at the moment and there is none.
- * @param commonName The user; null for a certificate that names no user, since this one sends a password.
+ * Returns the user's certificate if it is still good, or else issues a new one. Returns null if there is no usable certificate
+ * and the CA cannot sign at the moment.
+ * @param commonName The user's name. Null if the user logs in with a password, so that the certificate names no user.
  */
 export function certificateFor(
   { authority, clientTls, held }: CertificateSources,
@@ -53,7 +54,7 @@ export function certificateFor(
   });
 }
 
-/** When the certificate ends, in milliseconds since 1970. */
+/** Returns when the certificate expires, in milliseconds since 1970. */
 export function endOf({ certificate }: Pair): number {
   return Date.parse(parse(certificate)?.validTo ?? "");
 }

@@ -9,7 +9,10 @@ import { keyOf } from "../kube/key.ts";
 import { MemberAdminPool } from "../members/client.ts";
 import { reconcileUser } from "./reconcile-user.ts";
 
-/** Users follow their cluster. Secrets cannot be watched, but `TLSReady` changes whenever a certificate or a CA does. */
+/**
+ * Reconciles the users of a cluster when the cluster changes. Secrets cannot be watched, but the cluster's condition `TLSReady`
+ * changes whenever a certificate or a CA does.
+ */
 const CLUSTERS: Source = {
   resource: QUORATE_CLUSTER,
   digest: (object) => {

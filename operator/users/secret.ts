@@ -10,7 +10,7 @@ import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import { verbatimPassword } from "../cluster/model/passwords.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 
-/** On the Secret of a user with a password: changes with the password, and says nothing about it. */
+/** An annotation on the Secret of a user with a password. Its random value changes with the password, and reveals nothing. */
 const CREDENTIAL_ANNOTATION = "quorate.io/credential";
 const PASSWORD_BYTES = 24;
 
@@ -32,12 +32,12 @@ export function isOwnedBy(secret: Secret, { metadata }: QuorateUser): boolean {
   return secret.metadata.ownerReferences?.some(({ uid }) => uid === metadata.uid) ?? false;
 }
 
-/** Whether this is the user's Secret without its owner, as after a restore of the namespace. */
+/** Whether this is the user's Secret but has lost its owner, as happens when a namespace is restored. */
 export function isOrphanOfUser(secret: Secret, cluster: KubeObject, userName: string): boolean {
   return isOrphanOf(secret, cluster) && textOf(secret, "username") === userName;
 }
 
-/** The password in the Secret, or a new one. `given`: the user's own password; null to generate one. */
+/** Returns the password in the Secret, or a new one. `given` is a password that the user has chosen, or null to generate one. */
 export function passwordFor(held: Secret | null, given: string | null): Password {
   const text = held === null ? null : verbatimPassword(held);
   const id = held?.metadata.annotations?.[CREDENTIAL_ANNOTATION];
@@ -45,7 +45,7 @@ export function passwordFor(held: Secret | null, given: string | null): Password
   return { text: given ?? randomBytes(PASSWORD_BYTES).toString("base64url"), id: randomUUID() };
 }
 
-/** `inherited`: metadata that the cluster gives to everything made for it. */
+/** Builds the user's Secret. `inherited` is the metadata that the cluster passes on to every object that is created for it. */
 export function buildSecret(
   user: QuorateUser,
   name: string,

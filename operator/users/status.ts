@@ -7,7 +7,7 @@ import type { KubeApi } from "../kube/api.ts";
 import type { Recorder } from "../runtime/context.ts";
 import { writeStatus } from "../kube/write-status.ts";
 
-/** What a reconcile reached. */
+/** The result of a reconcile. */
 export interface Outcome {
   /** Whether an application can log in. */
   readonly status: "True" | "False";
@@ -23,7 +23,7 @@ export interface Outcome {
 
 const UNCHANGED = { status: "False", credentialID: null, certificateEnd: null } as const;
 
-/** The operator tries again by itself. */
+/** Returns the outcome for a problem after which the operator retries by itself. */
 export function waiting(reason: UserReason, message: string): Outcome {
   return { ...UNCHANGED, reason, message, needsUser: false };
 }

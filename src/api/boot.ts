@@ -5,7 +5,7 @@
  */
 import type { Formats } from "../base/releases.ts";
 
-/** What a ticket permits. */
+/** What a boot ticket permits (see `BootTicket`). */
 export type BootMode =
   /** Create a new cluster with this member as the only one. */
   | "bootstrap"
@@ -33,7 +33,7 @@ export interface BootTicket {
   readonly initialCluster: string;
 }
 
-/** The conditions under which a member may start with the data on its disk. */
+/** The conditions under which a member may start with the data on its disk. Otherwise it is fenced: it serves nothing. */
 export interface BootFence {
   readonly incarnation: number;
   readonly clusterId: string | null;
@@ -45,7 +45,7 @@ export interface BootFence {
 export interface BootFile {
   readonly ticket: BootTicket | null;
   readonly fence: BootFence | null;
-  /** A user wants this member to serve nothing, while its process, disk and files stay to be looked at. */
+  /** Set if a user has fenced this member. It serves nothing, but its process, disk, and files are kept for inspection. */
   readonly fencedByUser?: true;
 }
 
@@ -67,7 +67,10 @@ export interface BootReport {
   readonly version: string;
   /** Absent in the reports of 0.1.0. */
   readonly commit?: string;
-  /** What a release must read to run on this member's data. Absent unless the member is running, and in the reports of 0.1.0. */
+  /**
+   * The formats that a release must be able to read to run on this member's data. Absent while the member is not running, and
+   * absent in the reports of 0.1.0.
+   */
   readonly needs?: Formats;
   readonly memberId: string | null;
   readonly clusterId: string | null;
@@ -80,26 +83,34 @@ export interface BootReport {
   readonly appliedIndex: number | null;
   /** Id of the leader; null if there is none. */
   readonly leader: string | null;
-  /** Why peers reject this member. Set if there is no leader, and too few peers accept it for a quorum: waiting does not help. */
+  /**
+   * Why peers reject this member. Set only if there is no leader and too few peers accept the member for a quorum, which means
+   * that waiting will not help.
+   */
   readonly refusal?: string;
   /** Set while the member serves, but is not ready because it is much slower than its peers. */
   readonly isImpaired?: true;
-  /** A name in `member-states.ts`. Absent unless the member is running, and in the reports of releases before 0.3.0. */
+  /** A name in `member-states.ts`. Absent while the member is not running, and absent in the reports of releases before 0.3.0. */
   readonly state?: string;
-  /** The namespace from which pod or disk were copied. The member is fenced, since it would join the original there. */
+  /** The namespace from which the pod or its disk was copied. Such a member is fenced, or it would join the original cluster. */
   readonly copyOf?: string;
-  /** Certificates in use, by which the operator sees that new ones were loaded. SHA-256 fingerprints in lowercase hexadecimal. */
+  /**
+   * The certificates in use, from which the operator sees that new ones were loaded. Fingerprints are SHA-256 in lowercase hex.
+   */
   readonly tls: { readonly client: TlsInUse | null; readonly peer: TlsInUse | null };
-  /** Absent unless the member is running, and in the reports of earlier releases. */
+  /** Absent while the member is not running, and absent in the reports of earlier releases. */
   readonly memory?: MemoryReport;
 }
 
 export interface MemoryReport {
-  /** An estimate of what all keys and their revisions take. Values are on disk, and do not count. */
+  /** An estimate of the memory that all keys and their revisions take. Values are on disk, and do not count. */
   readonly keysBytes: number;
   /** The container's memory limit at this moment; null if it has none. */
   readonly limitBytes: number | null;
-  /** What that limit and V8's heap leave for the keys. It may be 0. Earlier releases report null if there is no limit. */
+  /**
+   * The memory available for the keys within the container's limit and V8's heap. It may be 0. Earlier releases report null if
+   * the container has no limit.
+   */
   readonly keysBytesMax: number | null;
   /** The limit of V8's heap. Present only if the keys would reach it before the container's limit. */
   readonly heapLimitBytes?: number;
@@ -121,7 +132,7 @@ export interface PodUrl {
   readonly namespace: string;
 }
 
-/** The parts of a URL such as `https://kv-0.kv-peers.data.svc.cluster.local:2380`; null if its host is not the name of a pod. */
+/** Splits a URL such as `https://kv-0.kv-peers.data.svc.cluster.local:2380`. Returns null if its host is not a pod's name. */
 export function parsePodUrl(url: string): PodUrl | null {
   const [, pod, service, namespace] =
     /^https?:\/\/([^./]+)\.([^./]+)\.([^./]+)\.svc\b/.exec(url) ?? [];
@@ -136,7 +147,7 @@ export const SUSPENDED =
 export const OTHER_HISTORY =
   "this member has another history than the majority, because one side has continued from empty disks or older copies. This disk may have the only copy of acknowledged writes, and is left as it is. Save it, then replace the member";
 
-/** Whether a member that gives this reason speaks only for its own disk, and not for the cluster. */
+/** Whether `reason` is one of the two above. Such a member's state describes only its own disk, and not the cluster. */
 export function isSidelined(reason: string): boolean {
   return reason === SUSPENDED || reason === OTHER_HISTORY;
 }

@@ -1,15 +1,20 @@
 /**
- * The kinds of `MemberEvent`, each with its causes and the fields that it uses. They are text on the wire, and a newer member
- * may send others. In an episode, `unixMs` and `durationMs` span what `count`, `totalMs`, and `worstMs` sum up.
+ * Lists the kinds of `MemberEvent`, each with its causes and the fields that it uses. Kinds and causes are text on the wire, and
+ * a newer member may send others.
+ *
+ * An episode is a single event for a condition that lasts or repeats. It begins at `unixMs` and lasts `durationMs`. Its `count`,
+ * `totalMs`, and `worstMs` summarize what happened in that time.
  */
 export interface EventCauses {
-  /** The cause is how the last run ended. `version`; `lastSeenUnixMs`: the last run was alive until then at least. */
+  /**
+   * The member started, with `version`. The cause is how the previous run ended, which lasted at least until `lastSeenUnixMs`.
+   */
   readonly start: "first" | "clean" | "unclean";
   /** The member was shut down. */
   readonly stop: "";
   /**
-   * `peer` leads in the new `term`, after `formerLeader` and `totalMs` without a leader. With "start", this member has known no
-   * leader before. "unknown" is for a member that was not asked to vote.
+   * `peer` has succeeded `formerLeader` as the leader, in the new `term` and after `totalMs` without a leader. The cause is
+   * "start" if this member knew no leader before, and "unknown" if this member was not asked to vote.
    */
   readonly election: LeaderLoss | "transfer" | "start" | "unknown";
   /** An episode of at least an election timeout without a leader, after `formerLeader` in `term`. */
@@ -23,31 +28,34 @@ export interface EventCauses {
    * limit, "starved" by other processes, or else "paused": stopped, frozen, swapped out, or blocked in a system call.
    */
   readonly stall: "busy" | "disk" | "throttled" | "starved" | "paused";
-  /** An episode. `percent`: the highest share of throttled periods in a second; `totalMs`: time throttled, summed over CPUs. */
+  /**
+   * An episode of CPU throttling. `percent` is the highest share of throttled periods within a second, and `totalMs` is the
+   * throttled time, summed over all CPUs.
+   */
   readonly cpuThrottled: "";
   /**
-   * An episode in which the process had up to `bytes` of its `limitBytes` ("limit"), or its control group waited for memory for
-   * `totalMs`, up to `percent` of a second ("reclaim").
+   * An episode of memory pressure. With "limit", the process used up to `bytes` of its `limitBytes`. With "reclaim", its control
+   * group waited for memory for `totalMs` in all, and for up to `percent` of a single second.
    */
   readonly memoryPressure: "limit" | "reclaim";
   /** An episode in which `count` round trips to `peer` were slow, several in a row. */
   readonly slowPeer: "";
   /**
-   * An episode without a link to `peer`: nothing listens at its address, it does not answer, it rejects this member, the lookup
-   * of its name fails, or that name does not exist. `reason`: why it rejects this member, or else why this member rejects its
-   * certificate.
+   * An episode without a link to `peer`. The causes mean, in their order: nothing listens at the peer's address, the peer does
+   * not answer, it rejects this member, the lookup of its name fails, or that name does not exist. `reason` says why the peer
+   * rejects this member, or else why this member rejects the peer's certificate.
    */
   readonly peerUnreachable: "gone" | "silent" | "rejecting" | "dnsFailing" | "unknownName";
   /**
-   * An episode of `count` calls. The cause is a name in `API_ERRORS`, or else of a gRPC status, such as "noSpace" or
-   * "deadlineExceeded". `method`, `address`, and `user` are those of the first call. If the error is not the cluster's fault,
+   * An episode of `count` failed calls. The cause is a name in `API_ERRORS`, or else the name of a gRPC status, such as "noSpace"
+   * or "deadlineExceeded". `method`, `address`, and `user` are those of the first call. If the error is not the cluster's fault,
    * each address, user, and method has its own episode, up to a limit. A watch that the member rejects or cancels counts as a
    * call, and so does the renewal of a lease that has ended. "gaveUpWaiting" means that a client stopped waiting for a lock.
    */
   readonly failedCalls: string;
   /**
-   * An episode of calls beyond --warning-unary-request-duration, like `failedCalls`. The cause is the phase that took longest.
-   * `allCalls` were made meanwhile.
+   * An episode of calls that took longer than --warning-unary-request-duration, with the same fields as `failedCalls`. The cause
+   * is the phase that took longest. `allCalls` counts all calls during the episode, slow or not.
    */
   readonly slowCalls: string;
   /**
@@ -56,8 +64,8 @@ export interface EventCauses {
    */
   readonly rejectedConnections: "limit" | "clientTls" | "peerTls";
   /**
-   * An episode in which `address` and `user` made `count` calls with `bytes` in both directions, up to `percent` of all;
-   * `method`.
+   * An episode in which `user` at `address` caused much load: `count` calls with `bytes` in both directions, and up to `percent`
+   * of the load of all clients. `method` is that of the client's busiest connection.
    */
   readonly heavyCaller: "";
   /** An alarm of the member `peer`. */
@@ -65,17 +73,18 @@ export interface EventCauses {
   readonly alarmCleared: AlarmCause;
   /** An episode with as little as `bytes` free of `limitBytes`. While the disk is "full", writes are rejected. */
   readonly diskSpace: "low" | "full";
-  /** The wall clock was set by `worstMs`, or the machine was suspended for so long. */
+  /** The wall clock jumped by `worstMs`, or the machine was suspended for that time. */
   readonly clockJump: "forward" | "backward";
   /** The member's data was replaced by a peer's snapshot, because it was "behind" or "damaged". */
   readonly dataReplaced: "behind" | "damaged";
   /** An episode in which the member serves although a scrub has found damage, because it cannot be rebuilt. */
   readonly damageFound: "";
-  /** An episode in which the changed TLS files of this side cannot be loaded, and the old ones stay in use. */
+  /** An episode in which changed TLS files for clients or for peers cannot be loaded, so the old ones stay in use. */
   readonly invalidTlsFiles: "client" | "peer";
   /**
-   * An episode in which a memory budget held up to `bytes` of its `limitBytes`. Or up to `count` committed entries were
-   * "unapplied", applied ones were "unstored", or a "watcher" that did not catch up was so many revisions behind.
+   * An episode in which work piled up. The first three causes are memory budgets, which held up to `bytes` of their `limitBytes`.
+   * The others use `count`: the highest number of committed entries that were "unapplied", of applied entries that were
+   * "unstored", or of revisions by which a "watcher" was behind without catching up.
    */
   readonly backlog:
     | "proposals"
@@ -85,21 +94,21 @@ export interface EventCauses {
     | "unstored"
     | "watcher";
   /**
-   * An episode in which the client at `address` waits without an error. Its connection has all the `count` "streams" that it may
-   * have, or its watcher begins at a "futureRevision", which is `count` revisions ahead of the store.
+   * An episode in which the client at `address` waits without getting an error. With "streams", its connection has reached the
+   * limit of `count` streams. With "futureRevision", its watcher begins `count` revisions ahead of the store.
    */
   readonly stuckClient: "streams" | "futureRevision";
   /**
-   * An episode on the leader of a cluster that follows another one. That one is "unreadable", no longer has what this one needs
-   * ("outrun"), or was "replaced" by a third one. Or this one is a minute "behind", "differs" by its hash, or has "diverged" and
-   * follows no more.
+   * An episode on the leader of a cluster that follows another one. The followed cluster is "unreadable", no longer has the
+   * changes that this cluster needs ("outrun"), or was "replaced" by a third cluster. Or this cluster is a minute "behind",
+   * "differs" in its hash, or has "diverged" and stopped following.
    */
   readonly following: "unreadable" | "outrun" | "replaced" | "behind" | "differs" | "diverged";
-  /** An episode on the leader: the cluster at --follow-endpoints "writes" too, has "refused" to say, or is "unreachable". */
+  /** An episode on the leader: the cluster at --follow-endpoints "writes" too, has "refused" to answer, or is "unreachable". */
   readonly secondWriter: "writes" | "refused" | "unreachable";
   /**
-   * The cause is the reason. `leaseId`, `ttlSeconds`, `keys`, `revision`, `address`, `user`; `lastSeenUnixMs`: the last
-   * renewal.
+   * A lease has ended, and the cause is the reason (see `lease-ends.ts`). Uses `leaseId`, `ttlSeconds`, `keys`, `revision`,
+   * `address`, and `user`. `lastSeenUnixMs` is the time of the last renewal.
    */
   readonly leaseEnded: string;
 }
@@ -107,8 +116,8 @@ export interface EventCauses {
 export type EventKind = keyof EventCauses;
 
 /**
- * The leader's process is gone, or it is silent. On the leader itself: it heard no quorum, learned of a newer term, or
- * transferred leadership while it was impaired.
+ * Why the leader was lost. Another member sees that the leader's process is gone, or that the leader is silent. The leader itself
+ * sees that it heard from no quorum, learned of a newer term, or transferred leadership while it was impaired.
  */
 export type LeaderLoss = "leaderGone" | "leaderSilent" | "quorumLost" | "deposed" | "impaired";
 

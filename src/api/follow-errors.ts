@@ -1,4 +1,7 @@
-/** The errors of clusters that follow another one, and of the log as a stream. etcd has neither. */
+/**
+ * Declares the errors for following another cluster and for reading the log as a stream. etcd has neither feature. The followed
+ * cluster is called the source. In a switch, the following cluster takes over, and the source is frozen: it rejects writes.
+ */
 import type { ErrorCode } from "../base/errors.ts";
 import type { ApiError } from "./api-errors.ts";
 
@@ -48,7 +51,7 @@ export const FOLLOW_ERRORS: Readonly<Record<FollowErrorName, ApiError>> = {
     precondition,
     "this cluster is frozen: another one has taken over from it, or is about to. Use that one",
   ),
-  /** For linearizable reads and watches of a cluster whose source was frozen by a third one. */
+  /** For linearizable reads and watches of a cluster whose source was frozen by a third cluster. */
   sourceFrozen: quorateError(
     precondition,
     "another cluster has taken over from the followed one, or is about to. Use that one",
@@ -63,7 +66,7 @@ export const FOLLOW_ERRORS: Readonly<Record<FollowErrorName, ApiError>> = {
     "unavailable",
     "the data of this member are older than --follow-max-staleness allows",
   ),
-  /** For a linearizable read that began before the entry with which the cluster began to follow another one. */
+  /** For a linearizable read that was already under way when the cluster began to follow another one. */
   begun: quorateError("unavailable", "this cluster has begun to follow another one: try again"),
   /** For readers of the log. */
   logOfStandby: quorateError(

@@ -1,16 +1,16 @@
 /**
- * The alarm that freezes a cluster while another one takes over from it. It is etcd's alarm CORRUPT, so that it works on an etcd
- * too: writes are refused, reads go on. The member id that it names belongs to no member, and marks it as a freeze. A Quorate
- * then also refuses what would be wrong once the other one takes writes: linearizable reads, renewals of leases, and changes of
- * users.
+ * Defines the alarm that freezes a cluster during a switch, in which another cluster takes over from it. The alarm is etcd's
+ * CORRUPT, so that it also works on etcd: writes are rejected, and reads continue. The alarm names a member id that belongs to no
+ * member, which identifies it as a freeze. A frozen Quorate cluster also rejects the requests that would be wrong once the other
+ * cluster accepts writes: linearizable reads, renewals of leases, and changes of users.
  *
  * A freeze stays after the switch. If anything cleared it, both clusters would take writes.
  */
 
-/** "frez". The lower half of the id is random, and names one switch. */
+/** The upper half of a freeze's member id: "frez" in ASCII. The lower half is random, and identifies one switch. */
 const MARK = 0x6672657an;
 
-/** `random` has 32 bits. */
+/** Returns the member id for a new freeze. `random` has 32 bits. */
 export function freezeId(random: number): bigint {
   return (MARK << 32n) | BigInt(random >>> 0);
 }
@@ -20,7 +20,7 @@ export function isFreezeId(memberId: bigint): boolean {
   return memberId >> 32n === MARK;
 }
 
-/** For a cluster that finds a freeze at its source that is not its own. */
+/** Returns the message for a cluster which finds that another switch has frozen the cluster that it follows. */
 export function describeRivalFreeze(id: bigint): string {
   return `the followed cluster was frozen by another switch, with the alarm CORRUPT of member ${id}`;
 }

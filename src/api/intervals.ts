@@ -23,7 +23,7 @@ export class Intervals {
     if (from < end) this.#push({ from: [from], end: [end] });
   }
 
-  /** Adds all intervals of another set, which must not be used afterwards. */
+  /** Adds all intervals of another set. That set must not be used afterwards. */
   addAll(other: Intervals): void {
     for (const run of other.#runs) this.#push(run);
   }

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../base/bytes.ts";
 
-/** The cluster did not let the client renew the lease. */
+/** The reasons for which the cluster is to blame: it did not let the client renew the lease. */
 export const CLUSTER_FAULTS = ["leaderLost", "serverSlow", "memberLost"] as const;
 
 export const END_REASONS = [
@@ -24,14 +24,15 @@ export function isClusterFault(reason: string): reason is ClusterFault {
   return CLUSTER_FAULTS.some((fault) => fault === reason);
 }
 
-/** A newer release may know more reasons. */
+/** Parses a reason. Returns "unknown" for any other text, because a newer release may know more reasons. */
 export function toEndReason(text: string): EndReason {
   return END_REASONS.find((reason) => reason === text) ?? "unknown";
 }
 
 /**
- * The name of the lock or election in whose queue the key stands; null if it does not look like such a key. The key is the name,
- * a slash, and its own lease: in hexadecimal from etcd's and Quorate's libraries, in decimal from Vitess.
+ * Returns the name of the lock or election that the key is queued for, or null if it does not look like such a key. Such a key
+ * consists of the name, a slash, and the id of the key's own lease. The libraries of etcd and Quorate write that id in
+ * hexadecimal, and Vitess writes it in decimal.
  */
 export function lockNameOf(key: Key, lease: bigint): Key | null {
   const slash = key.lastIndexOf("/");

@@ -163,7 +163,7 @@ export class Reader {
     }
   }
 
-  /** Skips an unknown field. Throws for a number in `known`: the generated code reads these, so the wire type is wrong. */
+  /** Skips an unknown field. Throws for a field number in `known`: such a field gets here only if its wire type is wrong. */
   skip(tag: number, known: ReadonlySet<number>): void {
     if (known.has(tag >>> 3)) {
       throw new DecodeError(`proto: wrong wireType = ${tag & 7} for field ${tag >>> 3}`);
@@ -274,8 +274,9 @@ export function openReader(buffer: Uint8Array, start: number, end: number, depth
 }
 
 /**
- * Adds an item to a repeated field. `own` is the result of the last call; for the first, the field has `before`, which must not
- * change. Most lists have one item, and `push` would reserve room for 17.
+ * Adds an item to a repeated field, and returns the list. `own` is the list that the previous call returned, or null in the first
+ * call. The first call copies `before`, the field's earlier content, which must not change. It avoids `push`, which would reserve
+ * room for 17 items although most lists have only one.
  */
 export function appended<T>(own: T[] | null, before: readonly T[], item: T): T[] {
   if (own === null) return before.length === 0 ? [item] : [...before, item];

@@ -29,7 +29,7 @@ export function checkRange(request: RangeRequest): ApiError | null {
   return null;
 }
 
-/** RangeStream supports fewer options than Range. Clients fall back to Range. */
+/** Checks a request of RangeStream, which supports fewer options than Range. Clients fall back to Range for the others. */
 export function checkRangeStream(request: RangeRequest): ApiError | null {
   const fault = checkRange(request);
   if (fault !== null) return fault;
@@ -56,11 +56,11 @@ export function checkDeleteRange(request: DeleteRangeRequest): ApiError | null {
   return request.key.length === 0 ? API_ERRORS.emptyKey : null;
 }
 
-/** `opsMax` is --max-txn-ops. The longest list of a Txn counts against the limit of the Txns inside it. */
+/** Checks a Txn. `opsMax` is --max-txn-ops. A nested Txn may use only what the longest list of its parent leaves of the limit. */
 export function checkTxn(request: TxnRequest, opsMax: number): ApiError | null {
   const fault = checkTxnShape(request, opsMax);
   if (fault !== null) return fault;
-  // This check comes second, because the first one limits how many operations it has to compare.
+  // Duplicate keys are checked second, because the check above limits how many operations have to be compared.
   if (!hasNested(request)) {
     return hasFlatDuplicate(request.success) || hasFlatDuplicate(request.failure)
       ? API_ERRORS.duplicateKey
@@ -107,7 +107,7 @@ function hasNested({ success, failure }: TxnRequest): boolean {
   return false;
 }
 
-/** A quick check for a list without nested Txns. Only a put can collide, with another put or with a deletion. */
+/** Whether a list without nested Txns writes a key twice. Only a put can collide, with another put or with a deletion. */
 function hasFlatDuplicate(ops: readonly RequestOp[]): boolean {
   let puts = 0;
   let deletes = 0;
@@ -127,8 +127,8 @@ interface Writes {
 /**
  * Collects the writes of a list of operations with its nested Txns. Returns null if a key is put twice, or put and deleted.
  *
- * Two peculiarities are etcd's. A deletion with the end "\0" (no end) collides with nothing, because the end is compared
- * literally. And the puts of a nested Txn are compared with the deletions of this list and of earlier nested Txns only.
+ * Two peculiarities are copied from etcd. A deletion with the end "\0" (no end) collides with nothing, because the end is
+ * compared literally. And the puts of a nested Txn are compared with the deletions of this list and of earlier nested Txns only.
  */
 function collectWrites(ops: readonly RequestOp[]): Writes | null {
   const deletes = new Intervals();

@@ -11,13 +11,13 @@ const INITIAL_BYTES = 64 * 1024;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** Up to this length a loop is faster than a call into C++. */
 const SHORT_BYTES = 24;
-/** From this length on, `gather` does not copy bytes. */
+/** After `gather`, fields of at least this length are not copied. */
 const APART_BYTES_MIN = 16 * 1024;
 
 /** Bytes that were not copied into the buffer. */
 interface Apart {
   readonly bytes: Uint8Array;
-  /** Bytes of the buffer that follow them in the message. */
+  /** The number of bytes in the buffer that follow these bytes in the message. */
   readonly before: number;
 }
 
@@ -49,7 +49,10 @@ export class Writer {
     this.#apartBytes = 0;
   }
 
-  /** Until `reset`, long fields are not copied. They must not change. Unless `isWhole`, `finishParts` replaces `finish`. */
+  /**
+   * Stops copying long fields until the next `reset`, so the caller must not change their bytes. If `isWhole` is false at the
+   * end, call `finishParts` instead of `finish`.
+   */
   gather(): void {
     this.#apartBytesMin = APART_BYTES_MIN;
   }
@@ -59,7 +62,7 @@ export class Writer {
     return this.#apart.length === 0;
   }
 
-  /** Returns the message in parts, which stay valid. */
+  /** Returns the message in parts. Unlike the result of `finish`, they stay valid when the writer is reused. */
   finishParts(): Uint8Array[] {
     const own = Buffer.from(this.#buffer.subarray(this.#at));
     const parts: Uint8Array[] = [];
@@ -142,7 +145,7 @@ export class Writer {
       this.#buffer[--this.#at] = value;
       return;
     }
-    // The largest int64, which users give for "no limit", rounds up to this number. It would arrive as the smallest.
+    // Users give the largest int64 for "no limit". As a number it rounds up to 2^63, which would arrive as the smallest int64.
     if (value === 2 ** 63) this.#varint(0xffff_ffff, 0x7fff_ffff);
     else this.#varint(value >>> 0, Math.floor(value / U32) >>> 0);
   }
@@ -154,7 +157,7 @@ export class Writer {
     this.#varint(words[LOW] as number, words[HIGH] as number);
   }
 
-  /** Writes a short ASCII text; returns false, and writes nothing, for any other. The caller has made space. */
+  /** Writes a short ASCII text. For any other text it writes nothing and returns false. The caller has made space. */
   #ascii(text: string): boolean {
     const { length } = text;
     if (length > SHORT_BYTES) return false;

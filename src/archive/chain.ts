@@ -1,4 +1,7 @@
-/** Joins the segments of one log, and checks that each continues the one before. */
+/**
+ * Joins the segments of an archived log, and checks that each continues the one before. A segment is a file with consecutive
+ * entries, and with marks that say when the cluster had reached an entry (see `segment.ts`).
+ */
 import { QuorateError } from "../base/errors.ts";
 import {
   damaged,
@@ -26,7 +29,7 @@ export class SegmentChain {
   #clusterId: bigint | null = null;
   #position: LogPosition;
 
-  /** Begins after an entry whose data need not be known, such as the last one in a snapshot. */
+  /** Starts the chain after the entry with this index and term, such as the last entry in a snapshot. Its data are not needed. */
   constructor(index: number, term: number) {
     this.#position = { index, term, hash: UNKNOWN_HASH };
   }
@@ -36,7 +39,7 @@ export class SegmentChain {
   }
 
   /**
-   * Returns the entries of the segment that are new, and the marks of those and of the entry before. Throws "corruption" if the
+   * Returns the segment's new entries, with their marks and the marks of the entry before them. Throws "corruption" if the
    * segment belongs to another log, and "outOfRange" if entries are missing before it.
    */
   add(segment: Segment): Continuation {
@@ -64,7 +67,7 @@ export class SegmentChain {
     };
   }
 
-  /** Compares the last entry that is known with the same one in a segment. */
+  /** Throws unless the chain's last entry matches `same`, the entry with the same index in a new segment. */
   #check(same: LogPosition): void {
     const { index, term, hash } = this.#position;
     const isSame =
@@ -77,7 +80,7 @@ export class SegmentChain {
   }
 }
 
-/** The entry number `count` of the segment. */
+/** Returns the position of the segment's entry number `count`, counted from 1. */
 function knownPosition({ head, entries }: Segment, count: number): LogPosition {
   const entry = entries[count - 1];
   return entry === undefined ? head.last : positionOf(head.previous.index + count, entry);

@@ -37,7 +37,7 @@ export class EncodedEntries {
     return this.#length;
   }
 
-  /** Null if there is none. A view of the buffer, valid until the next change. */
+  /** The last entry, or null if there is none. Its data are a view of the buffer, valid until the next change. */
   get last(): LogRecord | null {
     if (this.#count === 0) return null;
     return { term: this.#lastTerm, data: this.#buffer.subarray(this.#lastAt, this.#length) };
@@ -54,7 +54,9 @@ export class EncodedEntries {
     this.#count++;
   }
 
-  /** The whole content of a segment. A view of the buffer, valid until the next change. */
+  /**
+   * Returns the content of a segment: the entries, followed by `marks`. It is a view of the buffer, valid until the next change.
+   */
   contentWith(marks: readonly Omit<LogMark, "isLate">[]): Buffer {
     let at = this.#reserve(marks.length * MARK_BYTES);
     for (const { index, revision, unixMs } of marks) {
@@ -71,7 +73,7 @@ export class EncodedEntries {
     this.#length = this.#count = this.#lastTerm = this.#lastAt = 0;
   }
 
-  /** Returns where the next `bytes` begin. */
+  /** Makes room for `bytes` more bytes, and returns the offset at which they begin. */
   #reserve(bytes: number): number {
     const end = this.#length + bytes;
     if (end > this.#buffer.length) {
@@ -82,7 +84,7 @@ export class EncodedEntries {
     return this.#length;
   }
 
-  /** Faster than with a bigint. */
+  /** Writes the number as two halves, which is faster than converting it to a bigint. */
   #writeU64(value: number, at: number): void {
     this.#buffer.writeUInt32BE(Math.floor(value / U32), at);
     this.#buffer.writeUInt32BE(value % U32, at + 4);

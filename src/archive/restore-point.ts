@@ -1,6 +1,6 @@
 /**
  * Decides whether a restore can reach its target, and at which entry it ends. The decision is made while the log after a snapshot
- * is read.
+ * is read, part by part. It relies on marks, each of which says that an entry was the cluster's last one at a certain time.
  */
 import { MARK_DELAY_MS_MAX } from "../api/log-marks.ts";
 import { timeText } from "../base/time-text.ts";
@@ -8,17 +8,17 @@ import type { Continuation } from "./chain.ts";
 import type { Mark } from "./segment.ts";
 
 export type RestoreTarget =
-  /** Everything that there is. */
+  /** Everything in the archive. */
   | { readonly kind: "end" }
   | { readonly kind: "time"; readonly unixMs: number }
   | { readonly kind: "revision"; readonly revision: number };
 
-/** The log has the entries, but does not tell which of them were there at the time. */
+/** The log has the entries, but does not tell which of them had been written at the target time. */
 interface Untimed {
   readonly kind: "untimed";
-  /** The last mark before them. */
+  /** The last mark before those entries. */
   readonly from: Mark;
-  /** The first mark after them whose time is known; null if there is none. */
+  /** The first mark after those entries whose time is known; null if there is none. */
   readonly to: Mark | null;
 }
 
@@ -36,11 +36,11 @@ export class RestorePoint {
   #last: Mark | null = null;
   /** The last mark that is not after the target. */
   #before: Mark | null = null;
-  /** The first mark after it. */
+  /** The first mark after the target. */
   #after: Mark | null = null;
-  /** The last mark without a time between these two. */
+  /** The last mark without a time between `#before` and `#after`. */
   #untimed: Mark | null = null;
-  /** The first mark of a later entry than `#after`. */
+  /** The first mark for a later entry than the entry of `#after`. */
   #next: Mark | null = null;
 
   /** `index` is the last entry in the snapshot, and `revision` its last revision. */
@@ -64,12 +64,15 @@ export class RestorePoint {
     }
   }
 
-  /** Whether the restore applies no entry of a further part. */
+  /** Whether the log has passed the target, so that the restore applies no entry of a later part. */
   get isPassed(): boolean {
     return this.#after !== null;
   }
 
-  /** Whether no further part can change `shortfall`. One that is damaged or missing after `isPassed` is no obstacle. */
+  /**
+   * Whether later parts can no longer change `shortfall`. Once `isPassed` is true, a part that is damaged or missing does not
+   * prevent the restore.
+   */
   get isSettled(): boolean {
     return this.isPassed && (!this.#hasPause || this.#next !== null);
   }
@@ -89,7 +92,10 @@ export class RestorePoint {
     return this.#before?.index ?? 0;
   }
 
-  /** Null if the target is reached. `hasGap`: the log goes on after what was added, but entries are missing in between. */
+  /**
+   * Returns why the target cannot be restored, or null if it can. `hasGap` says that the log continues after the parts that were
+   * added, but with entries missing in between.
+   */
   shortfall(hasGap: boolean): Shortfall | null {
     const target = this.#target;
     if (target.kind === "time") return this.#shortOf(target.unixMs);
@@ -102,22 +108,25 @@ export class RestorePoint {
     const [from, to] = [this.#before, this.#after];
     if (from === null) return { kind: to === null ? "afterEnd" : "beforeSnapshot" };
     if (from.unixMs === unixMs) return null;
-    // An election or a restart adds entries that change no key. It does not matter when they came.
+    // Entries without a time matter only if they changed the revision. Those of an election or a restart change no key.
     if ((this.#untimed?.revision ?? 0) > from.revision) return { kind: "untimed", from, to };
     if (to === null) return { kind: "afterEnd" };
-    // A later entry got the same time because its own was earlier. So this clock may have been ahead, and the pause never was.
+    // If a later entry has the same time as `to`, its real time was earlier, and was raised to keep the marks in order. So the
+    // clock may have been ahead at `to`, and the pause before `to` may never have happened.
     const wasAhead = this.#hasPause && this.#next?.unixMs === to.unixMs;
     return wasAhead ? { kind: "untimed", from, to: null } : null;
   }
 
-  /** Whether the marks around a time say that nothing was written for a while. */
+  /** Whether the marks around the target time are so far apart that they imply a pause in which nothing was written. */
   get #hasPause(): boolean {
     const [before, after] = [this.#before, this.#after];
     if (this.#target.kind !== "time" || before === null || after === null) return false;
     return after.unixMs - before.unixMs > MARK_DELAY_MS_MAX;
   }
 
-  /** Where a clock went back, earlier releases have only repeated the last time. */
+  /**
+   * Whether the mark's time is unknown. Earlier releases had no `isUntimed`: if a clock went back, they repeated the last time.
+   */
   #lacksTime({ index, unixMs, isUntimed }: Mark): boolean {
     if (this.#target.kind !== "time") return false;
     return isUntimed === true || (this.#last?.unixMs === unixMs && this.#last.index < index);
@@ -129,7 +138,7 @@ export class RestorePoint {
   }
 }
 
-/** What is missing, and what can be restored instead. */
+/** Returns a message that says which times are unknown, and which revisions can be restored instead. */
 export function untimedText({ from, to }: Untimed): string {
   // Rounded up, since the text has no fractions of a second.
   const until = to === null ? "" : ` and before ${timeText(to.unixMs + 999)}`;

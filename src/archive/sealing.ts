@@ -10,8 +10,8 @@
  *    60 16 bytes        tag
  *    76     blocks of 64 KiB, the last one shorter or as long, each encrypted with the file's key and followed by its tag
  *
- * The cipher is AES-256-GCM. The nonce of a block is u32 1 for the last block, else 0 | u64 number: so no block can be moved, and
- * no end can be cut off.
+ * The cipher is AES-256-GCM. The nonce of a block is a u32, which is 1 for the last block and 0 for the others, followed by the
+ * block's number as a u64. Moving a block or cutting off the end of the file is therefore detected.
  */
 import {
   createCipheriv,
@@ -45,8 +45,8 @@ const KEY_AT = 28;
 const TAG_AT = 60;
 
 /**
- * Reads a key file: one key a line, as base64 or hexadecimal digits. Empty lines and lines that begin with # are skipped. Throws
- * "configuration" with the number of a line, never with its content.
+ * Parses a key file, which has one key per line, in base64 or hexadecimal. Empty lines and lines that begin with # are skipped.
+ * Throws "configuration" with the number of a bad line, never with its content.
  */
 export function parseSealingKeys(text: string): readonly SealingKey[] {
   const keys = text.split("\n").flatMap((line, at) => {
@@ -60,7 +60,7 @@ export function parseSealingKeys(text: string): readonly SealingKey[] {
   );
 }
 
-/** Seals a file piece by piece. */
+/** Seals (encrypts) a file piece by piece. */
 export class Sealer {
   readonly #key = randomBytes(KEY_BYTES);
   #number = 0;
@@ -81,12 +81,12 @@ export class Sealer {
     this.head = head;
   }
 
-  /** Returns the blocks that are complete. */
+  /** Adds bytes, and returns the encrypted blocks that are now complete. */
   add(bytes: Uint8Array): Buffer {
     const all = Buffer.concat([this.#rest, bytes]);
     const sealed: Buffer[] = [];
     let at = 0;
-    // The last block must be known as such, so one byte more is needed.
+    // A full block is held back until another byte follows, because the last block gets a different nonce.
     for (; all.length - at > BLOCK_BYTES; at += BLOCK_BYTES)
       sealed.push(...this.#block(all.subarray(at, at + BLOCK_BYTES), false));
     this.#rest = all.subarray(at);
@@ -110,7 +110,7 @@ export class Opener {
   #number = 0;
   #rest: Buffer = Buffer.alloc(0);
 
-  /** `head`: the first `SEALED_HEAD_BYTES`. Throws "configuration" with the id of the key if it is missing. */
+  /** `head` is the first `SEALED_HEAD_BYTES` of the file. If `keys` lacks the needed key, throws "configuration" with its id. */
   constructor(head: Buffer, keys: readonly SealingKey[]) {
     if (head.length < SEALED_HEAD_BYTES) throw changed();
     const version = head.readUInt32BE(4);
@@ -131,7 +131,7 @@ export class Opener {
     this.#key = open(key.bytes, nonce, sealed, head.subarray(0, KEY_AT));
   }
 
-  /** Returns what was checked so far. */
+  /** Adds bytes, and returns the content of the blocks that could now be checked and decrypted. */
   add(bytes: Uint8Array): Buffer {
     const all = Buffer.concat([this.#rest, bytes]);
     const opened: Buffer[] = [];
@@ -149,7 +149,7 @@ export class Opener {
   }
 }
 
-/** Decrypts what is followed by its tag. */
+/** Decrypts `sealed`, which ends with its tag. `more` is further data that the tag authenticates. */
 function open(key: Buffer, nonce: Buffer, sealed: Buffer, more: Buffer | null = null): Buffer {
   if (sealed.length < TAG_BYTES) throw changed();
   const end = sealed.length - TAG_BYTES;

@@ -1,4 +1,6 @@
-/** Collects entries of the log as they arrive, until they become a segment. */
+/**
+ * Collects log entries and their marks (timestamps) as they arrive, and turns them into segments, the files of an archived log.
+ */
 import type { LogRecord } from "../api/gen/log.ts";
 import { assert } from "../base/assert.ts";
 import { EncodedEntries } from "./encoded-entries.ts";
@@ -19,7 +21,10 @@ export class SegmentBuilder {
   #marks: Mark[] = [];
   #lastMs: number;
 
-  /** Continues after `previous`. No time is earlier than `sinceMs`, in milliseconds since 1970: a member's clock may go back. */
+  /**
+   * Starts after the entry `previous`. A member's clock may go back, so the time of each mark is raised to that of the mark
+   * before it, and to at least `sinceMs`, in milliseconds since 1970.
+   */
   constructor(clusterId: bigint, previous: LogPosition, sinceMs: number) {
     this.#clusterId = clusterId;
     this.#previous = previous;
@@ -40,12 +45,12 @@ export class SegmentBuilder {
     return this.#marks;
   }
 
-  /** The last entry that was added. */
+  /** The index of the last entry that was added. */
   get lastIndex(): number {
     return this.#previous.index + this.#entries.count;
   }
 
-  /** The same entry, with its term and hash where they are known. */
+  /** The last entry that was added, with its term and hash where they are known. */
   get last(): LogPosition {
     return positionAfter(this.#previous, this.#entries.count, this.#entries.last);
   }

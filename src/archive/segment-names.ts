@@ -1,5 +1,6 @@
 /**
- * The names of segments. They contain the first and the last entry, so a listing shows what an archive has:
+ * Names the segments, the files of an archived log. A name has the indexes of the first and the last entry, so a listing shows
+ * what an archive contains:
  *
  *   000000000000a3f1-000000000000a4ff.qlog
  *   tail.qlog                                the time up to which nothing followed the last segment
@@ -11,7 +12,7 @@ export interface IndexRange {
   readonly last: number;
 }
 
-/** A segment without entries. */
+/** The name of the tail, a segment without entries that only records until when the log had no further entry. */
 export const TAIL_NAME = "tail.qlog";
 
 const NAME = /^([0-9a-f]{16})-([0-9a-f]{16})\.qlog$/;
@@ -20,7 +21,7 @@ export function segmentName({ first, last }: IndexRange): string {
   return `${hex16(first)}-${hex16(last)}.qlog`;
 }
 
-/** Returns null for other names. */
+/** Returns the range of entries in a segment's name, or null for any other name. */
 export function parseSegmentName(name: string): IndexRange | null {
   const [, first = "", last = ""] = NAME.exec(name) ?? [];
   const range = { first: Number(`0x${first}`), last: Number(`0x${last}`) };
@@ -28,14 +29,14 @@ export function parseSegmentName(name: string): IndexRange | null {
   return isRange ? range : null;
 }
 
-/** An index in the form in which names sort like numbers. */
+/** Formats an index with 16 hexadecimal digits, so that names sort like numbers. */
 export function hex16(index: number): string {
   return index.toString(16).padStart(16, "0");
 }
 
 /**
- * The fewest ranges that lead from the entry after `index` to the end, in order, without a gap. Ranges may overlap: two archivers
- * may have written at the same time.
+ * Returns the fewest ranges that cover the entries after `index`, in order, up to the end or to the first gap. Ranges may
+ * overlap, because two archivers may have written at the same time.
  */
 export function pathAfter<Range extends IndexRange>(
   ranges: readonly Range[],
@@ -58,8 +59,8 @@ export function pathAfter<Range extends IndexRange>(
 }
 
 /**
- * The path after a snapshot whose last entry is `index`. It begins with the part that has this entry, if there is one, since that
- * part may tell when the entry was applied.
+ * Returns the ranges to read after a snapshot whose last entry is `index`. They begin with the range that has this entry, if
+ * there is one, because that segment may tell when the entry was applied.
  */
 export function pathFromSnapshot<Range extends IndexRange>(
   ranges: readonly Range[],
@@ -69,7 +70,7 @@ export function pathFromSnapshot<Range extends IndexRange>(
   return path.length > 0 ? path : pathAfter(ranges, index);
 }
 
-/** The entries that are missing between the first and the last range. */
+/** Returns the gaps between the ranges. */
 export function missingBetween(ranges: readonly IndexRange[]): IndexRange[] {
   const missing: IndexRange[] = [];
   let reached: number | null = null;

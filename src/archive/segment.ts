@@ -1,6 +1,6 @@
 /**
- * The format of an archived part of the committed log, a segment. It may change only by adding a version. All integers are
- * big-endian.
+ * Encodes and decodes segments. A segment is an archived part of the committed log, with marks that record when the cluster had
+ * reached an entry. The format may change only by adding a version. All integers are big-endian.
  *
  *     0 u32 magic       "QLOG"
  *     4 u32 version     1
@@ -18,10 +18,10 @@
  *   mark:  u64 index | u64 revision | u64 time     at this time, this entry was the last one of the cluster
  *   entry: u64 term | u32 length | data
  *
- * A mark that is written three times in a row has no time: see `Mark`. A reader that does not know this takes it for one mark.
+ * A mark whose time is unknown (`Mark.isUntimed`) is written three times in a row. Older readers treat that as one ordinary mark.
  *
- * The hash of an entry is the SHA-256 of its index, its term and its data. It chains the segments, however the log was cut: so
- * several archivers may write the same log. Term and hash are zero where the archiver did not know the entry.
+ * The hash of an entry is the SHA-256 of its index, its term, and its data. The hashes link the segments wherever the log was
+ * cut, so several archivers may write the same log. Term and hash are zero if the archiver did not know the entry.
  */
 import { createHash, hash } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
@@ -40,13 +40,13 @@ export interface LogPosition {
   readonly hash: Buffer;
 }
 
-/** When an entry was the last one of the cluster. */
+/** Records that at the time `unixMs`, the entry `index` was the last one of the cluster. */
 export interface Mark {
   readonly index: number;
-  /** Of the store after that entry. */
+  /** The revision of the store after that entry. */
   readonly revision: number;
   readonly unixMs: number;
-  /** It is unknown when the entries up to this one were written. `unixMs` then only keeps the marks in order. */
+  /** Set if it is unknown when the entries up to this one were written. `unixMs` then only keeps the marks in order. */
   readonly isUntimed?: true;
 }
 
@@ -77,17 +77,20 @@ export const UNKNOWN_HASH: Buffer = Buffer.alloc(HASH_BYTES);
 
 const MAGIC = 0x514c4f47;
 const VERSION = 1;
-/** Not two: the tails of earlier releases may have the same mark twice. */
+/**
+ * How often a mark without a time is written. Two copies would be ambiguous, because earlier releases may write the same mark
+ * twice in a tail, the segment without entries that follows the log.
+ */
 const UNTIMED_COPIES = 3;
 const POSITION_BYTES = 16 + HASH_BYTES;
-/** No content is larger: an entry holds one request, and the archiver closes a segment much earlier. */
+/** An upper bound of a segment's content: an entry holds only one request, and the archiver closes a segment much earlier. */
 const CONTENT_BYTES_MAX = 1024 * 1024 * 1024;
-/** A block of zstd has at least four bytes and at most 128 KiB of content. */
+/** The highest possible compression ratio: a block of zstd takes at least four bytes, and holds at most 128 KiB. */
 const ZSTD_FACTOR_MAX = 32 * 1024;
-/** The level that costs least. gzip needs ten times as long for entries, more than all else in the archiver. */
+/** The cheapest level of zstd. gzip would take ten times as long, which is more than all other work of the archiver. */
 const ZSTD_OPTIONS = { params: { [constants.ZSTD_c_compressionLevel]: 1 }, chunkSize: 256 * 1024 };
 
-/** The entries after `previous`, with what is known about their times. */
+/** Encodes a segment with the entries after `previous`, and their marks. */
 export function encodeSegment(
   clusterId: bigint,
   previous: LogPosition,
@@ -97,7 +100,7 @@ export function encodeSegment(
   return finishSegment(clusterId, previous, EncodedEntries.of(entries), marks);
 }
 
-/** Like `encodeSegment`, of entries that are encoded already. */
+/** Like `encodeSegment`, for entries that are already encoded. */
 export function finishSegment(
   clusterId: bigint,
   previous: LogPosition,
@@ -129,8 +132,8 @@ export function finishSegment(
 }
 
 /**
- * Reads the beginning of a segment, which must have `SEGMENT_HEAD_BYTES`. Throws "corruption" if it is none, and "configuration"
- * if a newer release wrote it. Only `decodeSegment` notices that the head itself is damaged.
+ * Decodes the head from the first `SEGMENT_HEAD_BYTES` of a segment. Throws "corruption" if the bytes are not a segment, and
+ * "configuration" if it is encrypted or a newer release wrote it. Only `decodeSegment` checks the head against the checksum.
  */
 export function decodeSegmentHead(bytes: Buffer): SegmentHead {
   if (bytes.subarray(0, SEALED_MAGIC.length).equals(SEALED_MAGIC))
@@ -158,7 +161,7 @@ export function decodeSegmentHead(bytes: Buffer): SegmentHead {
   return head;
 }
 
-/** Checks every byte. Throws like `decodeSegmentHead`. */
+/** Decodes a whole segment, and checks every byte. Throws like `decodeSegmentHead`. */
 export function decodeSegment(bytes: Buffer): Segment {
   const head = decodeSegmentHead(bytes);
   const end = bytes.length - HASH_BYTES;
@@ -172,7 +175,10 @@ export function decodeSegment(bytes: Buffer): Segment {
   return decodeContent(head, decompress(compressed, contentBytes));
 }
 
-/** Exported for tests, since no changed content passes the checksum. Throws "corruption". */
+/**
+ * Decodes the uncompressed content, or throws "corruption". Exported for tests, which cannot get damaged content past the
+ * checksum in `decodeSegment`.
+ */
 export function decodeContent(head: SegmentHead, content: Buffer): Segment {
   const { previous, count, last } = head;
   if (count > content.length / ENTRY_HEAD_BYTES) throw damaged("it is too short for its entries");
@@ -195,7 +201,7 @@ export function decodeContent(head: SegmentHead, content: Buffer): Segment {
   return { head, entries, marks };
 }
 
-/** The position of `last`, the last of `count` entries after `previous`. That is `previous` itself if there is none. */
+/** Returns the position of `last`, the last of `count` entries after `previous`. Without entries, returns `previous`. */
 export function positionAfter(
   previous: LogPosition,
   count: number,
@@ -211,7 +217,7 @@ export function positionOf(index: number, { term, data }: LogRecord): LogPositio
   return { index, term, hash: createHash("sha256").update(head).update(data).digest() };
 }
 
-/** The error for bytes that differ from what was written. The caller names the file. */
+/** Returns the error for bytes that differ from what was written. The caller adds the name of the file. */
 export function damaged(reason: string): QuorateError {
   return new QuorateError("corruption", reason);
 }

@@ -113,7 +113,7 @@ export class Auth {
     return null;
   }
 
-  /** Also deletes all tokens. */
+  /** Disables authentication, and deletes all tokens. */
   disable(): void {
     if (!this.#enabled) return;
     this.#setEnabled(false);
@@ -121,7 +121,7 @@ export class Auth {
     this.#recordChange();
   }
 
-  /** `password` is a bcrypt hash. */
+  /** Adds a user without roles. `password` is a bcrypt hash. */
   addUser(name: string, password: Uint8Array, noPassword: boolean): AuthErrorName | null {
     if (name === "") return "userEmpty";
     if (this.users.get(name) !== null) return "userExists";
@@ -137,7 +137,7 @@ export class Auth {
     return this.#recordChange();
   }
 
-  /** `password` is a bcrypt hash. Also deletes the user's tokens. */
+  /** Sets the password, which is a bcrypt hash, and deletes the user's tokens. */
   changePassword(name: string, password: Uint8Array): AuthErrorName | null {
     const user = this.users.get(name);
     if (user === null) return "userNotFound";
@@ -222,7 +222,7 @@ export class Auth {
     this.tokens.clear();
   }
 
-  /** Copies the tokens from a state that this one replaces, except those of users that have another password now. */
+  /** Copies the tokens from the state that this one replaces, except for users whose password has changed. */
   inheritTokens(before: Auth): void {
     if (!this.#enabled) return;
     this.tokens.inherit(before.tokens, (name) =>

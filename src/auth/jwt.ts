@@ -105,7 +105,7 @@ export class JwtTokens {
     return this.#keys.secret !== null || this.#keys.signing !== null;
   }
 
-  /** `nowMs` is the time since the epoch. Needs `canSign`. */
+  /** Returns a new token. `nowMs` is the time since the epoch. Requires `canSign`. */
   sign(claims: JwtClaims, nowMs: number): string {
     const header = toPart({ alg: this.#name, typ: "JWT" });
     const exp = Math.floor((nowMs + this.#ttlMs) / 1000);
@@ -114,7 +114,7 @@ export class JwtTokens {
     return `${text}.${this.#sign(Buffer.from(text)).toString("base64url")}`;
   }
 
-  /** Returns null if the token is invalid or expired. */
+  /** Returns the token's claims, or null if the token is invalid or expired. */
   verify(token: string, nowMs: number): JwtClaims | null {
     const body = this.#verified.get(token) ?? this.#verifyAndCache(token);
     if (body === null) return null;
@@ -235,7 +235,7 @@ function toPart(value: object): string {
   return Buffer.from(JSON.stringify(value)).toString("base64url");
 }
 
-/** Returns null for anything but a JSON object. */
+/** Decodes a part of a token. Returns null unless the part is a JSON object. */
 function fromPart(part: string): Body | null {
   try {
     const value: unknown = JSON.parse(Buffer.from(part, "base64url").toString("utf8"));

@@ -66,7 +66,7 @@ export class Coverage {
     return at >= 0 && (reach === null || (reach !== undefined && key < reach));
   }
 
-  /** The parts of the interval that are in the set, in order. */
+  /** Returns the parts of the interval that are in the set, in order. */
   within({ from, end }: Interval): Interval[] {
     return this.#from
       .map((begin, at): Interval => {

@@ -1,6 +1,6 @@
 /**
- * The stored record of a role (authpb.Role), which is its name and then its permissions. A change replaces only the bytes of the
- * permissions that it changes. Encoding the whole role each time would cost more with every permission that it has.
+ * Keeps the stored record of a role (authpb.Role), which is the role's name followed by its permissions. A change replaces only
+ * the bytes of the affected permissions, because encoding the whole role each time would get slower with every permission.
  */
 import { EMPTY } from "../base/bytes.ts";
 import type { Permission } from "./permission.ts";
@@ -34,7 +34,7 @@ export class RoleRecord {
     this.#size = this.#buffer.length;
   }
 
-  /** A view, which is valid until the next change. */
+  /** The record as a view of the buffer, valid until the next change. */
   get bytes(): Uint8Array {
     return this.#buffer.subarray(0, this.#size);
   }
@@ -53,7 +53,7 @@ export class RoleRecord {
     for (const bytes of added) at += bytes.copy(this.#buffer, at);
   }
 
-  /** A role without a name is encoded as its permissions alone. */
+  /** Encodes one permission. It uses a role without a name, whose encoding consists of its permissions alone. */
   #encode(permission: Permission): Uint8Array {
     return this.#codec.encode({ name: EMPTY, keyPermission: [permission] });
   }

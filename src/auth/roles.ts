@@ -24,7 +24,7 @@ export class Roles {
     this.#byName.set(nameOf(name), { name, keyPermission: keyPermission.toSorted(byKey) });
   }
 
-  /** Replaces all by stored records. */
+  /** Replaces all roles with these stored records. */
   replace(rows: Iterable<readonly [key: Uint8Array, payload: Uint8Array]>): void {
     for (const name of this.names()) this.remove(name);
     this.#records.clear();
@@ -54,21 +54,21 @@ export class Roles {
     this.#writer.delete(Bucket.roles, nameBytes(name));
   }
 
-  /** Replaces the permission on the same range, if there is one. */
+  /** Grants a permission. It replaces the role's permission on the same range, if there is one. */
   grant(name: string, role: Role, permission: Permission): void {
     const { permType, key, rangeEnd } = permission;
     const added = { permType, key: copyBytes(key), rangeEnd: copyBytes(rangeEnd) };
     this.#replace(name, role, permission, [added]);
   }
 
-  /** Returns false if the role has no permission on exactly this range. */
+  /** Removes the role's permission on exactly this range. Returns false if there is none. */
   revoke(name: string, role: Role, key: Uint8Array, rangeEnd: Uint8Array): boolean {
     return this.#replace(name, role, { key, rangeEnd }, []);
   }
 
   /**
-   * Removes the permission on `range`, and adds others with the same key, behind those that the role has. Returns whether there
-   * was one to remove.
+   * Removes the role's permission on `range`, and inserts `added` after the remaining permissions with that key. All of `added`
+   * must have the same key as `range`. Returns whether a permission was removed.
    */
   #replace(name: string, role: Role, range: KeyRange, added: readonly Permission[]): boolean {
     const { keyPermission } = role;
@@ -94,7 +94,7 @@ function byKey(a: Permission, b: Permission): number {
   return compareBytes(a.key, b.key);
 }
 
-/** The first position at which `isThere` holds for the order of the permission's key and `key`; the length if there is none. */
+/** Returns the first position whose key, compared with `key`, gives an order for which `isThere` holds, or else the length. */
 function firstAt(
   sorted: readonly Permission[],
   isThere: (order: number) => boolean,

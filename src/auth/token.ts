@@ -25,7 +25,7 @@ export interface TokenParts {
   readonly index: number;
 }
 
-/** Returns null for a text of another form. */
+/** Splits a simple token into its parts. Returns null if the text is not a simple token. */
 export function parseToken(token: string): TokenParts | null {
   const parts = TOKEN.exec(token);
   const [, prefix, index] = parts ?? [];
@@ -48,7 +48,7 @@ export class SimpleTokens {
     return this.#byDigest.size;
   }
 
-  /** `index` is that of the entry that announced the token. */
+  /** Stores a token. `index` is the index of the entry that announced it. */
   grant(digest: string, user: string, index: number, nowMs: number): void {
     this.#byDigest.set(digest, { user, index, usedMs: nowMs });
   }
@@ -88,7 +88,7 @@ export class SimpleTokens {
     }
   }
 
-  /** Deletes expired tokens. Needs a regular call, because a member may never be asked about a token. */
+  /** Deletes expired tokens. Must be called regularly, because a member that is never asked about a token would keep them all. */
   expire(nowMs: number, ttlMs: number): void {
     for (const [digest, granted] of this.#byDigest) {
       if (granted.usedMs + ttlMs > nowMs) return;

@@ -35,7 +35,7 @@ export class Users {
     this.#byName.set(nameOf(user.name), user);
   }
 
-  /** Replaces all by stored records. */
+  /** Replaces all users with these stored records. */
   replace(rows: Iterable<readonly [key: Uint8Array, payload: Uint8Array]>): void {
     for (const name of this.names()) this.remove(name);
     for (const [key, payload] of rows) {
@@ -100,7 +100,7 @@ export function isRoot(user: User): boolean {
   return user.roles.includes(ROOT);
 }
 
-/** Such a user can authenticate only with a certificate. */
+/** Whether the user was created without a password. Such a user can authenticate only with a certificate. */
 export function hasNoPassword(user: User): boolean {
   return user.options?.noPassword ?? false;
 }

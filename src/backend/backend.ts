@@ -1,6 +1,9 @@
 /**
  * The interface of the ordered key-value store below the replicated state. `open-store.ts` opens one on disk, and
  * `test/support/memory-backend.ts` is one in memory; `test/unit/src/backend/contract.ts` tests both.
+ *
+ * A record's value is its payload followed by a CRC, and a row is a record's key with its value. In store format 2, large records
+ * are kept in value files, and LevelDB holds only a short summary of each.
  */
 
 import type { Bucket } from "./buckets.ts";
@@ -22,7 +25,7 @@ export interface PackedKeys {
   readonly count: number;
 }
 
-/** The key number `at`, as a view of `bytes`. */
+/** Returns the key number `at`, as a view of `bytes`. */
 export function keyAt({ bytes, keyBytes }: PackedKeys, at: number): Uint8Array {
   return bytes.subarray(at * keyBytes, (at + 1) * keyBytes);
 }
@@ -36,7 +39,7 @@ export interface PackedFields {
   readonly ends: Uint32Array;
 }
 
-/** A payload to read: the revision of its put, and its place in a buffer. */
+/** A request to read a payload: the revision of its put, and the buffer and offset to read it into. */
 export interface ValueRead {
   readonly main: number;
   readonly sub: number;
@@ -46,23 +49,29 @@ export interface ValueRead {
 
 /** The large records, which store format 2 keeps in value files. Reads throw "corruption" if a record is damaged. */
 export interface Values {
-  /** Whether large records go to value files. It may be changed at any time: `Backend.tidy` converts the stored ones. */
+  /**
+   * Whether new large records go to value files. It may be changed at any time, and `Backend.tidy` then converts the old ones.
+   */
   separates: boolean;
   /** Whether a value file may exist. If this and `separates` are false, the store is durably in format 1. */
   readonly isUsed: boolean;
-  /** Whether all stored records are where `separates` wants them. */
+  /** Whether the conversion is complete, so that all stored records match the setting of `separates`. */
   readonly isConverted: boolean;
-  /** While paused, no stored record moves to a value file, which would take more space. Files are still reclaimed. */
+  /**
+   * Pauses or resumes moving stored records to value files, where they take more space. Dead space in files is still reclaimed.
+   */
   pauseConversion(isPaused: boolean): void;
-  /** Size of the payload of a committed put if that is in a value file, else -1. Needs no disk. */
+  /** Returns the payload size of a committed put that is in a value file, or -1 for any other put. Does not read the disk. */
   sizeOf(main: number, sub: number): number;
-  /** Reads a payload whose size `sizeOf` has returned, and that was not deleted since. Blocks the event loop. */
+  /**
+   * Reads a payload into `into`, blocking the event loop. `sizeOf` must have found the payload, and it must not be deleted since.
+   */
   readInto(main: number, sub: number, into: Uint8Array, at: number): void;
   /** Like `readInto`, unless that would wait for the disk. Returns whether it has read the payload. */
   readIfCached(main: number, sub: number, into: Uint8Array, at: number): boolean;
-  /** Like `readIfCached` for each, up to the first that is not cached. Returns how many it has done. */
+  /** Calls `readIfCached` for each read, and stops at the first one that is not cached. Returns the number of completed reads. */
   readWhileCached(reads: readonly ValueRead[]): number;
-  /** Like `readInto` for each, but blocks for a few milliseconds at most. When it settles, no buffer is written any more. */
+  /** Like `readInto` for each read, but blocks for a few milliseconds at most. Writes to no buffer after the promise settles. */
   readMany(reads: readonly ValueRead[]): Promise<void>;
 }
 
@@ -72,26 +81,29 @@ export interface Backend extends Store<BackendView> {
   readonly values: Values;
   /**
    * Frees the space of deleted records in value files where that is worth it, and converts records as `values.separates` says.
-   * `pause` is awaited before each step. On the way back to format 1, it must wait until no earlier view is open. A file that
-   * cannot be read is left alone for a while, and its error is thrown after the other files are done.
+   * `pause` is awaited before each step. During a conversion back to format 1, `pause` must wait until all earlier views are
+   * closed. A file that cannot be read is skipped for a while, and its error is thrown after the other files are done.
    */
   tidy(pause?: () => Promise<void>): Promise<void>;
 }
 
 /** The engine below a `Backend`, which knows nothing of value files. */
 export interface Records extends Store<RecordsView> {
-  /** Whether the engine may flush on its own once it has this batch, and before the next `flush`. */
+  /** Whether the engine may flush on its own, before the next call of `flush`, if it gets this batch. */
   mayFlushAfter(operations: readonly BackendOperation[]): boolean;
 }
 
 interface Store<View> {
-  /** Blocks the event loop: only for opening the store, and where a caller cannot wait. Undefined if absent. */
+  /**
+   * Returns a record's value, or undefined if it is absent. Blocks the event loop, so it is only for opening the store and for
+   * callers that cannot wait.
+   */
   getSync(key: Uint8Array): Uint8Array | undefined;
-  /** The values in the order of `keys`, undefined where absent. One call into the store for all of them. */
+  /** Returns the values in the order of `keys`, with undefined for an absent record. Makes one call into the store for all. */
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   /**
-   * The payloads of hundreds of records that are never overwritten, and not deleted during the call. Much cheaper than `getMany`
-   * if they were written one after the other. Rejects with "corruption" if one is damaged or absent.
+   * Returns the payloads of hundreds of records that are never overwritten, and not deleted during the call. Much cheaper than
+   * `getMany` if the records were written one after the other. Rejects with "corruption" if one is damaged or absent.
    */
   getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]>;
   /**
@@ -100,14 +112,14 @@ interface Store<View> {
    * those with `getImmutable`.
    */
   getFields(keys: PackedKeys, tag: number): Promise<readonly PackedFields[]>;
-  /** A snapshot of everything committed so far. Must be closed. */
+  /** Returns a snapshot of everything committed so far. The caller must close it. */
   view(): View;
   /**
-   * Writes a batch atomically, without syncing it: a crash may lose the newest batches, but never one before another that
-   * survives. The caller waits for the promise before the next commit. After a rejected commit the process must end.
+   * Writes a batch atomically, without syncing it. A crash may lose the newest batches, but if a batch survives, all earlier ones
+   * do too. The caller waits for the promise before the next commit. After a rejected commit the process must end.
    */
   commit(operations: readonly BackendOperation[]): Promise<void>;
-  /** After this, everything committed before the call survives a power failure. */
+  /** Makes everything that was committed before the call survive a power failure. */
   flush(): Promise<void>;
   /**
    * Frees the space of deleted and overwritten records in [from, end), without blocking reads and writes. `end` is null for a
@@ -121,9 +133,9 @@ interface Store<View> {
    */
   scan(bucket: Bucket, visit: RecordVisitor, from?: Uint8Array): Promise<void>;
   /**
-   * Reads the store's files while they are in use, and compares every checksum in them. Yields the size of each part after it
-   * was checked, so that the caller sets the speed. `pause` resolves after a time in which a write that has begun certainly
-   * ends. Throws "corruption" with the name of the file. Damage in a value file that has spared all live records goes to
+   * Reads the store's files while they are in use, and compares every checksum in them. Yields the size of each part after it was
+   * checked, so that the caller sets the speed. `pause` must wait long enough for any write in progress to end. Throws
+   * "corruption" with the name of the file. If a value file is damaged but all its live records are intact, the damage goes to
    * `onHarmless` instead, and the next `tidy` replaces the file.
    */
   verify(
@@ -136,16 +148,18 @@ interface Store<View> {
 }
 
 export interface IterateOptions {
-  /** Only in the turn of the event loop in which the view was taken. */
+  /** Iterates in descending order. Allowed only in the turn of the event loop in which the view was taken. */
   readonly reverse?: boolean;
   /** Size of one read, each of which waits for a turn of the event loop. */
   readonly readBytes?: number;
   /** Returns the summaries of records in value files (`values/summary.ts`) instead of reading them. */
   readonly summaries?: boolean;
   /**
-   * Faster for thousands of revisions, with `summaries`, forward, and with an `end`. Until the iterator is closed, no record may
-   * be deleted that it has yet to return. A record that is converted meanwhile appears in either form. The view gives up its
-   * moment, so all its further reads need this option, and no record may be added to their ranges.
+   * Reads LevelDB's table files directly, which is faster for thousands of revisions. Use it with `summaries` and an `end`, and
+   * without `reverse`. Until the iterator is closed, no record that it has yet to return may be deleted. A record that is
+   * converted meanwhile appears either whole or as a summary.
+   *
+   * The view then stops being a snapshot. So all its further reads need this option, and no record may be added to their ranges.
    */
   readonly fromTables?: boolean;
   /** With `fromTables`: the range has too few records to be worth opening the tables. */
@@ -158,14 +172,16 @@ export interface BackendView extends RecordsView {
 }
 
 export interface RecordsView {
-  /** Rows of [from, end) in key order or its reverse; without an upper bound if `end` is null. Must always be closed. */
+  /**
+   * Iterates over the rows of [from, end), without an upper bound if `end` is null. The caller must always close the iterator.
+   */
   iterate(from: Uint8Array, end: Uint8Array | null, options?: IterateOptions): BackendIterator;
   getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
   close(): Promise<void>;
 }
 
 export interface BackendIterator {
-  /** Up to `rowsMax` further rows and roughly `bytesMax` bytes; empty at the end. Calls must not overlap. */
+  /** Returns up to `rowsMax` further rows of roughly `bytesMax` bytes at most, or none at the end. Calls must not overlap. */
   next(rowsMax: number, bytesMax?: number): Promise<readonly BackendRow[]>;
   close(): Promise<void>;
 }
@@ -178,16 +194,16 @@ export interface BucketWriter {
    */
   put(bucket: Bucket, key: Uint8Array, payload: Uint8Array): void;
   /**
-   * The key may be absent. A caller that knows the stored payload or its summary passes it, which saves a synchronous read; the
-   * record must exist then.
+   * Deletes a record, if it exists. A caller that knows the stored payload or its summary passes it as `known`, which saves a
+   * synchronous read. In that case the record must exist.
    */
   delete(bucket: Bucket, key: Uint8Array, known?: Uint8Array | Summary): void;
 }
 
 export interface BucketReader {
-  /** The payload, also of a write that is still buffered; undefined if absent. Throws QuorateError "corruption". */
+  /** Returns the payload, including buffered writes, or undefined if the record is absent. Throws QuorateError "corruption". */
   getSync(bucket: Bucket, key: Uint8Array): Uint8Array | undefined;
-  /** The payloads at the time of the call, read without blocking the event loop. Rejects with "corruption". */
+  /** Returns the payloads as of the time of the call, without blocking the event loop. Rejects with "corruption". */
   getMany(
     bucket: Bucket,
     keys: readonly Uint8Array[],

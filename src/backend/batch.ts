@@ -13,8 +13,8 @@ const OPERATIONS_MAX = 2_000;
 const LARGE_OPERATIONS = 256;
 
 /**
- * Operations in their order; the last one for a record wins. Records of the bucket `keys` are indexed only when one is looked
- * up: that is rare, because `src/mvcc` keeps uncommitted changes in memory itself.
+ * Holds operations in their order; the last one for a record wins. Records of the bucket `keys` are indexed only when one of them
+ * is looked up. That is rare, because `src/mvcc` keeps uncommitted changes in memory itself.
  */
 export class PendingBatch {
   readonly operations: BackendOperation[] = [];
@@ -23,7 +23,7 @@ export class PendingBatch {
   /** Index of the last log entry that is contained completely. */
   appliedIndex = 0;
   term = 0;
-  /** Number of the last seal that is contained (see `BackendBuffer.seal`). */
+  /** The number of the last seal in the batch. A seal marks the end of a log entry's changes (see `BackendBuffer.seal`). */
   seal = 0;
   /** The payload of the state record, which is added when the batch is closed. */
   state: Uint8Array | null = null;
@@ -58,7 +58,7 @@ export class PendingBatch {
     if (key[0] !== Bucket.keys) this.#overlay.set(toKey(key), null);
   }
 
-  /** `name` is the record key as a latin1 string. */
+  /** Returns what the batch has for a record. `name` is the record key as a latin1 string. */
   find(name: string): Overlaid {
     if (name.charCodeAt(0) === Bucket.keys) this.#overlayKeys();
     return this.#overlay.get(name);

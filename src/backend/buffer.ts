@@ -1,6 +1,9 @@
 /**
  * The write buffer above the store. Entries are applied to it synchronously. It commits one batch at a time while the next one
  * fills, and reads see uncommitted writes. Each batch contains all changes of a log entry or none (backend-1 in DESIGN.md).
+ *
+ * After each entry the caller seals the buffer, which allows everything written so far to be committed. The buffer also keeps the
+ * totals of each bucket: the number, size, and digest of its records.
  */
 import { assert, assertDefined, verify } from "../base/assert.ts";
 import { toKey } from "../base/bytes.ts";
@@ -46,13 +49,13 @@ interface Counted {
 /** Buffered records are allocated from slabs of this size. */
 const SLAB_BYTES = 256 * 1024;
 
-/** Runs a callback within a second. A small batch waits that long, so that more writes join it. */
+/** Runs a callback within a second. A small batch waits for that callback, so that more writes can join the batch. */
 export type RunSoon = (callback: () => void) => void;
 
 export class BackendBuffer implements BucketWriter, BucketReader {
   readonly #backend: Backend;
   readonly #totals: BucketTotals[];
-  /** For each loaded bucket, all its records by their record keys. */
+  /** For each bucket that `load` has read, the CRC and size of all its records, by record key. */
   readonly #loaded = new Map<Bucket, Map<string, Counted>>();
   readonly #slabs = new SlabAllocator(SLAB_BYTES);
   /** Closed batches, oldest first. The first one is being committed if `#committing`. */
@@ -140,7 +143,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     return this.#recordsPut;
   }
 
-  /** The totals of `bucket`, buffered writes included. Later writes change the returned object. */
+  /** Returns the totals of `bucket`, buffered writes included. Later writes change the returned object. */
   totals(bucket: Bucket): BucketTotals {
     return totalsOf(this.#totals, bucket);
   }
@@ -161,8 +164,9 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   /**
-   * Like `readBucket`. From then on, writes to the bucket do not read the records that they replace, which could wait for the
-   * disk. That takes memory for each record, so it is not for the bucket `keys`.
+   * Reads a bucket like `readBucket`, and remembers the CRC and size of each record. Later writes to the bucket then need not
+   * read the records that they replace, which could wait for the disk. That takes memory for each record, so do not use it for
+   * the bucket `keys`.
    */
   async load(bucket: Bucket): Promise<readonly BucketRow[]> {
     const records = new Map<string, Counted>();
@@ -302,7 +306,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     return this.#policy.due(nowMs) && !idle;
   }
 
-  /** A snapshot of the store at the end of a log entry, with everything sealed so far. */
+  /** Returns a snapshot of the store that contains everything sealed so far, and ends at the end of a log entry. */
   async sealedView(): Promise<SealedView> {
     if (this.#fatal !== null) throw this.#fatal;
     if (this.#committedSeal === this.#sealed) return this.#takeView();
@@ -332,7 +336,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     }
   }
 
-  /** Undefined if the record is absent. */
+  /** Returns what a record currently adds to the totals, or undefined if the record is absent. */
   #counted(recordKey: Uint8Array): Counted | undefined {
     const records = this.#loaded.get(recordKey[0] as Bucket);
     if (records !== undefined) return records.get(toKey(recordKey));
@@ -340,7 +344,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     return stored === undefined || stored === null ? undefined : countedOfStored(recordKey, stored);
   }
 
-  /** The current value, buffered writes included. */
+  /** Returns a record's current value, buffered writes included. */
   #stored(recordKey: Uint8Array): Overlaid {
     const overlaid = this.#overlaid(recordKey);
     return overlaid === undefined ? this.#backend.getSync(recordKey) : overlaid;
@@ -355,7 +359,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     return found;
   }
 
-  /** Adds the state record to the filling batch and closes the batch. Only right after a seal. */
+  /** Adds the state record to the filling batch and closes the batch. Must be called right after a seal. */
   #close(): void {
     assert(!this.#unsealed, "a batch ends at the end of a log entry");
     const batch = this.#filling;
@@ -369,13 +373,13 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   /**
-   * Delays a small batch with `runSoon`, because each commit has a fixed cost in a thread and in LevelDB. A large batch,
-   * or one that a caller waits for, is committed after the current turn of the event loop.
+   * Schedules the next commit. A small batch is delayed with `runSoon`, because each commit has a fixed cost in a thread and in
+   * LevelDB. A large batch, or one that a caller waits for, is committed after the current turn of the event loop.
    */
   #schedule(): void {
     if (this.#committing) return;
     if (this.#launchScheduled) {
-      // Full batches would pile up during the delay, until writes have to wait.
+      // A full batch does not wait for the delay. Otherwise full batches would pile up until writes have to wait.
       if (this.#closed.length > 0) queueMicrotask(() => this.#launch());
       return;
     }
@@ -418,12 +422,12 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#committedState = assertDefined(batch.state, "a committed batch was closed");
     for (const listener of this.#committedListeners) listener(batch.appliedIndex);
     this.#drains.resolveUpTo(batch.seal, () => {});
-    // Before the next commit starts, since a view that is taken during a commit may or may not contain it.
+    // Views are taken before the next commit starts, because a view taken during a commit may or may not contain that commit.
     this.#viewers.resolveUpTo(batch.seal, () => this.#takeView());
     this.#schedule();
   }
 
-  /** Only while no commit is in progress. */
+  /** Takes a view of the committed state. No commit may be in progress. */
   #takeView(): SealedView {
     assert(!this.#committing, "a view is taken between batches");
     return { view: this.#backend.view(), ...decodeState(this.#committedState) };
@@ -458,14 +462,14 @@ class SealQueue<T> {
     return this.#waiting.length === 0;
   }
 
-  /** `seal` must not be lower than in the call before. */
+  /** Waits until everything up to `seal` is committed. `seal` must not be lower than in the previous call. */
   async wait(seal: number): Promise<T> {
     const done = deferred<T>();
     this.#waiting.push({ seal, done });
     return await done.promise;
   }
 
-  /** Everything up to `seal` is committed: resolves each caller that waits for no more, with its own result of `answer`. */
+  /** Resolves the callers that wait for `seal` or an earlier one. Each caller gets its own result of `answer`. */
   resolveUpTo(seal: number, answer: () => T): void {
     while (this.#waiting.length > 0 && (this.#waiting[0]?.seal ?? 0) <= seal) {
       this.#waiting.shift()?.done.resolve(answer());

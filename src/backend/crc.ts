@@ -2,7 +2,7 @@
  * The same CRC-32 as zlib's, for two cases that zlib does not serve: input so short that the call into C++ costs more than the
  * work, and combining the CRCs of two parts.
  *
- * So the CRC of many records can be computed from their stored CRCs, and a single call into zlib checks all of them.
+ * Combining lets a caller derive the CRC of many records from their stored CRCs, and check all of them with one call into zlib.
  */
 import { buildShiftTables, shift, shiftOnce, TABLE } from "../base/crc-shift.ts";
 
@@ -10,12 +10,12 @@ const tables: Int32Array = buildShiftTables(0xedb88320);
 /** Offset of the table for a shift by four bytes. */
 const FOUR_BYTES = 2 * TABLE;
 
-/** What `crc` contributes to the CRC after `bytes` further bytes. The result is a signed integer. */
+/** Returns what `crc` contributes to the CRC after `bytes` further bytes, as a signed integer. */
 export function shiftCrc(crc: number, bytes: number): number {
   return shift(tables, crc, bytes);
 }
 
-/** The CRC of the bytes [from, end), continued from `before`, as an unsigned integer. */
+/** Returns the CRC of the bytes [from, end), continued from `before`, as an unsigned integer. */
 export function shortCrc(bytes: Uint8Array, from: number, end: number, before = 0): number {
   let crc = ~before;
   let at = from;

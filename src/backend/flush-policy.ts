@@ -2,8 +2,8 @@
 
 export const FLUSH_BYTES: number = 8 * 1024 * 1024;
 /**
- * Within this time after a flush, a multiple of the bytes may gather. Each flush makes a table that LevelDB must merge, and
- * large values add only their summaries to it.
+ * For this long after a flush, the limit of bytes is `RECENT_FACTOR` times as high. Frequent flushes would be wasteful: each one
+ * makes a table that LevelDB must merge, and a large value adds only its short summary to that table.
  */
 const RECENT_MS = 1_000;
 const RECENT_FACTOR = 4;

@@ -52,12 +52,12 @@ interface NativeBatch {
   _clear(): void;
 }
 
-/** Above all record keys and `PROBE`. Compacting this empty range does nothing but write the memtable to a table. */
+/** A key above all record keys and `PROBE`. Compacting the empty range at this key only writes the memtable to a table. */
 const BEYOND: Uint8Array = Uint8Array.of(0xff);
 /**
- * This key is deleted after a flush to find out whether LevelDB still accepts writes. It lies above all record keys: a table
- * spans the newest revisions and this key, and with a lower one it would overlap all older tables, which LevelDB would then
- * rewrite again and again.
+ * This key is deleted after a flush to find out whether LevelDB still accepts writes. It lies above all record keys, because the
+ * next table spans both the newest revisions and this key. With a lower key, that table would overlap all older tables, and
+ * LevelDB would rewrite them again and again.
  */
 const PROBE: Uint8Array = Uint8Array.of(0xfe);
 
@@ -74,12 +74,14 @@ const SPLIT_BYTES = 9;
 const NO_SUB_REVISION: Uint8Array = new Uint8Array(8).fill(0xff);
 
 /**
- * An upper bound of what an operation adds to a memtable beyond its key and value, and of the memory for each byte of all that:
- * LevelDB's arena may leave a quarter of each block unused (util/arena.cc).
+ * Constants for an upper bound of a memtable's size. An operation adds at most `MEMTABLE_ENTRY_BYTES` beyond its key and value.
+ * The sum is multiplied by `MEMTABLE_WASTE`, because LevelDB's arena may leave a quarter of each block unused (util/arena.cc).
  */
 const MEMTABLE_ENTRY_BYTES = 128;
 const MEMTABLE_WASTE = 1.5;
-/** The rest is left for the deletes of this file, which are not counted. */
+/**
+ * The share of a memtable that batches may fill. The rest is left for the deletes that this module makes without counting them.
+ */
 const MEMTABLE_SHARE_SAFE = 0.9;
 
 /** Default size of LevelDB's cache of blocks. */
@@ -102,7 +104,7 @@ const OPTIONS = {
   maxOpenFiles: 1000,
 } as const;
 
-/** Once the size of the files has stayed the same so many times, only one in `IDLE_REPEATS` calls measures it. */
+/** Once the size of the files has stayed the same `STEADY_REPEATS` times, only one in `IDLE_REPEATS` calls measures it again. */
 const STEADY_REPEATS = 4;
 const IDLE_REPEATS = 20;
 
@@ -114,13 +116,15 @@ export class LevelBackend implements Records {
   readonly #lookup: TableLookup;
   readonly #flusher: Flusher;
   readonly #gate = new WriteGate();
-  /** The size of the files after so many writes, and how many calls of `fileBytes` have found neither changed. */
+  /**
+   * The last measured size of the files, the number of writes at that time, and how many calls since have found both unchanged.
+   */
   #measured = { bytes: 0, writes: 0, repeats: 0 };
   #committing = false;
   #closed: Promise<void> | null = null;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
   #written = false;
-  /** Upper bounds of the memory that all batches have taken in memtables, and those up to the last flush. */
+  /** Upper bounds of the memtable space taken by all batches so far, and by the batches up to the last flush. */
   #memtableBytes = 0;
   #flushedBytes = 0;
   /** `#memtableBytes` after the last batch that deleted a revision. Until that is flushed, a table may still have the record. */
@@ -138,10 +142,10 @@ export class LevelBackend implements Records {
     } = options;
     return await withStorageErrors(`open the store in ${directory}`, async () => {
       await mkdir(directory, { recursive: true, mode: 0o700 });
-      // LevelDB takes any error in looking for CURRENT for its absence, and would then replace the store with an empty one.
+      // LevelDB treats any error in looking for CURRENT as a missing file, and would then replace the store with an empty one.
       const createIfMissing = !(await hasStore(directory));
       await removeFiles(directory, (name) => name.endsWith(".log"));
-      // LevelDB begins to merge tables as soon as it is open.
+      // The repairs are planned before the open, because LevelDB begins to merge tables as soon as it is open.
       const healing = createIfMissing ? [] : await planHealing(directory, logger);
       const level: Level = new ClassicLevel(directory, { ...OPTIONS, cacheSize, createIfMissing });
       await level.open();
@@ -168,7 +172,10 @@ export class LevelBackend implements Records {
     this.#batch = level.batch() as unknown as NativeBatch;
   }
 
-  /** One batch, so a crash leaves all of it or nothing. The next start then checks the tables again. */
+  /**
+   * Writes the repairs that `planHealing` has found. They are one batch, so a crash leaves all of them or none, and the next
+   * start then checks the tables again.
+   */
   async #heal(operations: readonly BackendOperation[]): Promise<void> {
     if (operations.length > 0) {
       await this.commit(operations);
@@ -270,7 +277,9 @@ export class LevelBackend implements Records {
     await this.#probe();
   }
 
-  /** `compactRange` begins by replacing the memtable. Writes wait only for that, not for the merges that follow. */
+  /**
+   * Compacts a range. LevelDB begins by replacing the memtable, and writes wait only for that, not for the merges that follow.
+   */
   async #compactRange(from: Uint8Array, end: Uint8Array): Promise<void> {
     const { merged } = await this.#gate.write(async () => {
       const log = await newestLog(this.#directory);
@@ -281,7 +290,10 @@ export class LevelBackend implements Records {
     await merged;
   }
 
-  /** `compactRange` hides errors. After one in writing a table or the manifest, LevelDB rejects every write with it. */
+  /**
+   * Makes a write to reveal an error that `compactRange` has hidden. Once LevelDB has failed to write a table or the manifest, it
+   * rejects every write with that error.
+   */
   async #probe(): Promise<void> {
     await this.#gate.write(async () => this.#level.del(PROBE));
   }
@@ -292,14 +304,14 @@ export class LevelBackend implements Records {
     pause?: () => Promise<void>,
   ): Promise<void> {
     await withStorageErrors("compact the store", async () => {
-      // Deletes that are only in memory free nothing.
+      // Flush first, because deletes that are only in memory free nothing.
       await this.#flusher.flush();
       await this.#compactSlices(from, end ?? BEYOND, pause);
       await this.#probe();
     });
   }
 
-  /** Divides the range, since LevelDB does no other compaction meanwhile. Between two slices it does what is more urgent. */
+  /** Compacts the range in slices. LevelDB does no other compaction during a slice, but can do more urgent ones between two. */
   async #compactSlices(
     from: Uint8Array,
     end: Uint8Array,
@@ -318,8 +330,9 @@ export class LevelBackend implements Records {
   }
 
   /**
-   * LevelDB rewrites a table of its last level only if a newer table overlaps it, and would keep the deleted records that came
-   * there in one table with their deletes. So a revision that cannot exist is deleted in each table.
+   * Makes the next compaction rewrite every table of revisions in the range, by deleting a revision that cannot exist in each.
+   * LevelDB rewrites a table of its last level only if a newer table overlaps it. Without these deletes, it would keep the
+   * deleted records that reached the last level in the same table as their deletes.
    */
   async #markTables(from: Uint8Array, end: Uint8Array): Promise<void> {
     const marks = (await readRuns(this.#directory))
@@ -349,7 +362,10 @@ export class LevelBackend implements Records {
     return verifyFiles(this.#directory, pause);
   }
 
-  /** An idle store is measured seldom, because each file costs a wake-up. A merge can still change its size without a write. */
+  /**
+   * Returns the size of LevelDB's files. An idle store is measured only now and then, because each file costs a wake-up. It must
+   * still be measured, because a merge can change the size without a write.
+   */
   async fileBytes(): Promise<number> {
     const { writes } = this.#gate;
     const last = this.#measured;
@@ -428,7 +444,7 @@ function fill(
   }
 }
 
-/** A key halfway between two others; null if their first `SPLIT_BYTES` leave no room for one. */
+/** Returns a key halfway between two others, or null if their first `SPLIT_BYTES` leave no room for one. */
 function middleOf(from: Uint8Array, end: Uint8Array): Uint8Array | null {
   const low = leadingNumber(from);
   const middle = (low + leadingNumber(end)) / 2n;
@@ -442,7 +458,10 @@ function leadingNumber(key: Uint8Array): bigint {
   return BigInt(`0x${head.toString("hex")}`);
 }
 
-/** Throws if there are tables or value files but no CURRENT file: LevelDB would create an empty store. */
+/**
+ * Whether the directory has a store. Throws if it has tables or value files but no CURRENT file, because LevelDB would then
+ * create an empty store.
+ */
 async function hasStore(directory: string): Promise<boolean> {
   const names = await readdir(directory);
   if (!names.includes("CURRENT") && names.some((name) => /\.(ldb|sst|values)$/.test(name))) {
@@ -461,7 +480,7 @@ async function removeFiles(directory: string, wanted: (name: string) => boolean)
   }
 }
 
-/** 0 if LevelDB has removed the file meanwhile. */
+/** Returns the size of a file, or 0 if LevelDB has removed the file meanwhile. */
 async function sizeOf(path: string): Promise<number> {
   try {
     return (await stat(path)).size;

@@ -14,7 +14,9 @@ import { shortCrc } from "./crc.ts";
 
 export const CRC_BYTES = 4;
 
-/** The CRC-32 of any data that is followed by its own CRC. With it a record is checked without a view of its payload. */
+/**
+ * The CRC-32 of any data followed by its own CRC. Comparing with this constant checks a record without slicing out its payload.
+ */
 const RESIDUE = 0x2144df1c;
 /** Up to this length a loop in JavaScript is faster than the call into zlib. */
 const LOOP_BYTES_MAX = 32;
@@ -36,12 +38,12 @@ export function toRecordValue(recordKey: Uint8Array, payload: Uint8Array): Buffe
   return value;
 }
 
-/** The CRC at the end of a stored value, which must have at least `CRC_BYTES`. */
+/** Returns the CRC at the end of a stored value. The value must have at least `CRC_BYTES`. */
 export function crcOf(value: Uint8Array): number {
   return crcAt(value, value.length - CRC_BYTES);
 }
 
-/** The stored CRC at the offset `at`. */
+/** Returns the stored CRC at the offset `at`. */
 export function crcAt(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
   const high = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);
@@ -49,7 +51,7 @@ export function crcAt(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * The payload as a view of `value`. Throws QuorateError "corruption" with the bucket and the key if the CRC does not match.
+ * Returns the payload as a view of `value`. Throws QuorateError "corruption" with the bucket and key if the CRC does not match.
  */
 export function checkedPayload(recordKey: Uint8Array, value: Uint8Array): Uint8Array {
   checkRecord(recordKey, value);
@@ -96,7 +98,7 @@ export function crcOfKey(recordKey: Uint8Array): number {
   return shortCrc(recordKey, 0, length);
 }
 
-/** The error for a record that differs from what was written. */
+/** Returns the error for a record that differs from what was written. */
 export function corruption(recordKey: Uint8Array, found: string): QuorateError {
   const key = Buffer.from(recordKey.subarray(1)).toString("hex");
   const bucket = recordKey[0] ?? 0;
@@ -107,7 +109,7 @@ function hex32(value: number): string {
   return value.toString(16).padStart(8, "0");
 }
 
-/** A 32-bit hash (FNV-1a) of the record key. Together with the CRC it is the input of the digest. */
+/** Returns a 32-bit hash (FNV-1a) of the record key. The digest in `BucketTotals` is computed from this hash and the CRC. */
 export function hashRecordKey(recordKey: Uint8Array): number {
   let hash = FNV_START;
   for (let at = 0; at < recordKey.length; at++) {

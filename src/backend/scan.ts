@@ -10,8 +10,8 @@ const ROWS = 1_000;
 export type BucketRow = readonly [key: Uint8Array, payload: Uint8Array];
 
 /**
- * All records of `bucket` in key order. Checks their CRCs, and compares their totals with `expected`; throws QuorateError
- * "corruption" if one differs. Only for start-up: nothing may be written meanwhile.
+ * Returns all records of `bucket` in key order. Checks their CRCs, and compares their totals (count, size, and digest) with
+ * `expected`. Throws QuorateError "corruption" if either differs. Only for start-up: nothing may be written meanwhile.
  */
 export async function readBucket(
   backend: Backend,
@@ -27,7 +27,7 @@ export async function readBucket(
     for (let part = await rows.next(ROWS); part.length > 0; part = await rows.next(ROWS)) {
       for (const [recordKey, value] of part) {
         const key = recordKey.subarray(1);
-        // Elsewhere it is an ordinary key, such as the name of a user.
+        // The state record does not count in the totals. In other buckets the same key is an ordinary one, such as a user's name.
         if (bucket === Bucket.meta && Buffer.compare(key, STATE_KEY) === 0) continue;
         records.push([key, counted.addStored(recordKey, value)]);
         visit(recordKey, value);

@@ -1,5 +1,6 @@
 /**
- * The record with the applied index of the store. Every batch contains it, so that the data always matches the index.
+ * Encodes the state record, which has the store's applied index and the totals of each bucket: the number, size, and digest of
+ * its records. Every batch contains the state record, so that the data always matches the index.
  *
  * ```
  * meta key "applied" ->
@@ -57,7 +58,7 @@ export function encodeState(appliedIndex: number, term: number, totals: Totals):
   return bytes;
 }
 
-/** Throws QuorateError "corruption" if the record is malformed or its version unknown. */
+/** Decodes the state record. Throws QuorateError "corruption" if the record is malformed or its version unknown. */
 export function decodeState(payload: Uint8Array): StoreState {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
   const count = bytes.length < HEAD_BYTES ? 0 : (bytes[17] ?? 0);
@@ -100,7 +101,7 @@ function readU64(bytes: Buffer, at: number): number {
   return bytes.readUInt32BE(at) * U32 + bytes.readUInt32BE(at + 4);
 }
 
-/** Throws QuorateError "corruption" if the record is damaged. */
+/** Reads the store's state, which is all zeros in a new store. Throws QuorateError "corruption" if the record is damaged. */
 export function readState(backend: Backend): StoreState {
   const recordKey = toRecordKey(Bucket.meta, STATE_KEY);
   const value = backend.getSync(recordKey);

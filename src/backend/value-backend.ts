@@ -1,4 +1,7 @@
-/** The store of a member: LevelDB for small records, and value files for large ones. DESIGN.md explains the design. */
+/**
+ * The store of a member: LevelDB for small records, and value files for large ones. For each record in a value file, LevelDB
+ * holds a short summary. DESIGN.md explains the design.
+ */
 import { readdir } from "node:fs/promises";
 
 import { QuorateError } from "../base/errors.ts";
@@ -46,7 +49,9 @@ export class ValueBackend implements Backend, Values {
   readonly #tidying = new TaskQueue();
   readonly #closed = new AbortController();
 
-  /** Takes over `records`, which were just opened in `directory`, and closes them if it throws. */
+  /**
+   * Opens the value files in `directory`, and takes over `records`, which were just opened there. Closes `records` if it throws.
+   */
   static async open(
     directory: string,
     records: Records,
@@ -135,7 +140,7 @@ export class ValueBackend implements Backend, Values {
       (value, at) => value === undefined || summaryOf(keys[at] as Uint8Array, value) === null,
     );
     if (isWhole) return values;
-    // The files may have changed since LevelDB read the summaries.
+    // Read the puts again through a view, because the value files may have changed since LevelDB returned the summaries.
     const view = this.view();
     try {
       const again = await view.getMany(keys.filter(isPutKey));
@@ -166,7 +171,10 @@ export class ValueBackend implements Backend, Values {
     return found as Uint8Array[];
   }
 
-  /** Reads records that were in no value file. During and after a conversion, LevelDB's tables may have summaries of them. */
+  /**
+   * Reads records that the caller has not found in a value file. During and after a conversion, LevelDB's tables may still have
+   * their summaries, which look like damage. The records are then read again with `getMany`.
+   */
   async #getWhole(keys: PackedKeys): Promise<readonly Uint8Array[]> {
     try {
       return await this.#records.getImmutable(keys);
@@ -218,7 +226,7 @@ export class ValueBackend implements Backend, Values {
 
   async #tidy(effort: Effort, pause: () => Promise<void> = async () => {}): Promise<void> {
     const { signal } = this.#closed;
-    // `close` waits for the current step, but must not wait for the caller.
+    // A pause ends when the store is closed. `close` waits for the current step, but must not wait for the caller's `pause`.
     const pauseUnlessClosed = async (): Promise<void> => {
       signal.throwIfAborted();
       const { promise: closed, resolve } = Promise.withResolvers<unknown>();
@@ -258,7 +266,9 @@ export class ValueBackend implements Backend, Values {
     yield* verifyValues(this.#parts, onHarmless);
   }
 
-  /** Leaves out the second copy of records that are being converted, which must not exhaust the quota. */
+  /**
+   * Returns the size of all files, without the second copy of records that are being converted. It must not exhaust the quota.
+   */
   async fileBytes(): Promise<number> {
     const inLevel = (await this.#records.fileBytes()) - this.#tidier.duplicateBytes;
     return Math.max(0, inLevel) + this.#files.bytes;

@@ -1,4 +1,7 @@
-/** Reads a whole snapshot of the store, and compares its records with their CRCs and with the totals that the store keeps. */
+/**
+ * Reads a whole snapshot of the store, and compares its records with their CRCs and with the totals (count, size, and digest)
+ * that the store keeps for each bucket.
+ */
 import { Bucket } from "./buckets.ts";
 import type { SealedView } from "./buffer.ts";
 import { checkRecord, corruption } from "./record.ts";
@@ -9,9 +12,9 @@ import { countRow } from "./values/summary.ts";
 const ROWS_A_SLICE = 512;
 
 /**
- * Yields the size of each slice after it was checked, so that the caller sets the speed. The caller also closes the view. Throws
- * QuorateError "corruption" if a record is damaged or missing, or if a deleted one has come back. `Backend.verify` reads the
- * content of value files.
+ * Checks the records of a view. Yields the size of each slice after it was checked, so that the caller sets the speed. The caller
+ * also closes the view. Throws QuorateError "corruption" if a record is damaged or missing, or if a deleted one has come back.
+ * The content of value files is not read here, but in `Backend.verify`.
  */
 export async function* verifyRecords(sealed: SealedView): AsyncGenerator<number, void> {
   const counted = emptyTotals();

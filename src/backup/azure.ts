@@ -54,7 +54,7 @@ const KINDS: ErrorKinds = {
   NoAuthenticationInformation: "credentials",
 };
 
-/** The credentials that the operator, or Azure's webhook for workload identity, puts into the environment of a Job. */
+/** Reads the credentials that the operator, or Azure's webhook for workload identity, puts into the environment of a Job. */
 export function azureCredentials(
   environment: Readonly<Record<string, string | undefined>>,
 ): AzureCredentials {
@@ -75,7 +75,7 @@ export function azureCredentials(
   return { kind: "identity", tenantId, clientId, tokenFile, authorityHost };
 }
 
-/** Sends no request. */
+/** Opens a store in the container, without sending a request. */
 export async function openAzure(
   settings: AzureSettings,
   limits: StoreLimits = STORE_LIMITS,
@@ -100,7 +100,7 @@ async function workloadIdentity(
   const { ConfidentialClientApplication } = await import("@azure/msal-node");
   const { tenantId, clientId, tokenFile, authorityHost } = identity;
   const authority = new URL(tenantId, authorityHost);
-  /** The library replaces the error of a request with one that does not name the cause. */
+  /** The error of the last failed request. The library replaces it with an error that does not name the cause. */
   let failure: unknown = null;
   const send =
     (method: string) =>
@@ -118,7 +118,7 @@ async function workloadIdentity(
       // Read each time, because the kubelet replaces the token.
       clientAssertion: async () => decodePassword(tokenFile, await rereadUserBytes(tokenFile)),
     },
-    // Its own client has no timeout for a login, and uses `fetch`, which an attempt cannot watch.
+    // The library's own client has no timeout for a login, and uses `fetch`, whose progress an `Attempt` cannot watch.
     system: {
       networkClient: { sendGetRequestAsync: send("GET"), sendPostRequestAsync: send("POST") },
     },
@@ -209,7 +209,7 @@ class AzureDriver implements StoreDriver {
     return { body, version: etag, contentLength, contentRange };
   }
 
-  /** Azure deletes blocks that are never committed after a week. */
+  /** Begins an upload. A failed one needs no cleanup, because Azure deletes uncommitted blocks after a week. */
   upload(key: string, { owner, writeId }: Marks): Upload {
     const blob = this.#client.getBlockBlobClient(key);
     const metadata = { [OWNER]: owner, [WRITE_ID]: writeId };
@@ -240,7 +240,7 @@ class AzureDriver implements StoreDriver {
   }
 }
 
-/** An account with a hierarchical namespace shows each directory as an empty blob. */
+/** Whether a blob stands for a directory. An account with a hierarchical namespace shows each directory as an empty blob. */
 function isDirectory({ metadata = {} }: { readonly metadata?: Azure.Metadata }): boolean {
   return Object.entries(metadata).some((entry) => /^hdi_isfolder=true$/i.test(entry.join("=")));
 }

@@ -1,4 +1,4 @@
-/** A store in a bucket: deadlines, retries, resumed reads and paging, the same for every `StoreDriver`. */
+/** Implements a store in a bucket. It adds deadlines, retries, resumed reads, and paging to any `StoreDriver`. */
 import { randomUUID } from "node:crypto";
 import { sleep, systemTime } from "../process/time.ts";
 import { backoffMs } from "../base/backoff.ts";
@@ -16,13 +16,13 @@ import {
 } from "./store.ts";
 
 export interface StoreLimits extends Deadlines {
-  /** Of one request. A read starts to count again when it has made progress. */
+  /** The most attempts for one request. A read that has made progress starts counting again. */
   readonly attempts: number;
-  /** Before the second attempt. It doubles with each further one. */
+  /** The pause before the second attempt. It doubles with each further attempt. */
   readonly pauseMs: number;
 }
 
-/** The pauses also give GKE's server for identities the seconds that it needs to learn of a new pod. */
+/** The default limits. The pauses also give GKE's identity server the few seconds that it needs to learn of a new pod. */
 export const STORE_LIMITS: StoreLimits = {
   connectMs: 10_000,
   idleMs: 60_000,
@@ -32,7 +32,7 @@ export const STORE_LIMITS: StoreLimits = {
 const PAUSE_MS_MAX = 10_000;
 /** Timeout for deleting the parts of a failed upload. */
 const DISCARD_MS = 10_000;
-/** Pages in a row without a new object. Stores send some while they skip deleted objects. */
+/** A listing fails after this many pages in a row without a new object. Stores send some while they skip deleted objects. */
 const EMPTY_PAGES_MAX = 1_000;
 
 type Work<T> = (signal: AbortSignal) => Promise<T>;
@@ -51,7 +51,7 @@ export class BucketStore implements ObjectStore {
   }
 
   async probe(signal: AbortSignal, prefix = ""): Promise<void> {
-    // Not a HEAD request: its response has no body, which tells wrong credentials from missing permissions.
+    // A listing is used instead of HEAD, because only the body of a response tells wrong credentials from missing permissions.
     await this.#call(null, signal, (abort) => this.#driver.list({ prefix, objectsMax: 1 }, abort));
   }
 
@@ -82,12 +82,15 @@ export class BucketStore implements ObjectStore {
         ? this.#driver.explain(thrown, key, signal)
         : thrown;
     } finally {
-      // Not awaited: after a failure of the store, the source may be busy for long.
+      // Not awaited, because after a failure of the store, the source may stay busy for a long time.
       void parts.throw(new Error("the upload has ended")).catch(() => {});
     }
   }
 
-  /** If only the response was lost, the store would reject a second attempt: the upload is gone, or the object immutable. */
+  /**
+   * Completes an upload. After a failure, `writeId` shows whether the object was written and only the response was lost. The
+   * store would reject a second attempt in that case, because the upload is gone or the object is immutable.
+   */
   async #finish(
     key: string,
     writeId: string,
@@ -125,7 +128,7 @@ export class BucketStore implements ObjectStore {
         if (!progress.isResumable) failures = this.#limits.attempts;
         await this.#pauseOrThrow(error, failures, signal);
       } finally {
-        // Also when the caller stops reading.
+        // This block also runs when the caller stops reading.
         if (progress.isComplete) attempt.finish();
         else attempt.abandon();
       }
@@ -213,11 +216,11 @@ export class BucketStore implements ObjectStore {
 class ReadProgress {
   readonly #uri: string;
   #version: string | undefined;
-  /** Of the whole object. */
+  /** The size of the whole object. */
   #bytes: number | undefined;
   #checksum: Checksum | undefined;
   #isReplaced = false;
-  /** Bytes that the caller has. */
+  /** The number of bytes that were passed to the caller. */
   offset = 0;
 
   constructor(uri: string) {

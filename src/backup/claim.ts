@@ -25,10 +25,10 @@ const PART = ".part";
 
 export class ClaimStore implements ObjectStore {
   readonly #root: string;
-  /** Folders without temporary files of earlier processes. */
+  /** The folders from which the temporary files of earlier processes were removed. */
   readonly #cleaned = new Set<string>();
 
-  /** `root`: existing directory where the claim is mounted. */
+  /** `root` is the existing directory where the PersistentVolumeClaim is mounted. */
   constructor(root: string) {
     this.#root = root;
   }

@@ -4,12 +4,14 @@ import * as flag from "../process/flag.ts";
 const FILE = { placeholder: "FILE" };
 const DIR = { placeholder: "DIR" };
 const URLS = { placeholder: "URLS" };
-/** Another kind of store or source ignores these flags, whatever their values. */
+/** For flags that are checked only when used, so that another kind of store or source ignores them whatever their values. */
 const ON_USE = { checkedOnUse: true };
 const POSITIVE = { sign: "positive" } as const;
-/** Not shorter than the deadline of any backup Job: Kubernetes enforces that one and reports it to the operator. */
+/**
+ * The default deadline is no shorter than that of any backup Job. Kubernetes enforces the Job's, and reports it to the operator.
+ */
 const DEADLINE_SECONDS = 86_400;
-/** The cluster hears an acknowledgment once a second at most. */
+/** The shortest --interval, because the cluster gets an acknowledgment at most once a second. */
 const INTERVAL_MS_MIN = 1_000;
 
 export const STORE = {
@@ -98,7 +100,7 @@ export const PLACE = {
   path: flag.text(null, "folder in the store that holds all archives or backups", DIR),
 };
 
-/** Of every command that ends by itself. */
+/** The flags of every command that ends by itself. */
 export const ONE_TIME = {
   "deadline-seconds": flag.integer(
     DEADLINE_SECONDS,
@@ -148,7 +150,7 @@ export const CLUSTER_ID = {
   ),
 };
 
-/** Which state of an archive; by default the newest. */
+/** Selects the state to read from an archive; by default the newest. */
 export const TARGET = {
   ...CLUSTER_ID,
   "to-time": flag.text(
@@ -273,7 +275,7 @@ export const MEMBER = {
   incarnation: flag.integer(1, "incarnation (recovery epoch) of the restored member", { min: 0 }),
 };
 
-/** A command accepts and ignores the flags of the others, so that a script can give them all the same. */
+/** A command accepts and ignores the flags of other commands, so that a script can pass the same flags to all of them. */
 export const EVERY_FLAG = {
   ...STORE,
   ...PLACE,

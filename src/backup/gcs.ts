@@ -1,6 +1,7 @@
 /**
  * Stores backups in a bucket of Google Cloud Storage, through its JSON API. Google's library is loaded when the first store is
- * opened. It logs in and sends the requests; its classes for files cannot abort one, or repeat one part of an upload.
+ * opened, and is used only to log in and send requests. Its classes for files are not used, because they cannot abort a request
+ * or repeat one part of an upload.
  */
 import type * as Google from "@google-cloud/storage";
 import { createPrivateKey } from "node:crypto";
@@ -40,7 +41,7 @@ export type GcsCredentials =
       readonly tokenFile: string;
       readonly exchangeUrl: string;
     }
-  /** What the library finds: on GKE, a server on each node knows the pods' ServiceAccounts. */
+  /** The credentials that the library finds by itself. On GKE, a server on each node knows the pods' ServiceAccounts. */
   | { readonly kind: "environment" };
 
 export const GOOGLE_EXCHANGE = "https://sts.googleapis.com/v1/token";
@@ -53,12 +54,12 @@ const KINDS: ErrorKinds = {
   objectUnderActiveHold: "immutable",
   retentionPolicyNotMet: "immutable",
 };
-/** An address up to its query. That of an upload accepts data without credentials. */
+/** Matches a URL, to remove its query from messages. With its query, the URL of an upload accepts data without credentials. */
 const ADDRESS = /(https?:\/\/[^\s?"]+)\?[^\s"]*/g;
 /** The status of an upload that expects more data. */
 const INCOMPLETE = 308;
 
-/** Sends no request. Rejects with "credentials" if the key is not one. */
+/** Opens a store in the bucket, without sending a request. Rejects with "credentials" if the key is invalid. */
 export async function openGcs(settings: GcsSettings, limits?: StoreLimits): Promise<ObjectStore> {
   return new BucketStore(new GcsDriver(await import("@google-cloud/storage"), settings), limits);
 }
@@ -83,8 +84,8 @@ function libraryCredentials(credentials: GcsCredentials): { readonly credentials
 }
 
 /**
- * Takes only the key of a service account. The other kinds of credentials that the library accepts name files and addresses: with
- * one of them, a Secret could make the operator send its own token to any server.
+ * Parses the key of a service account, and rejects the other kinds of credentials that the library accepts. Those name files and
+ * addresses, so a Secret could use them to make the operator send its own token to any server.
  */
 function parseKey(json: string): object {
   try {
@@ -189,7 +190,10 @@ class GcsDriver implements StoreDriver {
     };
   }
 
-  /** Google's checksum is that of the stored bytes, so it says nothing about a response in another encoding. */
+  /**
+   * Returns a check of the response against Google's checksum. That checksum covers the stored bytes, so there is no check for a
+   * response in another encoding.
+   */
   #checksumOf(headers: Response["headers"]): Checksum | undefined {
     const expected = /crc32c=([^\s,]+)/.exec(headers["x-goog-hash"] ?? "")?.[1];
     const encoding = headers["content-encoding"] ?? "identity";
@@ -202,7 +206,7 @@ class GcsDriver implements StoreDriver {
     };
   }
 
-  /** Google forgets an upload that is never completed after a week. */
+  /** Begins an upload. A failed one needs no cleanup, because Google forgets an incomplete upload after a week. */
   upload(key: string, marks: Marks): Upload {
     const checksum = new this.#sdk.CRC32C();
     let url: string | undefined;
@@ -234,7 +238,7 @@ class GcsDriver implements StoreDriver {
     };
   }
 
-  /** Resolves with the address of the upload. */
+  /** Starts a resumable upload, and resolves with its URL. */
   async #createUpload(name: string, marks: Marks, signal: AbortSignal): Promise<string> {
     const metadata = { [OWNER]: marks.owner, [WRITE_ID]: marks.writeId };
     const { headers, data } = await this.#send(
@@ -251,7 +255,7 @@ class GcsDriver implements StoreDriver {
     return headers["location"];
   }
 
-  /** Resolves with the number of bytes that the upload has, or "all" once it is an object. */
+  /** Sends a range of an upload. Resolves with the number of bytes that Google has, or with "all" once the upload is complete. */
   async #put(
     url: string,
     range: string,
@@ -299,10 +303,13 @@ class GcsDriver implements StoreDriver {
     throw new ResponseError(status, await readText(data));
   }
 
-  /** Before each request, so that a failed login is told from what the bucket answers. The library keeps the token. */
+  /**
+   * Logs in. This is a separate step before each request, so that a failed login can be distinguished from an error of the
+   * bucket. The library caches the token.
+   */
   async #logIn(signal: AbortSignal): Promise<Google.Storage["authClient"]> {
     const { authClient } = this.#storage;
-    // All later logins would wait for one whose response was cut short, and that one never ends.
+    // An abort replaces the client. A login whose response was cut short never ends, and all later logins would wait for it.
     const forget = (): void => void (this.#storage = this.#newStorage());
     signal.addEventListener("abort", forget);
     try {

@@ -1,6 +1,6 @@
 /** The files of a backup: a folder with a snapshot and, written last, a manifest that describes it. */
 
-/** The folder of a backup. Its name contains the uid, so no other backup ever uses it. */
+/** Returns the folder of a backup. Its name contains the uid, so no other backup ever uses it. */
 export function folderOf(path: string | null, name: string, uid: string): string {
   const parts = (path ?? "").split("/").filter((part) => part !== "");
   return [...parts, `${name}-${uid}`].join("/");
@@ -53,7 +53,7 @@ export function encodeManifest(manifest: Manifest): Buffer {
 
 const HASH = /^[0-9a-f]{64}$/;
 
-/** Throws an Error that says what is wrong. */
+/** Parses and validates a manifest. Throws an Error that says what is wrong. */
 export function decodeManifest(bytes: Uint8Array): Manifest {
   const parsed = JSON.parse(Buffer.from(bytes).toString("utf8")) as Partial<Manifest> | null;
   if (parsed?.formatVersion !== 1)

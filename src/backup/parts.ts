@@ -7,7 +7,10 @@ export const PART_BYTES: number = 16 * 1024 * 1024;
 const SLICE_BYTES = 64 * 1024;
 const EMPTY: Uint8Array = new Uint8Array();
 
-/** Yields the parts of `PART_BYTES`, and returns the rest, which may be empty. The next part but one reuses the buffer. */
+/**
+ * Yields parts of `PART_BYTES`, and returns the rest, which may be empty. Two buffers alternate, so a part is overwritten by the
+ * second part after it.
+ */
 export async function* partsOf(
   source: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Part, Part, undefined> {
@@ -28,7 +31,7 @@ export async function* partsOf(
   return { index, offset: index * PART_BYTES, bytes: part.subarray(0, filled) };
 }
 
-/** The body of a request in small writes, by which an `Attempt` sees a slow upload make progress. */
+/** Returns a request body that is written in small slices, so that an `Attempt` can see the progress of a slow upload. */
 export function slicesOf(bytes: Uint8Array): Readable {
   const slices: Uint8Array[] = [];
   for (let at = 0; at < bytes.length; at += SLICE_BYTES)

@@ -27,7 +27,7 @@ export interface TransferIo {
   readonly print: (line: string) => void;
   /** Writes a line for users. */
   readonly log: (line: string) => void;
-  /** Aborted by SIGTERM. Then unfinished uploads are aborted. */
+  /** Aborted by SIGINT or SIGTERM, which also aborts unfinished uploads. */
   readonly signal: AbortSignal;
   /** Milliseconds since 1970. */
   readonly now: () => number;
@@ -47,10 +47,10 @@ const DIALECT: Dialect = {
   error: (problem) => new TransferError("Misconfigured", describeProblem(problem)),
 };
 
-/** The parser would reject these flags, so a command that has one does not compile. */
+/** The flags that `EVERY_FLAG` lacks. The parser would reject them, so a command that declares one must not compile. */
 type Unlisted<Own> = Exclude<keyof Own, keyof typeof EVERY_FLAG>;
 
-/** `run` sees only the flags that the command declares. */
+/** Declares a command. `run` sees only the flags that the command declares. */
 export function command<Own extends FlagTable, Result>(
   declared: Command & { readonly flags: Own & Record<Unlisted<Own>, never> },
   run: (options: FlagValues<Own>, io: TransferIo) => Promise<Result>,
@@ -58,12 +58,12 @@ export function command<Own extends FlagTable, Result>(
   return { ...declared, run: (given, io) => run(optionsOf<Own>(declared.flags, given), io) };
 }
 
-/** Throws "Misconfigured" for a flag that no command knows. */
+/** Returns the text of each flag in `args`. Throws "Misconfigured" for a flag that no command knows. */
 export function scanOptions(args: readonly string[]): Given {
   return scanFlags(EVERY_FLAG, args, DIALECT).given;
 }
 
-/** Throws "Misconfigured" for an invalid value. */
+/** Parses the values of `flags`. Throws "Misconfigured" for an invalid value. */
 export function optionsOf<Own extends FlagTable>(flags: Own, given: Given): FlagValues<Own> {
   return readFlags(flags, given, DIALECT).values;
 }
@@ -74,7 +74,7 @@ export function findCommand<Each extends Command>(commands: readonly Each[], nam
   return found ?? misconfigured(`unknown command '${name}', must be one of ${names}`);
 }
 
-/** Read apart from the other flags, since the file also reports their errors. */
+/** Returns the path of --result. It is read separately, because errors in the other flags are reported in that file too. */
 export function resultPathOf(given: Given): string | null {
   return optionsOf({ result: ONE_TIME.result }, given).result;
 }
@@ -97,7 +97,7 @@ export async function runOnce<Result>(
   }
 }
 
-/** Adds to a result how long it took. */
+/** Runs `work`, and adds its duration in seconds to the result. */
 export async function timed<Result>(
   { now }: TransferIo,
   work: () => Promise<Result>,
@@ -132,7 +132,7 @@ export function transferIo({ stdout, stderr, signal }: ProcessIo): TransferIo {
   };
 }
 
-/** Runs a program as the whole process, and ends that with its exit code. */
+/** Runs a program as the whole process, and exits with the program's exit code. */
 export async function runAsProcess(
   { run }: { readonly run: (args: readonly string[], io: ProcessIo) => Promise<number> },
   args: readonly string[],

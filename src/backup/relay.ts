@@ -14,7 +14,7 @@ import type { Download, Page, PageQuery, StoreDriver, StoredObject } from "./sto
 import { toStoreError } from "./store-errors.ts";
 import { type ObjectInfo, type ObjectStore, StoreError } from "./store.ts";
 
-/** The only cipher suite needs the key, so a certificate cannot take its place. With TLS 1.3 it could. */
+/** The only allowed cipher suite requires the shared key. TLS 1.3 is off, because it would accept a certificate instead. */
 const TLS = { ciphers: "ECDHE-PSK-CHACHA20-POLY1305", maxVersion: "TLSv1.2" } as const;
 
 export interface Relay extends Disposable {
@@ -72,7 +72,7 @@ async function respond(
   }
 }
 
-/** `address`: host and port. */
+/** Opens the store that a relay serves. `address` is the relay's host and port. */
 export function openRelay(address: string, secret: Uint8Array, limits?: StoreLimits): ObjectStore {
   return new BucketStore(new RelayDriver(address, keyOf(secret)), limits);
 }

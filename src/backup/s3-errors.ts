@@ -17,7 +17,7 @@ const KINDS: ErrorKinds = {
   "KMS.DisabledException": "invalid",
   "KMS.NotFoundException": "invalid",
   PermanentRedirect: "invalid",
-  // Its status is that of a missing permission.
+  // Its HTTP status would suggest a missing permission.
   RequestTimeTooSkewed: "failed",
   SignatureDoesNotMatch: "credentials",
   TokenProviderError: "credentials",
@@ -48,7 +48,8 @@ export function fromS3Error(
   const error = toStoreError(thrown, where, KINDS, signal, (kind) =>
     adviceFor(thrown, kind, place),
   );
-  // The SDK corrects a wrong clock for the next attempt. The response to a HEAD request does not name it as the cause.
+  // The SDK notices a wrong clock, and corrects for it in the next attempt. That correction is the only sign of the cause after a
+  // HEAD request, whose response does not name it.
   const { $metadata } = (thrown ?? {}) as {
     readonly $metadata?: { readonly clockSkewCorrected?: true };
   };
@@ -57,7 +58,7 @@ export function fromS3Error(
     : error;
 }
 
-/** What the user can do, where the store's own message does not say it. */
+/** Returns advice for the user, or null if the store's own message is enough. */
 function adviceFor(thrown: unknown, kind: StoreErrorKind, { region }: S3Place): string | null {
   if (!(thrown instanceof Error)) return null;
   const actual = bucketRegionOf(thrown);

@@ -64,7 +64,7 @@ export interface S3Credentials {
 const DEFAULT_REGION = "us-east-1";
 const OWNER = "quorate-backup";
 const WRITE_ID = "quorate-write";
-/** Begins a token of our own, before the last key of a page. */
+/** Marks a page token that this driver has made itself. The last key of the previous page follows it. */
 const AFTER = "\0";
 const CRC32: S3.ChecksumAlgorithm = "CRC32";
 const DAY_MS = 86_400_000;
@@ -84,7 +84,9 @@ interface Target extends Pick<
   readonly Key: string;
 }
 
-/** The store must be closed. Rejects with "failed" for invalid settings; sends no request. */
+/**
+ * Opens a store in the bucket, without sending a request. The caller must close it. Rejects with "failed" for invalid settings.
+ */
 export async function openS3(settings: S3Settings, limits?: StoreLimits): Promise<ObjectStore> {
   const sdk = await import("@aws-sdk/client-s3");
   try {
@@ -128,7 +130,8 @@ class S3Driver implements StoreDriver {
     this.#sdk = sdk;
     this.#client = new sdk.S3Client(configOf(settings));
     this.#settings = settings;
-    // After signing: the SDK would leave a stream unsigned, or send it in an encoding that not every store knows.
+    // The body becomes a stream only after signing. The SDK would leave a stream unsigned, or send it in an encoding that not
+    // every store knows.
     this.#client.middlewareStack.add(
       (next) => (args) => {
         const request = args.request as { body?: unknown };
@@ -159,7 +162,10 @@ class S3Driver implements StoreDriver {
     };
   }
 
-  /** A store that knows only the first version of ListObjects answers the second without a token. */
+  /**
+   * Lists one page. A store that knows only version 1 of ListObjects answers version 2 without a continuation token. The listing
+   * then continues with version 1, after the last key.
+   */
   async list({ prefix, token, objectsMax }: PageQuery, abortSignal: AbortSignal): Promise<Page> {
     const { ListObjectsCommand, ListObjectsV2Command } = this.#sdk;
     const query = {
@@ -236,7 +242,7 @@ class S3Driver implements StoreDriver {
         });
         await this.#client.send(complete, { abortSignal });
       },
-      // The store charges for abandoned parts for ever.
+      // The upload is aborted, because the store would charge for its abandoned parts forever.
       discard: async (abortSignal) => {
         if (UploadId !== undefined) await this.#abortUploads(Key, abortSignal, UploadId);
       },
@@ -280,7 +286,7 @@ class S3Driver implements StoreDriver {
         if (upload.Key === Key) await this.#client.send(abort, { abortSignal });
       }
     } catch {
-      // See above.
+      // Errors are ignored, as the method's comment explains.
     }
   }
 
@@ -288,7 +294,7 @@ class S3Driver implements StoreDriver {
     await this.#abortUploads(Key, abortSignal);
     const command = new this.#sdk.DeleteObjectCommand({ Bucket: this.#settings.bucket, Key });
     await this.#client.send(command, { abortSignal }).catch((thrown: unknown) => {
-      // Amazon reports success, some other stores do not.
+      // Amazon reports success for a key that does not exist, but some other stores report an error.
       if (!(thrown instanceof Error && thrown.name === "NoSuchKey")) throw thrown;
     });
   }

@@ -1,6 +1,6 @@
 /**
- * Encrypts objects on their way to another store, and decrypts them on their way back. What describes backups stays readable:
- * files with the ending .json hold no keys and values. Objects that were stored without encryption can still be read.
+ * Encrypts objects on their way to another store, and decrypts them on their way back. Files that end in .json stay readable,
+ * because they only describe backups, and hold no keys or values. Objects that were stored without encryption can still be read.
  */
 import {
   Opener,
@@ -22,7 +22,10 @@ export class SealedStore implements ObjectStore {
   readonly #store: ObjectStore;
   readonly #keyFile: string | null;
 
-  /** `keyFile`: see `parseSealingKeys`; the first key encrypts. Null: nothing is encrypted, and what is cannot be read. */
+  /**
+   * `keyFile` has the format of `parseSealingKeys`, and its first key encrypts. If it is null, nothing is encrypted, and
+   * encrypted objects cannot be read.
+   */
   constructor(store: ObjectStore, keyFile: string | null) {
     this.#store = store;
     this.#keyFile = keyFile;
@@ -89,7 +92,7 @@ export class SealedStore implements ObjectStore {
     this.close();
   }
 
-  /** Reads the file each time, so that a new first line takes effect without a restart. */
+  /** Returns the keys. The file is read each time, so that a new first key takes effect without a restart. */
   #keys(): readonly SealingKey[] {
     if (this.#keyFile === null) return [];
     try {

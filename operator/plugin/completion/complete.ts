@@ -15,14 +15,14 @@ import { CANCEL_COMMAND, tasksOf } from "../cancel.ts";
 import { GLOBAL_FLAGS } from "../command.ts";
 import { programOutput } from "../ctl.ts";
 
-/** The objects that a flag names, by its placeholder. */
+/** Maps the placeholder of a flag to the kind of object that the flag names. */
 const NAMED: Readonly<Record<string, Resource>> = {
   NAMESPACE,
   STORE: QUORATE_BACKUP_STORE,
   CLAIM: PERSISTENT_VOLUME_CLAIM,
   BACKUP: QUORATE_BACKUP,
 };
-/** The last line tells kubectl whether to offer files if there is nothing else. The numbers are those of the library Cobra. */
+/** The last line of the output tells kubectl whether to offer files if nothing else matches. Cobra defines the numbers. */
 const NO_FILES = ":4\n";
 const FILES = ":0\n";
 
@@ -79,7 +79,7 @@ export async function completePlugin(
   }
 }
 
-/** kubectl would add a blank after an equals sign. */
+/** Formats the candidates for kubectl. A final equals sign is dropped, because kubectl would add a blank after it. */
 function linesOf(candidates: readonly Candidate[]): string {
   return candidates.map(({ word, help }) => `${word.replace(/=$/, "")}\t${help}\n`).join("");
 }

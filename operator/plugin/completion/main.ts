@@ -1,6 +1,7 @@
 /**
- * Entry point of `kubectl_complete-quorate`, which kubectl runs at each Tab behind `kubectl quorate`. Its arguments are the words
- * so far; the last one is being typed. A failure completes nothing, since its message would end up in the command line.
+ * Entry point of `kubectl_complete-quorate`, which kubectl runs each time the user presses Tab after `kubectl quorate`. The
+ * arguments are the words so far, and the last one is still being typed. A failure prints nothing, because its message would end
+ * up in the command line.
  */
 import { readFlags, scanFlags } from "../../../src/process/flag-parser.ts";
 import { ALL_FLAGS, DIALECT, splitPassed } from "../arguments.ts";

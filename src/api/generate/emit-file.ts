@@ -48,7 +48,7 @@ function emitImports(schema: Schema, file: ProtoFile, messages: readonly Message
   return lines;
 }
 
-/** An enum is a plain number in TypeScript, so that values of newer clients survive. */
+/** Emits an enum as constants. Fields of that type are plain numbers, so that unknown values from newer clients survive. */
 function emitEnum(type: EnumType): string[] {
   const values = type.values.map(({ name, number }) => `${camelUpper(name)}: ${number}`);
   return [

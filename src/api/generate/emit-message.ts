@@ -186,7 +186,10 @@ function emitRead(planned: PlannedField): string[] {
   return lines;
 }
 
-/** `existing` is the message that a repeated occurrence is merged into, as proto3 requires for a singular field. */
+/**
+ * Emits the code that reads one value. If a singular message field occurs twice, proto3 requires that the two are merged.
+ * `existing` is the expression for the message to merge into.
+ */
 function emitReadInto(
   planned: PlannedField,
   existing: string,

@@ -21,7 +21,7 @@ export interface MessageType {
   readonly doc: readonly string[];
   /** Unique over all files. */
   readonly name: string;
-  /** With the package. */
+  /** The name including the package. */
   readonly fullName: string;
   readonly fields: readonly Field[];
   readonly oneofDocs: ReadonlyMap<string, readonly string[]>;

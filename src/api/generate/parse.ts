@@ -114,7 +114,7 @@ class Parser {
     return { doc: first.doc, name, number, type, repeated, id, oneof };
   }
 
-  /** Names are unique over all files, so a nested enum called Type or Kind gets the message's name as a prefix. */
+  /** Parses an enum. Names must be unique over all files, so a nested enum called Type or Kind is prefixed with its message. */
   #enum(doc: readonly string[], parent: string): void {
     const simpleName = this.#next().text;
     const values: { name: string; number: number }[] = [];

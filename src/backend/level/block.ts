@@ -31,7 +31,7 @@ export class BlockReader {
     this.#at = block.offset;
   }
 
-  /** False at the end of the block. Throws "corruption" if the next record cannot be read. */
+  /** Moves to the next record. Returns false at the end of the block. Throws "corruption" if the record cannot be read. */
   next(): boolean {
     if (this.#at >= this.#end) return false;
     const { bytes } = this;
@@ -53,7 +53,7 @@ export class BlockReader {
     return true;
   }
 
-  /** Of two records with the same key, the one with the higher sequence number is valid. */
+  /** The sequence number of the current record. Of two records with the same key, the one with the higher number is valid. */
   get sequence(): number {
     const tail = this.keyLength;
     return this.key.readUIntLE(tail + 1, 3) + this.key.readUInt32LE(tail + 4) * 2 ** 24;
@@ -96,7 +96,7 @@ export function readVarint(
   return null;
 }
 
-/** Where the entries of a block end and its restart points begin. Throws the error that `fail` returns if it is malformed. */
+/** Returns where a block's entries end and its restart points begin. Throws the result of `fail` if the block is malformed. */
 export function entriesEnd(bytes: Buffer, block: BlockHandle, fail: () => QuorateError): number {
   const end = block.offset + block.size;
   if (block.size < 4 || end > bytes.length) throw fail();

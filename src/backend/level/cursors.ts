@@ -1,7 +1,7 @@
 /**
  * Serves the reads of a view after its snapshot was released, from iterators that were opened just before the release. Each
- * bucket has its own iterator, because only an iterator's first seek runs in the thread pool, and a bucket may begin with
- * millions of deleted records.
+ * bucket has its own iterator, called a cursor. Only an iterator's first seek runs in the thread pool, and the seek to the start
+ * of a bucket may have to skip millions of deleted records. With a shared iterator, that seek could block the event loop.
  */
 import { assert, assertDefined } from "../../base/assert.ts";
 import { compareBytes, EMPTY, equalBytes } from "../../base/bytes.ts";
@@ -14,7 +14,7 @@ import type { NativeIterator, RowSource, Snapshot } from "./snapshot.ts";
 const STARTS: readonly Uint8Array[] = BUCKETS.map((bucket, at) =>
   at === 0 ? EMPTY : Uint8Array.of(bucket),
 );
-/** Rows that are read to look up a key. The next keys are often among them. */
+/** The number of rows (records) that are read to look up one key. The next keys are often among them. */
 const LOOKUP_ROWS = 32;
 
 export class Cursors {
@@ -97,7 +97,7 @@ class Cursor {
     this.#iterator = snapshot.iterator(from, end);
   }
 
-  /** Up to `size` rows at or above `from`; none only at the end of the range. */
+  /** Returns up to `size` rows at or above `from`. Returns none only at the end of the range. */
   async read(from: Uint8Array, size: number): Promise<readonly BackendRow[]> {
     this.#firstPage ??= await this.#load(this.#from, size);
     const { rows } =
@@ -107,9 +107,12 @@ class Cursor {
     return rows.slice(at, at + size);
   }
 
-  /** Throws if LevelDB has skipped a block that it could not read, which classic-level reports only outside the range. */
+  /**
+   * Throws if LevelDB has skipped a block that it could not read. classic-level reports that only when a read leaves the range,
+   * so this method seeks outside the range.
+   */
   async check(): Promise<void> {
-    // An empty range was read to its end. In an empty store, this seek would break an assertion of LevelDB.
+    // An empty range was already read to its end. It is skipped, since in an empty store the seek fails an assertion of LevelDB.
     if (this.#firstPage?.rows.length !== 0) await this.#load(this.end ?? EMPTY, 1);
   }
 

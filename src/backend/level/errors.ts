@@ -5,7 +5,7 @@ import { QuorateError } from "../../base/errors.ts";
 const LOCK_HELD =
   /: (?:Resource temporarily unavailable|Permission denied|already held by process)$/;
 
-/** Runs `run`. `action` names it in errors: "Could not <action>: …". */
+/** Runs `run`, and converts its errors. `action` completes their message: "Could not <action>: …". */
 export async function withStorageErrors<T>(action: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run();
@@ -14,14 +14,17 @@ export async function withStorageErrors<T>(action: string, run: () => Promise<T>
   }
 }
 
-/** The error code of classic-level, and the message of LevelDB. */
+/** Returns the error code of classic-level, and the message of LevelDB. */
 function levelError(error: unknown): { readonly code: unknown; readonly text: string } {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   if (!(cause instanceof Error)) return { code: null, text: String(cause) };
   return { code: "code" in cause ? cause.code : null, text: cause.message };
 }
 
-/** The code alone is not enough: classic-level also uses it on file systems that have no locks. */
+/**
+ * Whether the error means that the store is locked. The message is checked too, because classic-level uses the same code on file
+ * systems that have no locks.
+ */
 export function isLockHeld(error: unknown): boolean {
   const { code, text } = levelError(error);
   return code === "LEVEL_LOCKED" && LOCK_HELD.test(text);

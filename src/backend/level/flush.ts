@@ -1,6 +1,7 @@
 /**
- * Proves that a flush has happened. LevelDB's `compactRange` reports nothing, and it leaves the memtable in memory without any
- * later error if it cannot create the next log file (see `MakeRoomForWrite` in db/db_impl.cc of LevelDB).
+ * Flushes LevelDB's memtable, and checks in the files that the flush has happened. The check is needed because `compactRange`
+ * reports nothing. If LevelDB cannot create the next log file, it leaves the memtable in memory without any later error (see
+ * `MakeRoomForWrite` in db/db_impl.cc of LevelDB).
  */
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -12,7 +13,7 @@ import { ManifestReader } from "./manifest.ts";
 
 /** After this many attempts the disk counts as failed. */
 const ATTEMPTS_MAX = 3;
-/** Longest pause between two looks for a new log file. */
+/** The pauses between two checks for a new log file. */
 const POLL_BACKOFF: Backoff = { firstMs: 1, longestMs: 32 };
 /** LevelDB deletes files with such a name if they are left behind. */
 const TRIAL_FILE = "000000.dbtmp";
@@ -43,7 +44,7 @@ export class Flusher {
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       await this.#attempt();
       const isRecorded = (await this.#manifest.logNumber()) > log;
-      // The manifest can be read before it is synced, but LevelDB deletes a log file only afterwards.
+      // The old log files must be gone too: the manifest is readable before it is synced, but they are deleted only afterward.
       if (isRecorded && Math.min(...(await logsIn(this.#directory))) > log) return;
     }
     await this.#tryToCreateFile();
@@ -53,7 +54,7 @@ export class Flusher {
     );
   }
 
-  /** Throws the cause that LevelDB keeps to itself, such as a lack of inodes or a read-only file system. */
+  /** Creates a file to provoke the error that LevelDB does not report, such as a lack of inodes or a read-only file system. */
   async #tryToCreateFile(): Promise<void> {
     const path = join(this.#directory, TRIAL_FILE);
     await (await open(path, "w")).close();
@@ -61,7 +62,7 @@ export class Flusher {
   }
 }
 
-/** The number of the log file that belongs to the current memtable. */
+/** Returns the number of the log file that belongs to the current memtable. */
 export async function newestLog(directory: string): Promise<number> {
   return Math.max(...(await logsIn(directory)));
 }
@@ -81,7 +82,7 @@ export async function waitForNextLog(
   }
 }
 
-/** The numbers of the log files. An open store has at least one. */
+/** Returns the numbers of the log files. An open store has at least one. */
 async function logsIn(directory: string): Promise<number[]> {
   // A listing can miss both the file that is created and the one that is deleted meanwhile.
   for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {

@@ -1,6 +1,7 @@
 /**
- * Finds the deleted records that LevelDB's merges have brought back in a store that was written without backend-10, and plans
- * their removal. See DESIGN.md.
+ * Finds the deleted records that LevelDB's merges have brought back, and plans their removal. That can happen in a store that an
+ * earlier release wrote while old snapshots were open (see backend-10 and "Healing" in DESIGN.md). Such records show in the
+ * totals of a bucket: the number, size, and digest of the records that it should have.
  */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -25,8 +26,8 @@ import { TableScan } from "./scan.ts";
 import { SurplusSearch } from "./surplus.ts";
 
 /**
- * A copy of CURRENT, which says that the tables need no check. LevelDB names a new manifest at every open, so the copy is
- * outdated once an earlier release has opened the store. No data depends on it.
+ * The name of a file that says that the tables need no check, as long as its content equals that of CURRENT. LevelDB names a new
+ * manifest in CURRENT at every open, so the two differ once an earlier release has opened the store. No data depends on the file.
  */
 const CHECKED = "CHECKED";
 
@@ -35,8 +36,8 @@ const STATE_RECORD_KEY: Uint8Array = toRecordKey(Bucket.meta, STATE_KEY);
 type Runs = readonly (readonly LiveTable[])[];
 
 /**
- * The writes that heal the closed store in `directory`; null if its totals do not prove any. It never throws: the start and the
- * scrub report damage, and a store that can serve in spite of it must still open.
+ * Returns the writes that repair the closed store in `directory`, or null if no repair can be shown to match its totals. Never
+ * throws: the start and the scrub report damage, and a store that can serve in spite of damage must still open.
  */
 export async function planHealing(
   directory: string,
@@ -55,11 +56,11 @@ export async function planHealing(
   }
 }
 
-/** For an open store whose healing is flushed. */
+/** Records that the tables need no further check. The store must be open, and its repairs must be flushed. */
 export async function markChecked(directory: string): Promise<void> {
   const path = join(directory, CHECKED);
   try {
-    // A copy of the store may share the file.
+    // The file is replaced instead of overwritten, because a copy of the store may have a hard link to it.
     await rm(path, { force: true });
     await writeFile(path, await readFile(join(directory, "CURRENT")), { mode: 0o600 });
   } catch {
@@ -67,7 +68,9 @@ export async function markChecked(directory: string): Promise<void> {
   }
 }
 
-/** The keys with which one table ends and the next one of its level begins. */
+/**
+ * Returns the keys that are split between two tables: one table ends with the key, and the next one of its level begins with it.
+ */
 export function splitKeys(runs: Runs): Uint8Array[] {
   return runs.flatMap((run) =>
     run
@@ -76,7 +79,7 @@ export function splitKeys(runs: Runs): Uint8Array[] {
   );
 }
 
-/** The state with which the closed store would open; null if it is empty. Changes no file. */
+/** Returns the state with which the closed store would open, or null if the store is empty. Changes no file. */
 export async function readClosedState(directory: string): Promise<StoreState | null> {
   const value = await newestValue(directory, STATE_RECORD_KEY);
   return value === null ? null : decodeState(checkedPayload(STATE_RECORD_KEY, value));
@@ -105,7 +108,7 @@ async function planWrites(directory: string, logger: Logger): Promise<BackendOpe
     }
     returned.push(...surplus);
   }
-  // A new record hides all older ones of its key, and takes them along in each merge.
+  // Each misplaced key is written again. The new record hides all older ones of its key, and merges then drop those.
   const writes: BackendOperation[] = [];
   for (const key of [...misplaced].map(fromKey)) {
     const value = await newestValue(directory, key);
@@ -119,7 +122,7 @@ async function planWrites(directory: string, logger: Logger): Promise<BackendOpe
   return writes;
 }
 
-/** The keys of the records without which the bucket has the expected totals; null if none are found. */
+/** Returns the keys of the records whose removal gives the bucket its expected totals, or null if none are found. */
 async function findSurplus(
   directory: string,
   runs: Runs,
@@ -127,7 +130,8 @@ async function findSurplus(
   { found, expected }: { readonly found: BucketTotals; readonly expected: BucketTotals },
 ): Promise<Uint8Array[] | null> {
   if (found.count <= expected.count) return null;
-  // A returned record is the first of its table until that is merged with the one before.
+  // The first record of each table is a suspect: a record that has come back stays first until its table is merged with the
+  // previous one.
   const firstKeys = new Set(runs.flat().map(({ smallest }) => toKey(smallest)));
   const search = new SurplusSearch(found, expected);
   await finish(
@@ -151,7 +155,7 @@ async function findSurplus(
   return rest.equals(expected) ? keys : null;
 }
 
-/** Null if the key is deleted. */
+/** Returns the newest value of the key in the tables, or null if the key is deleted. */
 async function newestValue(directory: string, key: Uint8Array): Promise<Uint8Array | null> {
   const values: Uint8Array[] = [];
   const end = Buffer.concat([key, Uint8Array.of(0)]);
@@ -159,7 +163,7 @@ async function newestValue(directory: string, key: Uint8Array): Promise<Uint8Arr
   return values[0] ?? null;
 }
 
-/** Visits the records that the totals of `bucket` count. */
+/** Returns a scan of the records that count in the totals of `bucket`. */
 function bucketScan(directory: string, bucket: Bucket, visit: RecordVisitor): TableScan {
   return new TableScan(
     directory,

@@ -16,9 +16,9 @@ import { type BlockHandle, BlockReader } from "./block.ts";
 import { type Chunk, compareKey, packFields } from "./fields.ts";
 import { readFooter, readHandles, readPart } from "./table.ts";
 
-/** For fewer keys in a table it is not worth opening. */
+/** A table is opened only if at least this many of the requested keys lie in it. */
 const TABLE_KEYS_MIN = 64;
-/** If more must be read for each requested record, LevelDB is faster. */
+/** If more bytes than this must be read for each requested record, LevelDB is faster. */
 const BYTES_PER_KEY_MAX = 4096;
 /** Two needed blocks with a smaller gap between them are read together. */
 const GAP_BYTES_MAX = 32 * 1024;
@@ -26,7 +26,9 @@ const GAP_BYTES_MAX = 32 * 1024;
 const CHUNK_BYTES_MAX = 768 * 1024;
 /** Tables that stay open between two calls. The index of each takes about 100 KiB. */
 const TABLES_MAX = 16;
-/** After this time the manifest is read again. After as long without a call all tables are closed, in case they were deleted. */
+/**
+ * The manifest is read again after this time. All tables are closed after this time without a call, in case they were deleted.
+ */
 const FRESH_MS = 1_000;
 
 interface TableContent {
@@ -47,7 +49,7 @@ class OpenTable {
     this.#table = table;
   }
 
-  /** False if LevelDB has replaced the table meanwhile. */
+  /** Calls `read` with the table's content. Returns false instead if LevelDB has replaced the table meanwhile. */
   async use(read: (content: TableContent) => Promise<void>): Promise<boolean> {
     this.#readers++;
     try {
@@ -60,7 +62,7 @@ class OpenTable {
     }
   }
 
-  /** `use` must not be called after this. */
+  /** Closes the table once all reads have ended. `use` must not be called after this. */
   async release(): Promise<void> {
     this.#released = true;
     await this.#maybeClose();
@@ -171,7 +173,7 @@ export class TableLookup {
     this.#readAtMs = performance.now();
   }
 
-  /** The table with the highest smallest key at or below the key number `at`, if its range includes that key. */
+  /** Returns the last table that begins at or below the key number `at`, or null if that table does not cover the key. */
   #tableOf(keys: PackedKeys, at: number): LiveTable | null {
     let [low, high] = [0, this.#tables.length];
     while (low < high) {
@@ -258,7 +260,8 @@ function planChunks(
 }
 
 /**
- * The first block, from `from` on, with an upper bound at or above a key. Searches near `from` first, since it is usually there.
+ * Returns the first block, from `from` on, whose upper bound is at or above the key number `at`. Searches near `from` first,
+ * since the block is usually there.
  */
 function blockOf(
   bounds: readonly Uint8Array[],
@@ -315,7 +318,7 @@ function collect(
   }
 }
 
-/** The first key, from `from` on, that is above `bound`. Searches near `from` first, since it is usually there. */
+/** Returns the number of the first key above `bound`, from `from` on. Searches near `from` first, since it is usually there. */
 function firstAbove(keys: PackedKeys, bound: Uint8Array, from: number): number {
   let step = 1;
   let low = from;

@@ -69,7 +69,7 @@ export class ManifestReader {
     return runsOf(this.#files);
   }
 
-  /** The writes of all log files with a lower number are in tables. Calls must not overlap. */
+  /** Returns the manifest's log number: the writes of all log files with a lower number are in tables. Calls must not overlap. */
   async logNumber(): Promise<number> {
     await this.#readEdits();
     return this.#logNumber;
@@ -122,7 +122,7 @@ async function readFrom(path: string, offset: number): Promise<Buffer> {
   }
 }
 
-/** The path of the manifest in use. Throws QuorateError "corruption" if CURRENT does not name one. */
+/** Returns the path of the manifest in use. Throws QuorateError "corruption" if CURRENT does not name one. */
 export async function manifestPath(directory: string): Promise<string> {
   const path = join(directory, "CURRENT");
   const current = await readFile(path, "latin1");
@@ -133,7 +133,7 @@ export async function manifestPath(directory: string): Promise<string> {
     await access(manifest);
     return manifest;
   } catch (error) {
-    // A disk that cannot answer is no evidence of damage, which would get the store replaced.
+    // An error of the disk is not reported as damage, because a damaged store would be replaced.
     if (error instanceof Error && "code" in error && error.code !== "ENOENT") throw error;
     throw new QuorateError("corruption", `${path} is damaged: it names no manifest`, error);
   }
@@ -149,8 +149,8 @@ export async function isManifestWhole(path: string): Promise<boolean> {
 }
 
 /**
- * The records of a file in LevelDB's log format. An incomplete record at the end is still being written: it is left out, and
- * the generator returns false.
+ * Yields the records of a file in LevelDB's log format. An incomplete record at the end is still being written: it is left out,
+ * and the generator returns false.
  */
 function* records(
   bytes: Buffer,
@@ -180,7 +180,7 @@ function* records(
   return true;
 }
 
-/** LevelDB masks the CRCs that it stores (see its util/crc32c.h). */
+/** Undoes the mask that LevelDB applies to the CRCs that it stores (see its util/crc32c.h). */
 export function unmask(masked: number): number {
   const rotated = (masked - CRC_MASK_DELTA) >>> 0;
   return ((rotated >>> 17) | (rotated << 15)) >>> 0;

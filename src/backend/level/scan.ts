@@ -27,7 +27,10 @@ export async function scanTables(
   }
 }
 
-/** Merges the sorted runs of [from, end) in key order. Of several records with the same key, only the newest is valid. */
+/**
+ * Visits [from, end) in key order by merging the sorted runs, which are lists of tables that do not overlap. Of several records
+ * with the same key, only the newest is valid.
+ */
 export class TableScan {
   readonly #directory: string;
   readonly #from: Uint8Array;
@@ -43,10 +46,12 @@ export class TableScan {
   #keys: Uint8Array[] = [];
   /** The run with the newest record of `#lastKey`. */
   #lastRun: RunReader | null = null;
-  /** Gets each key for which LevelDB's `Get` would find an older record first. The key is valid until it returns. */
+  /**
+   * Called with each key for which LevelDB's `Get` would find an outdated record first. The key is valid only during the call.
+   */
   onShadowed: ((key: Uint8Array) => void) | null = null;
 
-  /** The key that `visit` gets is valid until it returns. The value is never overwritten. */
+  /** The key that `visit` gets is valid only during the call. The value is never overwritten. */
   constructor(directory: string, from: Uint8Array, end: Uint8Array, visit: RecordVisitor) {
     this.#directory = directory;
     this.#from = from;
@@ -64,7 +69,7 @@ export class TableScan {
     return Buffer.concat([this.#lastKey.subarray(0, this.#lastKeyLength), Uint8Array.of(0)]);
   }
 
-  /** Visits records until `isEnough`; a later call continues. It cannot continue after LevelDB has replaced a table. */
+  /** Visits records until `isEnough` returns true. A later call continues the scan, unless LevelDB has "replaced" a table. */
   async run(isEnough: () => boolean): Promise<"paused" | "ended" | "replaced"> {
     const runs = this.#runs;
     try {
@@ -91,7 +96,7 @@ export class TableScan {
     for (const run of this.#all) if (await this.#next(run)) this.#runs.push(run);
   }
 
-  /** Visits the records of `run` that come before the current one of `other`. False at the end of the run. */
+  /** Visits the records of `run` that come before the current one of `other`. Returns false at the end of the run. */
   async #take(run: RunReader, other: RunReader | null, isEnough: () => boolean): Promise<boolean> {
     do {
       this.#visitIfNewest(run);

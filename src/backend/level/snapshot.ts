@@ -1,6 +1,6 @@
 /**
  * A LevelDB snapshot whose iterators outlive it. An iterator copies the snapshot's sequence number, and holds the memtables and
- * tables that it reads (`DBImpl::NewIterator`), so it keeps its moment without affecting any merge.
+ * tables that it reads (`DBImpl::NewIterator`). So it keeps seeing the snapshot's data, without affecting any merge.
  */
 import type { ClassicLevel } from "classic-level";
 
@@ -14,18 +14,21 @@ type NativeSnapshot = ReturnType<Level["snapshot"]>;
 export const ROW_BYTES_DEFAULT: number = 256 * 1024;
 
 export interface RowSource {
-  /** Up to `size` further rows; none at the end. Only the call that reaches the end reports blocks that could not be read. */
+  /** Returns up to `size` further records, or none at the end. Only the call that reaches the end reports unreadable blocks. */
   nextv(size: number): Promise<readonly BackendRow[]>;
   close(): Promise<void>;
 }
 
 /** The part of classic-level's iterator that is used here. */
 export interface NativeIterator extends RowSource {
-  /** Blocks the event loop until it has found a record that is not deleted. */
+  /** Moves to `key`. Blocks the event loop until it has found a record that is not deleted. */
   seek(key: Uint8Array): void;
 }
 
-/** classic-level calls these methods of a snapshot around each read of an iterator. The real `ref` throws after `close`. */
+/**
+ * Stand-ins for the methods of a snapshot that classic-level calls around each read of an iterator. The real `ref` would throw
+ * once the snapshot is closed.
+ */
 const UNCOUNTED = { ref(): void {}, unref(): void {} };
 
 export class Snapshot {
@@ -33,7 +36,7 @@ export class Snapshot {
   readonly #native: NativeSnapshot;
   readonly #unregister: () => void;
 
-  /** `release` is called when a write waits for `close`. */
+  /** `release` is called when a write has to wait until this snapshot is closed. */
   constructor(level: Level, gate: WriteGate, release: Release = async () => this.close()) {
     this.#level = level;
     this.#native = level.snapshot();
@@ -41,7 +44,7 @@ export class Snapshot {
   }
 
   iterator(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): NativeIterator {
-    // Throws if the snapshot is closed, where the binding would read freed memory.
+    // `ref` throws if the snapshot is closed. Without that check, the native code would read freed memory.
     this.#native.ref();
     try {
       return this.#level.iterator({
@@ -62,7 +65,7 @@ export class Snapshot {
     return this.#level.getMany(keys as Uint8Array[], { snapshot: this.#native, fillCache: false });
   }
 
-  /** Waits for the calls of `getMany`, but not for iterators. May be called again. */
+  /** Releases the snapshot. Waits for the calls of `getMany`, but not for iterators. May be called more than once. */
   async close(): Promise<void> {
     await this.#native.close();
     this.#unregister();

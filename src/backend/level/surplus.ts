@@ -1,13 +1,13 @@
 /**
- * Finds the records that a bucket should not have. The totals of a bucket are sums, so the contributions of those records add up
- * to the difference between the actual and the expected totals. The search tries each set that lacks one record, and looks up the
- * missing record by its contribution.
+ * Finds the records that a bucket should not have. The totals of a bucket (count, size, and digest) are sums, so the shares of
+ * the surplus records add up to the difference between the actual and the expected totals. To find N surplus records, the search
+ * tries each set of N - 1 records, and looks up the last record by the share that remains.
  */
 import type { BucketTotals } from "../record.ts";
 
 /** Sets that are tried in one search: a few seconds of work. */
 const TRIES_MAX = 2 ** 24;
-/** Tries times records. With a digest of 64 bits, a wrong set matches in fewer than one of 65,536 such searches. */
+/** The limit of tries times records. With a digest of 64 bits, a wrong set then matches in fewer than one of 65,536 searches. */
 const COMPARISONS_MAX = 2 ** 48;
 
 /** What the records that are not chosen yet must add up to. */
@@ -47,7 +47,7 @@ export class SurplusSearch {
     if (isSuspect) this.#suspects.push(place);
   }
 
-  /** The places of the surplus records; null if there is no such set, or there are too many sets to try. */
+  /** Returns the places of the surplus records, or null if no set of records matches or there are too many sets to try. */
   find(): number[] | null {
     return this.#search(this.#suspects) ?? this.#search(this.#links.map((_, place) => place));
   }

@@ -1,4 +1,7 @@
-/** An iterator over `TableScan`, for a range whose records were written in the order of their keys. */
+/**
+ * Iterates over a range of records, first in LevelDB's table files and then through LevelDB for the records that are not in a
+ * table yet. The records of the range must have been written in the order of their keys.
+ */
 import type { BackendIterator, BackendRow } from "../backend.ts";
 import { withStorageErrors } from "./errors.ts";
 import { TableScan } from "./scan.ts";
@@ -12,7 +15,7 @@ export class TableRows implements BackendIterator {
   #rows: BackendRow[] = [];
   #bytes = 0;
 
-  /** `iterate` reads through LevelDB what follows the tables' last record. */
+  /** `iterate` reads the records after the tables' last one through LevelDB. */
   constructor(
     directory: string,
     from: Uint8Array,

@@ -1,7 +1,7 @@
 /**
- * Reads the tables of a sorted run record by record, without allocating objects (see doc/table_format.md of LevelDB). It does
- * not compare the checksums of blocks: every record has its own CRC, and the totals of the bucket reveal a missing record. It
- * only checks that each record lies within its block.
+ * Reads a sorted run, which is a list of tables that do not overlap, record by record and without allocating objects (see
+ * doc/table_format.md of LevelDB). The reader checks only that each record lies within its block. It skips the checksums of
+ * blocks, because every record has its own CRC, and the totals of the bucket reveal a missing record.
  */
 import { open, type FileHandle } from "node:fs/promises";
 
@@ -45,7 +45,7 @@ export class RunReader extends BlockReader {
     this.#from = from;
   }
 
-  /** Moves to the next record in memory. False if there is none: call `load`. */
+  /** Moves to the next record that is already in memory. Returns false if there is none, and the caller must then call `load`. */
   advance(): boolean {
     while (!this.next()) if (!this.#openBlock()) return false;
     return true;
@@ -103,7 +103,7 @@ export class RunReader extends BlockReader {
   }
 }
 
-/** The two blocks that the footer of a table points to. */
+/** Returns the handles of the two blocks that the footer of a table points to. */
 export async function readFooter(
   file: FileHandle,
   table: LiveTable,
@@ -121,7 +121,7 @@ export async function readFooter(
   return { metaindex, index };
 }
 
-/** Reads into a new buffer, or into `into`, which must be large enough; then the result is a view of it. */
+/** Reads a part of a table into a new buffer. If `into` is given, it must be large enough, and the result is a view of it. */
 export async function readPart(
   file: FileHandle,
   table: LiveTable,
@@ -135,7 +135,7 @@ export async function readPart(
   return bytes;
 }
 
-/** The handles of the data blocks that may contain keys at or above `from`, in key order. */
+/** Returns the handles of the data blocks that may contain keys at or above `from`, in key order. */
 async function readIndex(
   file: FileHandle,
   table: LiveTable,
@@ -144,7 +144,7 @@ async function readIndex(
   return await readHandles(file, table, (await readFooter(file, table)).index, from);
 }
 
-/** The handles in an index block, without those of blocks that end below `from`. Adds their upper bounds to `keys`. */
+/** Returns the handles in an index block, except for blocks that end below `from`. Adds each block's upper bound to `keys`. */
 export async function readHandles(
   file: FileHandle,
   table: LiveTable,

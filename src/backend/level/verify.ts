@@ -15,10 +15,11 @@ const CHUNK_BYTES = 128 * 1024;
 const EVERYTHING = new Uint8Array(0);
 
 /**
- * Yields the size of each part after it was checked, so that the caller sets the speed. Throws QuorateError "corruption" with the
- * name of the file. Skips tables that LevelDB replaces meanwhile. `pause` resolves after a time in which LevelDB certainly
- * completes a record that it has begun to append to the manifest. It is null if no process has the store open: then the last
- * record may be incomplete, because its writer has crashed.
+ * Checks the manifest and all tables, except tables that LevelDB replaces meanwhile. Yields the size of each part after it was
+ * checked, so that the caller sets the speed. Throws QuorateError "corruption" with the name of the file.
+ *
+ * `pause` must wait long enough for LevelDB to finish a record that it is appending to the manifest. Pass null if no process has
+ * the store open. An incomplete last record is then accepted, because its writer may have crashed.
  */
 export async function* verifyFiles(
   directory: string,

@@ -1,6 +1,6 @@
 /**
- * A consistent view of LevelDB. The view reads from a snapshot until a write requires the snapshot to be released, and from
- * cursors after that.
+ * A consistent view of LevelDB. The view reads from a snapshot until a write requires the snapshot to be released. After that it
+ * reads from cursors, which are iterators that were opened just before the release and still see the same data.
  */
 import type { BackendIterator, BackendRow, IterateOptions, RecordsView } from "../backend.ts";
 import { Cursors } from "./cursors.ts";
@@ -12,11 +12,11 @@ import type { WriteGate } from "./write-gate.ts";
 export class LevelView implements RecordsView {
   readonly #level: Level;
   readonly #gate: WriteGate;
-  /** The directory of the tables; null if they may have revisions that are deleted. */
+  /** The directory of the table files. Null if they must not be read directly, because they may still have deleted revisions. */
   readonly #tables: string | null;
   readonly #snapshot: Snapshot;
   #cursors: Cursors | null = null;
-  /** Whether further reads of the view's moment may begin. */
+  /** Whether later reads must still see the data as of the time when the view was taken. Only then does it need cursors. */
   #keepsMoment = true;
 
   constructor(level: Level, gate: WriteGate, tables: string | null) {
@@ -32,7 +32,7 @@ export class LevelView implements RecordsView {
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
     if (options.fromTables !== true)
       return new LevelIterator((this.#cursors ?? this.#snapshot).iterator(from, end, options));
-    // Cursors would keep every table on disk that LevelDB replaces while the caller deletes its records.
+    // The view does without cursors, which would keep every table on disk that LevelDB replaces while the caller deletes records.
     this.#keepsMoment = false;
     if (this.#tables === null || end === null || options.isShort === true)
       return this.#iterateCurrent(from, end, options);

@@ -1,12 +1,12 @@
 /**
  * Keeps LevelDB's merges from seeing a snapshot that is older than one of their records (backend-10 in DESIGN.md).
  *
- * A write stays in the memtable until a later write, or `compactRange`, replaces that. So these run one at a time, and each first
- * ends the snapshots that may lack the write before it. Reads never wait.
+ * A write stays in the memtable until a later write, or `compactRange`, replaces the memtable. So these calls run one at a time,
+ * and each first releases the snapshots that were taken before the previous call ended. Reads never wait.
  */
 import { TaskQueue } from "../../base/task-queue.ts";
 
-/** Resolves once a snapshot is released. */
+/** Releases a snapshot, and resolves when that is done. */
 export type Release = () => Promise<unknown>;
 
 export class WriteGate {

@@ -1,32 +1,36 @@
 /**
- * Guesses whether the next read will find its bytes in the page cache, on systems that cannot tell. If recent reads have waited
- * longer for the disk on average than the thread pool would take, all reads use the pool for a while.
+ * Guesses whether the next read will find its bytes in the page cache, on systems that cannot tell. Reads run on the event loop,
+ * where a slow read adds its delay to a debt, and every read pays off what the thread pool would have cost. If the debt grows too
+ * large, all reads use the pool for a while.
  */
 
-/** A read counts as slow beyond this time, plus that of copying its bytes. */
+/** A read is slow if it takes this much longer than copying its bytes would. */
 const SLOW_MS = 0.06;
 const COPIED_BYTES_PER_MS = 500_000;
-/** Some file systems do not count their input, so a read that takes this much longer is slow in any case. */
+/** A read that is delayed this long is slow even if no block was counted, because some file systems do not count their reads. */
 const VERY_SLOW_MS = 1;
-/** The processor time of a read in the pool. Each read on the event loop saves this, and may wait as long for it. */
+/** The processor time of a read in the pool. Each read on the event loop saves this time, which is subtracted from the debt. */
 const POOL_COST_MS = 0.08;
-/** Reads go to the pool once they have waited this much longer. */
+/** Reads move to the pool once the debt reaches this limit. */
 const DEBT_MS_MAX = 4;
-/** Other processes delay a read now and then, so it takes three very slow ones, or four if no blocks were counted. */
+/**
+ * One read adds at most `READ_DEBT_MS_MAX`, or `UNPROVEN_DEBT_MS` if no blocks were counted. Other processes delay a read now and
+ * then, so reaching the limit takes three very slow reads in the first case, and four in the second.
+ */
 const READ_DEBT_MS_MAX = 2;
 const UNPROVEN_DEBT_MS = 1.1;
-/** They stay there this many times as long as they have waited, which keeps the blocked share of the event loop small. */
+/** Reads stay in the pool this many times as long as they have waited, which keeps the blocked share of the event loop small. */
 const POOL_FACTOR = 30;
 const POOL_MS_MAX = 1_000;
-/** A read that takes this long delays a heartbeat, so one is enough. A CPU limit stops a process for less. */
+/** A single read that takes this long moves reads to the pool, since it delays a heartbeat. A CPU limit causes shorter stops. */
 const STALL_MS = 100;
 const STALL_POOL_MS_MAX = 60_000;
 
 export class CacheGuess {
   #debtMs = 0;
-  /** For how long reads have waited since there was no debt. */
+  /** The total delay of slow reads since the debt was last zero. */
   #waitedMs = 0;
-  /** 0 while reads are fast. */
+  /** Until this time, reads go to the pool. 0 while reads are fast. */
   #slowUntilMs = 0;
   /** Blocks that the process had read from disks at the last slow read. */
   #blocksRead = 0;
@@ -34,7 +38,7 @@ export class CacheGuess {
   readonly #running: Set<{ readonly beganMs: number }> = new Set();
   #lastPoolReadMs = 0;
 
-  /** Makes a read in the pool, which shows whether the disk still stalls. */
+  /** Runs a read in the pool and measures its duration, which shows whether the disk still stalls. */
   async measure(read: () => Promise<void>): Promise<void> {
     const running = { beganMs: performance.now() };
     this.#running.add(running);
@@ -46,7 +50,7 @@ export class CacheGuess {
     }
   }
 
-  /** Calls `read`, which blocks the event loop, unless it would probably wait for the disk. Returns whether it has. */
+  /** Calls `read`, which blocks the event loop, unless it would probably wait for the disk. Returns whether `read` was called. */
   tryRead(bytes: number, read: () => void): boolean {
     const beganMs = performance.now();
     if (beganMs < this.#slowUntilMs) return false;
@@ -65,7 +69,7 @@ export class CacheGuess {
     return Math.max(this.#lastPoolReadMs, nowMs - (oldest?.beganMs ?? nowMs)) >= STALL_MS;
   }
 
-  /** For how long reads go to the pool after one on the event loop with this delay. */
+  /** Accounts for a read on the event loop with this delay. Returns for how long reads now go to the pool; 0 if they do not. */
   #poolMsAfter(delayMs: number): number {
     if (delayMs >= STALL_MS) return Math.min(POOL_FACTOR * delayMs, STALL_POOL_MS_MAX);
     const debtMs = this.#debtOf(delayMs);
@@ -76,7 +80,10 @@ export class CacheGuess {
     return Math.min(POOL_FACTOR * this.#waitedMs, POOL_MS_MAX);
   }
 
-  /** A busy machine delays reads from the page cache as much as a fast disk would, but then the process reads no blocks. */
+  /**
+   * Returns the debt for a delay. A busy machine delays cached reads as much as a fast disk would, so a short delay counts only
+   * if the process has read blocks from a disk.
+   */
   #debtOf(delayMs: number): number {
     if (delayMs <= SLOW_MS) return 0;
     const before = this.#blocksRead;

@@ -46,7 +46,7 @@ export function recordKeyAt(
   return key;
 }
 
-/** Headers and index entries begin alike. */
+/** Writes the revision and the size, with which both a header and an index entry begin. */
 function writeEntry(bytes: Buffer, at: number, main: number, sub: number, size: number): void {
   bytes.writeUInt32LE(main >>> 0, at);
   bytes.writeUInt32LE(Math.floor(main / U32), at + 4);
@@ -66,7 +66,7 @@ export function encodeHeader({ main, sub }: Position, size: number): Buffer {
   return header;
 }
 
-/** The size of the index that ends with `trailer`; 0 if these bytes are no trailer. */
+/** Returns the size of the index that ends with `trailer`, or 0 if these bytes are not a trailer. */
 export function indexBytesOf(trailer: Uint8Array, salt: Uint8Array): number {
   return crcAt(trailer, 8) === crcAt(salt, 0) ? crcAt(trailer, 0) * ENTRY_BYTES + TRAILER_BYTES : 0;
 }
@@ -80,7 +80,7 @@ export class FileIndex {
   /** The offset after each record. */
   #ends: Uint32Array = new Uint32Array(CAPACITY_START);
 
-  /** Null if the index is damaged. */
+  /** Decodes the index at the end of a file. Returns null if it is damaged. */
   static decode(bytes: Uint8Array): FileIndex | null {
     const end = bytes.length - TRAILER_BYTES;
     if (crc32(bytes.subarray(0, end + 4)) !== crcAt(bytes, end + 4)) return null;
@@ -93,7 +93,7 @@ export class FileIndex {
     return index;
   }
 
-  /** Follows the headers in the content of a file, up to the first record that is incomplete or has a damaged header. */
+  /** Builds the index from the headers in a file's content, up to the first record that is incomplete or has a damaged header. */
   static ofHeaders(bytes: Uint8Array): FileIndex {
     const index = new FileIndex();
     for (let at = SALT_BYTES; at + HEADER_BYTES <= bytes.length; at = index.bytes) {
@@ -112,17 +112,17 @@ export class FileIndex {
     return this.offsetOf(this.count);
   }
 
-  /** The offset of the header of the record number `at`. */
+  /** Returns the offset of the header of the record number `at`. */
   offsetOf(at: number): number {
     return at === 0 ? SALT_BYTES : (this.#ends[at - 1] as number);
   }
 
-  /** Size of the payload. */
+  /** Returns the size of the record's payload. */
   sizeOf(at: number): number {
     return this.bytesOf(at) - HEADER_BYTES - CRC_BYTES;
   }
 
-  /** What the record takes in the file. */
+  /** Returns the size of the record in the file, with header and CRC. */
   bytesOf(at: number): number {
     return (this.#ends[at] as number) - this.offsetOf(at);
   }
@@ -135,17 +135,17 @@ export class FileIndex {
     return recordKeyAt(this.mains[at] as number, this.subs[at] as number, into);
   }
 
-  /** Negative if the record number `at` comes before the revision, positive if after it. */
+  /** Compares the record number `at` with a revision: negative if the record comes first, positive if it comes later. */
   compare(at: number, main: number, sub: number): number {
     return (this.mains[at] as number) - main || (this.subs[at] as number) - sub;
   }
 
-  /** The number of records at or before a revision. */
+  /** Returns how many records are at or before a revision. */
   countUpTo(main: number, sub: number): number {
     const { count, mains } = this;
     const first = mains[0] as number;
     const span = (mains[count - 1] as number) - first + 1;
-    // Revisions are spread evenly as a rule, so a search around their expected place misses the processor's cache less often.
+    // Revisions are usually spread evenly, so the search begins at the expected place. That avoids misses of the CPU's cache.
     const guess = count === 0 ? 0 : Math.floor(((main - first) / span) * count);
     let low = Math.min(Math.max(guess - NEAR_RECORDS, 0), count);
     let high = Math.min(Math.max(guess + NEAR_RECORDS, 0), count);
@@ -159,7 +159,7 @@ export class FileIndex {
     return low;
   }
 
-  /** The number of the record at a revision; -1 if there is none. */
+  /** Returns the position of the record with this revision, or -1 if there is none. */
   find(main: number, sub: number): number {
     const at = this.countUpTo(main, sub) - 1;
     return at >= 0 && this.compare(at, main, sub) === 0 ? at : -1;

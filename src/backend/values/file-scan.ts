@@ -1,15 +1,18 @@
 /**
- * Reads a file once from front to back. Linux reads ahead meanwhile, and the scan evicts the pages that it has fetched from the
- * page cache. Otherwise, a backup would push out the values that clients read.
+ * Manages the page cache while a file is read once from front to back. Linux reads ahead during the scan, and the scan then
+ * evicts the pages that it has brought into the cache. Otherwise, a backup would push out the values that clients read.
  */
 import { advise, uncachedParts } from "../../process/read-cached.ts";
 
-/** Linux caches a file in aligned blocks of up to this size, and drops only whole ones. That takes under a millisecond. */
+/**
+ * Pages are dropped in steps of this size, each in under a millisecond. Linux caches a file in aligned blocks of up to this size,
+ * and drops only whole blocks.
+ */
 const STEP_BYTES = 2 * 1024 * 1024;
 
 export class FileScan implements Disposable {
   readonly #handle: { readonly fd: number };
-  /** What was not cached at the beginning, and is not dropped yet. The first part of the file comes last. */
+  /** The parts of the file that were not cached when the scan began, and are not dropped yet, in reverse order. */
   readonly #fetched: { from: number; end: number }[];
 
   constructor(handle: { readonly fd: number }, size: number) {

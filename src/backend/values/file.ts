@@ -1,4 +1,7 @@
-/** One value file. Only the process that creates it appends to it. */
+/**
+ * Reads and writes one value file, which holds large records outside LevelDB. Only the process that creates a file appends to it.
+ * A finished file is sealed by appending its index (see `file-index.ts`).
+ */
 import { randomBytes } from "node:crypto";
 import { readSync } from "node:fs";
 import { copyFile, type FileHandle, open, rename } from "node:fs/promises";
@@ -26,7 +29,7 @@ import { PUT_KEY_BYTES } from "./summary.ts";
 
 /** Size of one read of many records: less than a millisecond of work. */
 export const CHUNK_BYTES: number = 512 * 1024;
-/** A sync delays the WAL's next write until the disk has taken all of it, so many small ones are better than a large one. */
+/** A sync is due after this many bytes. Many small syncs are better than a large one, since each delays the WAL's next write. */
 const SYNC_BYTES: number = 512 * 1024;
 /** The ending of a rewritten file until it is complete. */
 export const DRAFT = ".draft";
@@ -46,13 +49,13 @@ export class ValueFile {
   isSealed: boolean;
   /** Size of the records that are known to be deleted. */
   deadBytes = 0;
-  /** Whether `deadBytes` has all of them. It is not stored, so it must be counted again after a start. */
+  /** Whether `deadBytes` includes all deleted records. That number is not stored, so it must be counted again after a start. */
   isCounted = false;
   /** A part of the file was unreadable or damaged, so its live records should move to a new one. */
   isFaulty = false;
   readonly #salt: Uint8Array;
   #handle: FileHandle;
-  /** The store, and each view that may need the file. */
+  /** The number of holders that keep the file open: the store, and each view or read that may need the file. */
   #holders = 1;
   #unsyncedBytes = 0;
 
@@ -142,7 +145,7 @@ export class ValueFile {
     await this.sync();
   }
 
-  /** A copy of the store links to this file, and may need all of it. */
+  /** Replaces the file with a private copy, because a copy of the store has a hard link to it and may need all of it. */
   async #unshare(): Promise<void> {
     const draft = `${this.path}${DRAFT}`;
     await copyFile(this.path, draft);
@@ -155,7 +158,10 @@ export class ValueFile {
     await syncDirectory(dirname(this.path));
   }
 
-  /** Fills `into` from the payload of the record number `at` on. Nothing is checked yet. Throws "corruption" if the file ends. */
+  /**
+   * Fills `into` with the file's bytes, starting at the payload of the record number `at`. Compares no checksum. Throws
+   * "corruption" if the file ends too early.
+   */
   readSync(at: number, into: Uint8Array): void {
     const from = this.index.offsetOf(at) + HEADER_BYTES;
     let done = 0;
@@ -169,7 +175,7 @@ export class ValueFile {
     if (done < into.length) this.check(at, null);
   }
 
-  /** Like `readSync`, if the page cache has all of it. */
+  /** Like `readSync`, but succeeds only if the page cache has all the bytes. */
   readCached(at: number, into: Uint8Array): CachedRead {
     return readCached(this.#handle.fd, into, this.index.offsetOf(at) + HEADER_BYTES);
   }
@@ -182,14 +188,14 @@ export class ValueFile {
     if (done < into.length) this.check(at, null);
   }
 
-  /** Throws "corruption" unless this is the payload of the record number `at`. */
+  /** Throws "corruption" unless `payload` matches the CRC of the record number `at`. Always throws for null. */
   check(at: number, payload: Uint8Array | null): void {
     const recordKey = this.index.keyAt(at, scratchKey);
     if (payload !== null && crc32(payload, crcOfKey(recordKey)) === this.index.crcs[at]) return;
     throw corruption(recordKey, `${this.path} is damaged at offset ${this.index.offsetOf(at)}`);
   }
 
-  /** The values of the records with these ascending numbers, from one read. Like any stored value, they are not checked yet. */
+  /** Returns the values of the records with these ascending numbers, from one read. The caller must check their CRCs. */
   async readValues(numbers: readonly number[]): Promise<Uint8Array[]> {
     const { index } = this;
     const origin = index.offsetOf(numbers[0] as number);
@@ -225,7 +231,7 @@ export class ValueFile {
     if (!equalBytes(stored, index.encode(this.#salt))) throw this.#damaged("its index has changed");
   }
 
-  /** For reads of most records in their order. The file must be held until the result is disposed. */
+  /** Prepares for reading most of the records in their order. The caller must `hold` the file until the result is disposed. */
   beginScan(): FileScan {
     return new FileScan(this.#handle, this.bytes);
   }
@@ -262,7 +268,7 @@ export class ValueFile {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
     this.#unsyncedBytes += size;
     let { bytesWritten: done } = await this.#handle.writev(parts, offset);
-    // A short write hides its cause, which the next one reports.
+    // A short write does not report its cause. Writing the rest either succeeds or throws that error.
     while (done < size) {
       const all = Buffer.concat(parts);
       done += (await this.#handle.write(all, done, size - done, offset + done)).bytesWritten;
@@ -270,7 +276,7 @@ export class ValueFile {
   }
 }
 
-/** Null unless the file ends with a valid index of everything before it. */
+/** Reads the index at the end of a file. Returns null unless it is valid and describes everything before it. */
 async function readIndex(
   handle: FileHandle,
   size: number,
@@ -283,7 +289,7 @@ async function readIndex(
   return index?.bytes === size - bytes ? index : null;
 }
 
-/** Shorter than `size` at the end of the file. */
+/** Reads `size` bytes at `offset`, or fewer if the file ends before that. */
 async function readAt(handle: FileHandle, offset: number, size: number): Promise<Buffer> {
   const bytes = Buffer.allocUnsafe(size);
   return bytes.subarray(0, await readInto(handle, offset, bytes));

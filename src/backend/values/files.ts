@@ -1,4 +1,7 @@
-/** The value files of a store, in the order of their revisions. No two overlap, so a revision finds its record. */
+/**
+ * Manages the value files of a store, in the order of their revisions. No two files overlap, so a revision is enough to find a
+ * record. For each record in a file, LevelDB holds a short summary.
+ */
 import { readdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,9 +16,12 @@ import { type Position, positionOf } from "./file-index.ts";
 import { DRAFT, ValueFile } from "./file.ts";
 import type { Summary } from "./summary.ts";
 
-/** A file is sealed when it has reached this size. A rewrite needs as much free space. */
+/** A file is sealed, which closes it to further records, at this size. Rewriting a file needs this much free space. */
 export const FILE_BYTES: number = 16 * 1024 * 1024;
-/** A file system that discards freed blocks at once blocks the disk meanwhile, so the WAL gets a turn between two files. */
+/**
+ * A delete that takes longer than this is followed by a pause, so that the WAL gets a turn between two files. A file system that
+ * discards freed blocks at once blocks the disk while it does so.
+ */
 const SLOW_DELETE_MS = 8;
 const DELETE_PAUSE_MS = 50;
 export const VALUE_FILE = /^(\d+)\.values$/;
@@ -26,7 +32,7 @@ export interface Place {
   readonly at: number;
 }
 
-/** The last of `files` that begins at or before a revision. */
+/** Returns the last of `files` that begins at or before a revision. */
 export function fileUpTo(
   files: readonly ValueFile[],
   main: number,
@@ -47,7 +53,7 @@ export function findIn(files: readonly ValueFile[], main: number, sub: number): 
   return file === undefined || at < 0 ? null : { file, at };
 }
 
-/** The record that a summary stands for. Throws "corruption" if no file has it. */
+/** Returns the place of the record that a summary stands for. Throws "corruption" if no file has the record. */
 export function placeOf(
   files: readonly ValueFile[],
   recordKey: Uint8Array,
@@ -67,7 +73,7 @@ export function byRevision(a: ValueFile, b: ValueFile): number {
 export class ValueFiles {
   readonly directory: string;
   readonly fileBytes: number;
-  /** Replaced instead of changed, since views keep it. None of the files is empty. */
+  /** All files, none of them empty. The array is replaced instead of changed, because views keep it. */
   all: readonly ValueFile[];
   /** The file to which new records go. */
   active: ValueFile | null = null;
@@ -81,7 +87,10 @@ export class ValueFiles {
   #isCreating = false;
   #hasNewName = false;
   readonly #syncs = new TaskQueue();
-  /** After a failed write or sync, the content of a file is unknown, and a second sync would not report that. */
+  /**
+   * The first failed write or sync, which all later ones throw again. The content of a file is unknown after such a failure, and
+   * a second sync would not report that.
+   */
   #failure: Error | null = null;
   /** Files that have left `all`, but are not durably deleted. */
   #leaving: readonly string[] = [];
@@ -108,7 +117,7 @@ export class ValueFiles {
     return index === undefined ? null : index.positionAt(index.count - 1);
   }
 
-  /** Adds records that are newer than `last`, durable after `sync`. Calls must not overlap, nor with `sealActive`. */
+  /** Appends records that are newer than `last`. They are durable after `sync`. Must not overlap with itself or `sealActive`. */
   async append(rows: readonly BackendRow[]): Promise<void> {
     await this.#write(async () => {
       this.#isCreating ||= this.active === null;
@@ -163,14 +172,15 @@ export class ValueFiles {
     this.shrinking = place.file;
   }
 
-  /** A file for `replace`, which a start deletes. */
+  /** Creates a draft, a new file to be passed to `replace`. A start deletes drafts that were left behind. */
   async createDraft(): Promise<ValueFile> {
     return await ValueFile.create(`${this.#nextPath()}${DRAFT}`);
   }
 
   /**
-   * Puts a sealed and synced draft in the place of `old`, or nothing. It must have all of their records to which LevelDB can
-   * still refer, even after a crash. A start that finds both keeps the newer file.
+   * Replaces the files `old` with a sealed and synced draft, or just deletes them if `draft` is null. The draft must have all
+   * their records to which LevelDB can still refer, even after a crash. A start that finds both old and new files keeps the new
+   * one.
    */
   async replace(old: readonly ValueFile[], draft: ValueFile | null): Promise<void> {
     if (draft !== null) {
@@ -191,7 +201,7 @@ export class ValueFiles {
     await this.deleteReplaced();
   }
 
-  /** Can be repeated after an error. */
+  /** Deletes the files that `replace` has removed from `all`. Can be repeated after an error. */
   async deleteReplaced(): Promise<void> {
     if (this.#leaving.length === 0) return;
     for (const path of this.#leaving) {
@@ -204,7 +214,7 @@ export class ValueFiles {
     this.#leaving = [];
   }
 
-  /** Views keep their files open until they are closed themselves. */
+  /** Releases all files. Those that a view holds stay open until the view is closed. */
   async close(): Promise<void> {
     const files = new Set(this.active === null ? this.all : [...this.all, this.active]);
     await this.#syncs.run(async () => Promise.all([...files].map(async (file) => file.release())));
@@ -214,7 +224,10 @@ export class ValueFiles {
     return join(this.directory, `${String(this.#nextNumber++).padStart(6, "0")}.values`);
   }
 
-  /** Unlike a failed sync, a failed write can be repeated: it puts the same bytes at the same offset. */
+  /**
+   * Runs a write, and repeats it if the disk was full and has room again. Unlike a failed sync, a failed write is safe to repeat,
+   * because it puts the same bytes at the same offset.
+   */
   #write(work: () => Promise<void>): Promise<void> {
     return this.#orFail("write a value file", async () => {
       for (;;) {

@@ -1,8 +1,11 @@
-/** Limits the reads that wait for the disk: in the queue of the device, and in libuv's thread pool. */
+/**
+ * Limits the reads that wait for the disk, both in the queue of the device and in libuv's thread pool. A miss is a read whose
+ * bytes are not in the page cache. A wave is a group of misses of one list, which the disk works on at the same time.
+ */
 
-/** Half of a member's threads. Reads that hang leave the others to its log lines, its name lookups, and its commits. */
+/** Reads may use half of a member's threads. If they hang, the other half is left for logging, name lookups, and commits. */
 const POOL_READS = 4;
-/** Each miss puts a request into the queue of the device. If that were full, the next attempt would block the event loop. */
+/** Each miss puts a request into the queue of the device. If that queue were full, the next read would block the event loop. */
 const MISSES_MAX = 16;
 export const WAVE_MISSES = 12;
 
@@ -19,7 +22,7 @@ class Slots {
     return this.#free === 0;
   }
 
-  /** Runs `task` in a slot, unless it has had to wait for one and `tryNow` then succeeds. */
+  /** Runs `task` in a slot. After a wait for the slot, it calls `tryNow` first, and skips `task` if that returns true. */
   async run(task: () => Promise<void>, tryNow: () => boolean = () => false): Promise<void> {
     const mustWait = this.isFull;
     if (mustWait) await new Promise<void>((resolve) => this.#waiting.add(resolve));
@@ -40,7 +43,7 @@ export class PoolReads {
   readonly #waves = new Slots(1);
   readonly #threads = new Slots(POOL_READS);
 
-  /** If so, even a read that may be cached has to wait for its turn. */
+  /** Whether the limit of misses is reached. Even a read that may be cached then has to wait for its turn. */
   get isFull(): boolean {
     return this.#misses.isFull;
   }
@@ -50,12 +53,15 @@ export class PoolReads {
     return this.#misses.run(task);
   }
 
-  /** Runs a task that misses it up to `WAVE_MISSES` times. These take turns with each other, so a get waits for no list. */
+  /**
+   * Runs a task that misses the page cache up to `WAVE_MISSES` times. Only one wave runs at a time, so that a single get does not
+   * have to wait behind lists.
+   */
   runWave(task: () => Promise<void>): Promise<void> {
     return this.#misses.run(() => this.#waves.run(task));
   }
 
-  /** If the read has had to wait for a thread, its bytes may have arrived in the page cache, so `tryNow` goes first. */
+  /** Runs a read in the pool. After a wait for a thread, `tryNow` goes first: the bytes may be in the page cache by then. */
   runRead(read: () => Promise<void>, tryNow: () => boolean): Promise<void> {
     return this.#threads.run(read, tryNow);
   }

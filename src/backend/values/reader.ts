@@ -14,9 +14,9 @@ import { PoolReads, WAVE_MISSES } from "./pool-reads.ts";
 import { roomFor, Run } from "./run.ts";
 
 const SLICE_MS = 3;
-/** A batch stays in the processor's cache until it is checked. */
+/** The size of a batch of reads, small enough to stay in the processor's cache until it is checked. */
 const BATCH_BYTES = 256 * 1024;
-/** About a millisecond of work, if all of it turns out to be cached. */
+/** The size of a wave, a group of reads that the disk works on at once. About a millisecond of work, if all of it is cached. */
 const WAVE_BYTES = 512 * 1024;
 
 type Files = readonly ValueFile[];
@@ -63,7 +63,10 @@ export class ValueReader {
     return batch.end;
   }
 
-  /** `files` are those of a view. Records that follow each other, here and in their file, share a read. */
+  /**
+   * Implements `Values.readMany`. A view passes its own `files`. Records that are neighbors both in `reads` and in their file
+   * share one read.
+   */
   async readMany(reads: readonly ValueRead[], files?: Files): Promise<void> {
     const batch = { end: 0, hasMissed: false };
     let untilMs = performance.now() + SLICE_MS;
@@ -74,12 +77,12 @@ export class ValueReader {
       untilMs = performance.now() + SLICE_MS;
     }
     if (batch.end === reads.length) return;
-    // In the order of the files, neighbors share a read whatever the order of their keys.
+    // The remaining reads are sorted by revision, the order in the files. Neighbors then share a read whatever their keys are.
     const late = reads.slice(batch.end).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
     const isLone = late.length === 1;
     const wasTried = isLone && !this.#pool.isFull;
     let next = 0;
-    // A failed attempt has Linux fetch the bytes, so the disk works on all misses of a wave at once.
+    // Trying to read uncached bytes makes Linux fetch them, so the disk works on all misses of a wave at once.
     const wave = (): Promise<void> => {
       const missed: Run[] = [];
       for (
@@ -100,7 +103,7 @@ export class ValueReader {
     while (next < late.length) await (isLone ? this.#pool.runMiss(wave) : this.#pool.runWave(wave));
   }
 
-  /** Fills `room` from `place` on, unless that would wait for the disk. */
+  /** Fills `room` with the bytes from `place` on, unless that would wait for the disk. Returns whether it did. */
   #tryRead(place: Place, room: Uint8Array): boolean {
     return !this.#pool.isFull && this.#readCached(place, room);
   }
@@ -118,9 +121,12 @@ export class ValueReader {
     return isCached;
   }
 
-  /** A fast disk answers within a turn of a busy event loop, which saves the trip to the pool. */
+  /**
+   * Completes the reads that missed the page cache. They are tried again after a turn of the event loop, because a fast disk
+   * answers within a busy turn, which saves the trip to the pool.
+   */
   async #collect(missed: readonly Run[]): Promise<void> {
-    // The files may be rewritten meanwhile.
+    // The files are held open, because they may be rewritten meanwhile.
     const holds = missed.map(({ place }) => place.file.hold());
     try {
       await nextTurn();
@@ -149,8 +155,8 @@ export class ValueReader {
   }
 
   /**
-   * Continues at `batch.end`, and moves that past the reads that it has done. The system calls follow each other with little
-   * code between them, because some processors forget their branch predictions at each.
+   * Does the next cached reads, starting at `batch.end`, and advances `batch.end` past them. The system calls follow each other
+   * with little code between them, because some processors forget their branch predictions at each call.
    */
   #readBatch(
     reads: readonly ValueRead[],
@@ -174,7 +180,7 @@ export class ValueReader {
     }
   }
 
-  /** Reads a record that was converted back since the caller asked for its size. */
+  /** Reads a record from LevelDB, to which it was moved back after the caller asked for its size. */
   #readConverted({ main, sub, into, at }: ValueRead): void {
     const recordKey = recordKeyAt(main, sub);
     into.set(requiredPayload(recordKey, this.#records.getSync(recordKey)), at);

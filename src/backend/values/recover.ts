@@ -11,7 +11,10 @@ import { DRAFT, ValueFile } from "./file.ts";
 import { byRevision, findIn, VALUE_FILE, ValueFiles } from "./files.ts";
 import { summaryOf } from "./summary.ts";
 
-/** Nothing may be written to `records` meanwhile. Throws "corruption" if a file is damaged before a record that is needed. */
+/**
+ * Opens the value files, and removes the records that are newer than LevelDB's newest revision. Nothing may be written to
+ * `records` meanwhile. Throws "corruption" if a file is damaged before a record that is needed.
+ */
 export async function recoverFiles(
   directory: string,
   records: Records,
@@ -32,9 +35,10 @@ export async function recoverFiles(
       if (needed(file) === file.index.count && (await file.hasRest()))
         await checkRest(file, chosen, records);
     }
-    // The log writes later revisions again. Their first copies may never have been synced.
+    // Later revisions are cut off, since they may never have been synced. Replaying the log writes them again.
     for (const file of chosen) {
-      // A start that failed may have cut a file without a sync. If its end came back, it would overlap the next file.
+      // A file without an index is cut too: a failed start may have cut it without a sync. If its old end came back, it would
+      // overlap the next file.
       if (needed(file) < file.index.count || !file.isSealed) await file.cut(needed(file));
     }
     const unused = [
@@ -50,7 +54,7 @@ export async function recoverFiles(
   return new ValueFiles(directory, kept, Number.parseInt(numbered[0] ?? "0", 10) + 1, fileBytes);
 }
 
-/** Of the newest record; before all revisions if there is none. */
+/** Returns the revision of the newest record, or a position before all revisions if there is no record. */
 export async function newestRevision(records: Records): Promise<Position> {
   const view = records.view();
   const [from, end] = [Uint8Array.of(Bucket.keys), Uint8Array.of(Bucket.keys + 1)];
@@ -64,7 +68,10 @@ export async function newestRevision(records: Records): Promise<Position> {
   }
 }
 
-/** Orders files by revision. They come newest first: one that overlaps a newer one was replaced by it just before a crash. */
+/**
+ * Returns the files in the order of their revisions, without those that overlap a newer file. Such a file was replaced by the
+ * newer one just before a crash. `files` must be ordered newest first.
+ */
 function withoutReplaced(files: readonly ValueFile[]): ValueFile[] {
   const endsBefore = ({ index }: ValueFile, other: ValueFile): boolean =>
     index.compare(index.count - 1, other.index.mains[0] ?? 0, other.index.subs[0] ?? 0) < 0;
@@ -75,7 +82,10 @@ function withoutReplaced(files: readonly ValueFile[]): ValueFile[] {
   return kept.toSorted(byRevision);
 }
 
-/** Unreadable bytes at the end of a file are an interrupted write, unless a later summary lacks its record. */
+/**
+ * Checks a file that ends with unreadable bytes. They count as an interrupted write, unless LevelDB has the summary of a later
+ * record that is in no file. In that case it throws "corruption".
+ */
 async function checkRest(
   { index, path }: ValueFile,
   files: readonly ValueFile[],

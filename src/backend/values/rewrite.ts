@@ -1,4 +1,7 @@
-/** Moves records between value files and LevelDB, while both are in use. Each function can be interrupted at any point. */
+/**
+ * Moves records between value files and LevelDB, while both are in use. Each function can be interrupted at any point. LevelDB
+ * holds a large record either whole, or as a short summary if the record is in a value file.
+ */
 import { rm } from "node:fs/promises";
 
 import { EMPTY } from "../../base/bytes.ts";
@@ -37,19 +40,19 @@ export function keyAfter(recordKey: Uint8Array): Uint8Array {
   return Buffer.concat([recordKey, Uint8Array.of(0)]);
 }
 
-/** The range of neighboring files. */
+/** Returns the range of keys that these neighboring files span. */
 export function rangeOf(files: readonly ValueFile[]): KeyRange {
   const [first, last] = [(files[0] as ValueFile).index, (files.at(-1) as ValueFile).index];
   return { from: first.keyAt(0), end: keyAfter(last.keyAt(last.count - 1)) };
 }
 
-/** The rows of a range as they are now. */
+/** Yields the current records of a range, in slices. With `summaries`, records in value files appear as their summaries. */
 export async function* slicesOf(
   { files, records, reader, writer }: Parts,
   { from, end }: KeyRange,
   summaries: boolean,
 ): AsyncGenerator<readonly BackendRow[], void> {
-  // During a commit, a file may have records whose summaries are still to come.
+  // The view is taken between commits. During a commit, a file may have records whose summaries are not in LevelDB yet.
   const view = await writer.between(() => new ValueView(records.view(), files.all, reader));
   const rows = view.iterate(from, end, { summaries });
   try {
@@ -90,8 +93,8 @@ export async function countDead({ records, writer }: Parts, file: ValueFile): Pr
 }
 
 /**
- * Writes all large records of `range` to one new file, which replaces `old`, the files in that range. Then LevelDB gets summaries
- * for the records that it held whole. Returns the size of those.
+ * Writes all large records of `range` to one new file, which replaces `old`, the files in that range. Then replaces the records
+ * that LevelDB held whole with summaries, and returns the size of those records.
  */
 export async function rewrite(
   parts: Parts,
@@ -117,7 +120,7 @@ export async function rewrite(
     }
     await draft?.seal();
     await draft?.sync();
-    // A crash must not bring back a summary whose record was left out.
+    // The deletes are flushed first, so that a crash cannot bring back a summary whose record the new file leaves out.
     if (old.length > 0) await writer.flushing(async () => records.flush());
   } catch (error) {
     await draft?.release();
@@ -147,7 +150,8 @@ export async function dropCopied(
   file: ValueFile,
   pause: () => Promise<void>,
 ): Promise<void> {
-  // Earlier releases read any table that has a revision (`level/lookup.ts`), so no overwritten summary may be left at the end.
+  // LevelDB is compacted before the last file is deleted, to remove all overwritten summaries. Earlier releases could return one,
+  // because they read a revision from any table that has it (`level/lookup.ts`).
   const isLast = files.all.length === 1;
   await writer.flushing(async () =>
     isLast ? records.compact(KEYS.from, KEYS.end, pause) : records.flush(),
@@ -155,7 +159,7 @@ export async function dropCopied(
   await files.replace([file], null);
 }
 
-/** All rows are checked first: a damaged record may not look large any more, and would be left behind. */
+/** Returns the large records. All are checked first, because a damaged one may no longer look large, and would be left behind. */
 function checkedLarge(rows: readonly BackendRow[]): BackendRow[] {
   for (const [key, value] of rows) checkRecord(key, value);
   return rows.filter(([key, value]) => isLarge(key, value));

@@ -1,15 +1,15 @@
-/** Records that lie so close together in a value file that one read gets all of them. */
+/** Groups records into runs. The records of a run lie so close together in a value file that one read gets all of them. */
 import { assert } from "../../base/assert.ts";
 import { giveBuffer, takeBuffer } from "../../base/buffer-pool.ts";
 import type { ValueRead } from "../backend.ts";
 import type { Place } from "./files.ts";
 
-/** Copying this much in vain costs about as much as another system call. */
+/** The largest gap within a run. Copying this many unneeded bytes costs about as much as another system call. */
 const GAP_BYTES_MAX = 16 * 1024;
-/** A run stays in the processor's cache until it is checked and copied. */
+/** The largest run, small enough to stay in the processor's cache until it is checked and copied. */
 const RUN_BYTES_MAX = 128 * 1024;
 
-/** The part of `into` that takes the payload of the record at `place`. */
+/** Returns the part of `into`, starting at `at`, that receives the payload of the record at `place`. */
 export function roomFor(place: Place, into: Uint8Array, at: number): Uint8Array {
   const size = place.file.index.sizeOf(place.at);
   assert(at + size <= into.length, "a payload fits into its buffer");
@@ -17,15 +17,15 @@ export function roomFor(place: Place, into: Uint8Array, at: number): Uint8Array 
 }
 
 export class Run {
-  /** Of the first record. */
+  /** The place of the first record. */
   readonly place: Place;
   readonly #reads: readonly ValueRead[];
   readonly #from: number;
-  /** The number of the record of each read. */
+  /** For each read, the number of its record in the file. */
   readonly #numbers: number[];
-  /** From the first payload to the end of the last one. */
+  /** The length from the start of the first payload to the end of the last one. */
   readonly bytes: number;
-  /** Where the bytes of the file are read to. `finish` must follow. */
+  /** The buffer into which the caller reads the file's bytes, before it calls `finish`. */
   readonly room: Uint8Array;
 
   /** Begins with `reads[from]`, which is at `place`, and takes as many of the next ones as it can. */
@@ -37,7 +37,7 @@ export class Run {
     this.#numbers = [at];
     const { index } = file;
     const origin = index.offsetOf(at);
-    // A bad sector in a dead record must not fail the live ones around it.
+    // A faulty file is read without gaps, so that a bad sector in a deleted record does not fail the live ones around it.
     const gapBytesMax = file.isFaulty ? 0 : GAP_BYTES_MAX;
     let last = at;
     for (let next = at + 1; next < index.count; next++) {
@@ -56,7 +56,7 @@ export class Run {
     return this.#numbers.length;
   }
 
-  /** A single record is read straight into its place. */
+  /** Returns the buffer for the read. A single record is read straight into its destination. */
   #findRoom(): Uint8Array {
     if (this.count > 1) return takeBuffer(this.bytes).subarray(0, this.bytes);
     const { into, at } = this.#reads[this.#from] as ValueRead;

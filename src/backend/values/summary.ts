@@ -1,6 +1,6 @@
 /**
- * What LevelDB holds in place of a record that is in a value file. It is enough to build the index, to keep the totals, and to
- * compact the history.
+ * Encodes summaries. A summary is what LevelDB holds in place of a record that is in a value file. It is enough to build the
+ * index of keys, to keep the bucket's totals (count, size, and digest), and to compact the history.
  *
  * ```
  * summary = 00 | size of the payload (4) | its record CRC (4) | its CRC-32C (4) | KeyValue without the value | inverted CRC (4)
@@ -41,7 +41,7 @@ export function isLarge(recordKey: Uint8Array, value: Uint8Array): boolean {
   return value.length > LARGE_VALUE_BYTES && isPutKey(recordKey) && largeField(value) !== null;
 }
 
-/** The summary of a record for which `isLarge` holds. */
+/** Returns the summary of a record for which `isLarge` holds. */
 export function summarize(recordKey: Uint8Array, value: Uint8Array): Buffer {
   const payload = value.subarray(0, value.length - CRC_BYTES);
   const { from, end } = largeField(value) as Span;
@@ -57,7 +57,10 @@ export function summarize(recordKey: Uint8Array, value: Uint8Array): Buffer {
   return summary;
 }
 
-/** Null for a whole record, and for a damaged summary, which then fails the check of a whole record. */
+/**
+ * Decodes a summary. Returns null for a whole record. Also returns null for a damaged summary, which the caller then treats as a
+ * whole record with a wrong CRC.
+ */
 export function summaryOf(recordKey: Uint8Array, value: Uint8Array): Summary | null {
   if (value[0] !== 0 || value.length < HEAD_AT + CRC_BYTES || !isPutKey(recordKey)) return null;
   if (invertedCrc(recordKey, value) !== crcOf(value)) return null;
@@ -69,7 +72,9 @@ export function summaryOf(recordKey: Uint8Array, value: Uint8Array): Summary | n
   };
 }
 
-/** Checks a stored row and adds it to `totals`, which count a summary as its whole record. Returns the summary, if it is one. */
+/**
+ * Checks a stored record and adds it to `totals`, where a summary counts as its whole record. Returns the summary, if it is one.
+ */
 export function countRow(
   totals: BucketTotals,
   recordKey: Uint8Array,
@@ -93,7 +98,10 @@ interface Span {
   readonly end: number;
 }
 
-/** The field of a large value in a stored KeyValue, with its tag; null if there is none. Only the key and numbers precede it. */
+/**
+ * Finds the field with a large value in a stored KeyValue, including its tag. Returns null if the value is small or absent. Only
+ * the key and numbers come before that field.
+ */
 function largeField(value: Uint8Array): Span | null {
   const limit = value.length - CRC_BYTES;
   if (value[0] !== TAG_KEY) return null;

@@ -1,4 +1,7 @@
-/** Decides which value files are rewritten, and converts a store from one format to the other. */
+/**
+ * Decides which value files are rewritten to free the space of dead (deleted) records, and converts a store between its formats.
+ * In format 1, LevelDB holds large records whole. In format 2, they are in value files, and LevelDB holds their summaries.
+ */
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -23,17 +26,19 @@ import { isLarge, LARGE_VALUE_BYTES } from "./summary.ts";
 
 /** This file says that LevelDB holds no large record, so that a start need not look for one. No data depends on it. */
 export const SEPARATED = "SEPARATED";
-/** A file is rewritten if more than this share of it is dead. At one half, that costs at most a byte for each byte reclaimed. */
+/**
+ * A file is rewritten if more than this share of it is dead. At one half, a rewrite copies at most a byte for each byte it frees.
+ */
 const DEAD_SHARE = { routine: 1 / 2, thorough: 1 / 32 } as const;
-/** A file with less than this share of a full one joins the rewrite of its neighbor. */
+/** A file whose live records fill at most this share of a full file joins the rewrite of its neighbor. */
 const SMALL_SHARE = 1 / 4;
 /** LevelDB is compacted whenever this many files' worth of its records were converted. */
 const UNCOMPACTED_FILES = 4;
-/** Slices that one step of a conversion looks through. */
+/** The most slices of records that one step of a conversion searches for large ones. */
 const SEARCH_SLICES = 32;
 /** An unreadable file is left alone for this many runs, since a disk can take seconds to give up on a sector. */
 const SKIPPED_RUNS = 60;
-/** What a record takes more in format 2: a header, an index entry, and a summary with a key of up to about 150 bytes. */
+/** The extra size of a record in format 2: a header, an index entry, and a summary with a key of up to about 150 bytes. */
 const SEPARATION_BYTES = 256;
 
 export type Effort = keyof typeof DEAD_SHARE;
@@ -44,7 +49,7 @@ interface Step {
   readonly work: () => Promise<void>;
 }
 
-/** Estimates how much a store with these revisions grows by a conversion to format 2: for good, and at most while it runs. */
+/** Estimates how much a conversion to format 2 grows a store with these revisions: permanently, and at the peak. */
 export function conversionGrowth({ count, bytes }: Pick<BucketTotals, "count" | "bytes">): {
   readonly finalBytes: number;
   readonly peakBytes: number;
@@ -67,14 +72,23 @@ export class Tidier {
   #runs = 0;
   /** The run in which each unreadable file is tried again. */
   readonly #skippedUntil = new WeakMap<ValueFile, number>();
-  /** The files that a thorough run began with. If it took later ones too, steady compactions would keep it from ending. */
+  /**
+   * The files that existed when a thorough run began. Later files get only the routine effort, or else steady compactions could
+   * keep the run from ever ending.
+   */
   #thorough = new WeakSet<ValueFile>();
-  /** No large record below this key is whole in LevelDB; null if none is. Valid for this count of `ValueWriter.wholeRecords`. */
+  /**
+   * The key from which LevelDB may still hold whole large records; null if it holds none. This is valid only while
+   * `ValueWriter.wholeRecords` equals `#wholeRecords`.
+   */
   #wholeFrom: Uint8Array | null;
   #wholeRecords = 0;
   #uncompactedFrom: Uint8Array = KEYS.from;
   #isMarked: boolean;
-  /** On the way back: the file whose records LevelDB has again, and the views that may still see their summaries. */
+  /**
+   * During a conversion back to format 1: the file whose records were copied to LevelDB, and the views that may still see their
+   * summaries.
+   */
   #copied: { readonly file: ValueFile; readonly views: readonly object[] } | null = null;
 
   constructor(parts: Parts, found: { readonly isMarked: boolean; readonly isEmpty: boolean }) {
@@ -115,7 +129,10 @@ export class Tidier {
     if (readErrors.length > 0) throw readErrors[0];
   }
 
-  /** A read error concerns one file. Any other error, such as a full disk, would fail the next step too. */
+  /**
+   * Runs a step. A read error concerns only one file, so it is collected in `readErrors`. Any other error, such as a full disk,
+   * would fail the next step too, and is thrown.
+   */
   async #take({ file, work }: Step, readErrors: unknown[]): Promise<void> {
     const sound = this.#parts.files.all.filter(({ isFaulty }) => !isFaulty);
     this.isWorking = true;
@@ -123,7 +140,7 @@ export class Tidier {
       await work();
     } catch (error) {
       if (file === null || !isReadError(error)) throw error;
-      // The next attempt takes the faulty file alone, and reads none of its dead records.
+      // If a file has just turned out to be faulty, the next attempt rewrites it alone, and reads none of its dead records.
       if (sound.some(({ isFaulty }) => isFaulty)) return;
       this.#skippedUntil.set(file, this.#runs + SKIPPED_RUNS);
       readErrors.push(error);
@@ -136,7 +153,7 @@ export class Tidier {
     const { files, writer } = this.#parts;
     const usable = files.all.filter((file) => (this.#skippedUntil.get(file) ?? 0) <= this.#runs);
     if (!writer.separates) {
-      // On the way back these are the only copies.
+      // During a conversion back to format 1, LevelDB's copies are the ones that stay, so they are not duplicates.
       this.duplicateBytes = 0;
       return usable[0] === undefined ? null : this.#nextBack(usable[0], pause);
     }
@@ -156,7 +173,7 @@ export class Tidier {
       };
       return { file, work: copy };
     }
-    // The final compaction of LevelDB would keep what they see.
+    // The last file waits until the earlier views are closed. LevelDB's final compaction would keep the summaries that they see.
     if (files.all.length === 1 && this.#copied.views.some((view) => reader.views.has(view)))
       return null;
     const drop = async (): Promise<void> => {
@@ -171,15 +188,15 @@ export class Tidier {
     const { active, fileBytes, shrinking } = this.#parts.files;
     const effort = this.#thorough.has(file) ? "thorough" : "routine";
     const isRoutine = effort === "routine";
-    // A compaction that is in the middle of a file may soon leave nothing to copy.
+    // A file that a compaction is still working through is left alone, because it may soon have nothing left to copy.
     if (isRoutine && file === shrinking) return false;
     if (isRoutine && file === active && file.deadBytes < fileBytes * SMALL_SHARE) return false;
-    // Each start has to read the whole of a file without an index.
+    // A file without an index is rewritten, because each start has to read all of it.
     if (file !== active && !file.isSealed) return true;
     return file.deadBytes > file.index.bytes * DEAD_SHARE[effort];
   }
 
-  /** Returns `file` when nothing more can be appended to it. */
+  /** Seals `file` if records are still being appended to it, and returns it. */
   async #closed(file: ValueFile): Promise<ValueFile> {
     const { files, writer } = this.#parts;
     await writer.between(async () => {
@@ -194,7 +211,7 @@ export class Tidier {
     const group = [file];
     let room = fileBytes - file.liveBytes;
     const joins = (other: ValueFile | undefined): other is ValueFile => {
-      // Before that, any number of whole records may lie between two files.
+      // Files are not joined until the conversion is complete, because any number of whole records may lie between two files.
       if (!this.isConverted) return false;
       if (other === undefined || other === active || other.liveBytes > room) return false;
       if (file.isFaulty || other.isFaulty) return false;
@@ -233,7 +250,7 @@ export class Tidier {
     if (found === null) return next;
     const { main, sub } = positionOf(found.from);
     const before = fileUpTo(files.all, main, sub);
-    // Only an interrupted conversion leaves whole records within a file.
+    // Whole records lie within the range of an existing file only after an interrupted conversion.
     const isWithin = before !== undefined && Buffer.compare(found.from, rangeOf([before]).end) < 0;
     const old = isWithin ? [await this.#closed(before)] : [];
     const following = files.all[before === undefined ? 0 : files.all.indexOf(before) + 1];
@@ -244,7 +261,10 @@ export class Tidier {
     return range.end;
   }
 
-  /** The range of the next whole records, and the key after the rows that were searched; null if those were all. */
+  /**
+   * Searches for the next whole large records. `found` is their range, or null if the searched part has none. `next` is the key
+   * after the searched part, or null if the search has reached the end.
+   */
   async #search(
     from: Uint8Array,
   ): Promise<{ readonly found: KeyRange | null; readonly next: Uint8Array | null }> {

@@ -1,4 +1,4 @@
-/** Verifies the value files of a store in use, and tells lost records from damage that costs no data. */
+/** Verifies the value files of a store in use, and distinguishes damage that has destroyed records from harmless damage. */
 import { QuorateError } from "../../base/errors.ts";
 import { isReadError, storageError } from "../level/errors.ts";
 import { checkRecord } from "../record.ts";
@@ -24,14 +24,14 @@ export async function* verifyValues(
       const loss = await findLoss(parts, file);
       if (loss === null) onHarmless(damage);
       else if (isReadError(loss)) unreadable ??= loss;
-      // Only the first error names the file and the offset.
+      // Prefer `damage` if both errors are of the same kind, because only `damage` names the file and the offset.
       else throw loss.code === damage.code ? damage : loss;
     }
   }
   if (unreadable !== null) throw unreadable;
 }
 
-/** Null if all live records of the file are intact. */
+/** Reads all live records of the file. Returns the first error, or null if they are intact. */
 async function findLoss(parts: Parts, file: ValueFile): Promise<QuorateError | null> {
   try {
     for await (const slice of slicesOf(parts, rangeOf([file]), false)) {

@@ -14,7 +14,7 @@ import type { ValueReader } from "./reader.ts";
 import { summaryOf } from "./summary.ts";
 
 const BYTES_DEFAULT = 256 * 1024;
-/** Two records with less between them are read together. */
+/** Two records with a smaller gap between them are read together. */
 const GAP_BYTES_MAX = 32 * 1024;
 
 export class ValueView implements BackendView {
@@ -66,12 +66,12 @@ export class ValueView implements BackendView {
   }
 }
 
-/** A view is read in the order of its revisions, so it scans one file after the other. */
+/** Keeps a `FileScan` on the file that a view is reading. A view is read in the order of revisions, so one file at a time. */
 class Pass {
   #file: ValueFile | null = null;
   #scan: FileScan | null = null;
 
-  /** Call it with the first record of each read. */
+  /** Advances the scan to `place`. Call it with the first record of each read. */
   reach(place: Place | null): void {
     if (place === null) return;
     const { file, at } = place;
@@ -91,7 +91,9 @@ class ValueIterator implements BackendIterator {
   readonly #files: readonly ValueFile[];
   readonly #options: IterateOptions;
   readonly #pass: Pass;
-  /** A few summaries stand for many bytes, so LevelDB may return more rows than one call takes. */
+  /**
+   * Records that LevelDB has returned ahead of time. A short summary stands for a large value, so one call may not take them all.
+   */
   #ahead: readonly BackendRow[] = [];
   #taken = 0;
 
@@ -139,7 +141,7 @@ function placeOfRow(files: readonly ValueFile[], [recordKey, value]: BackendRow)
   return summary === null ? null : placeOf(files, recordKey, summary);
 }
 
-/** The values at the same positions as their places. Records that follow each other in a file share a read. */
+/** Reads the values at these places, and returns them in the same order. Records that are neighbors in a file share a read. */
 async function readPlaces(
   places: readonly (Place | null)[],
 ): Promise<readonly (Uint8Array | undefined)[]> {
@@ -165,6 +167,6 @@ async function readPlaces(
 function continues(numbers: readonly number[], { file: { index, isFaulty }, at }: Place): boolean {
   const gap = index.offsetOf(at) - index.offsetOf((numbers.at(-1) as number) + 1);
   const span = index.offsetOf(at) - index.offsetOf(numbers[0] as number);
-  // A bad sector in a dead record must not fail the live ones around it.
+  // A faulty file is read without gaps, so that a bad sector in a deleted record does not fail the live ones around it.
   return gap >= 0 && gap <= (isFaulty ? 0 : GAP_BYTES_MAX) && span < CHUNK_BYTES;
 }

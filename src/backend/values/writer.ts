@@ -1,4 +1,7 @@
-/** Writes to LevelDB and to the value files in such an order that no crash leaves a summary without its record (backend-8). */
+/**
+ * Writes large records to the value files, and their short summaries to LevelDB. The order of writes and syncs ensures that no
+ * crash leaves a summary without its record (backend-8 in DESIGN.md).
+ */
 import { QuorateError } from "../../base/errors.ts";
 import { TaskQueue } from "../../base/task-queue.ts";
 import type { BackendOperation, BackendRow, Records } from "../backend.ts";
@@ -8,13 +11,16 @@ import { isLarge, isPutKey, summarize } from "./summary.ts";
 
 export class ValueWriter {
   separates: boolean;
-  /** How many large records were written to LevelDB since the store was opened. */
+  /** How many large records were written whole to LevelDB since the store was opened. */
   wholeRecords = 0;
   readonly #files: ValueFiles;
   readonly #records: Records;
   readonly #queue = new TaskQueue();
   #flushes = 0;
-  /** The engine takes no batch after one has failed. A failed conversion is not fatal, so the next commit reports it. */
+  /**
+   * The error of a failed batch, after which LevelDB takes no other. It is kept for the next commit to report, because the failed
+   * batch may have been a conversion, whose errors are not fatal.
+   */
   #failure: QuorateError | null = null;
 
   constructor(files: ValueFiles, records: Records, separates: boolean) {
@@ -29,7 +35,7 @@ export class ValueWriter {
       const large: BackendRow[] = [];
       const stored = this.#separate(operations, large);
       if (large.length > 0) await this.#files.append(large);
-      // The file of a conversion must not lie within a file that still grows.
+      // A later conversion puts these whole records into a new file. The active file must not grow past them, or the two overlap.
       if (this.wholeRecords > wholeBefore) await this.#files.sealActive();
       await this.#write(stored);
       if (this.#files.all.length === 0) return;
@@ -53,7 +59,9 @@ export class ValueWriter {
     });
   }
 
-  /** Runs work of LevelDB that makes its batches durable. */
+  /**
+   * Runs `work`, which makes LevelDB's batches durable. The value files are synced first, and before each batch in the meantime.
+   */
   async flushing(work: () => Promise<void>): Promise<void> {
     this.#flushes++;
     try {
@@ -64,7 +72,7 @@ export class ValueWriter {
     }
   }
 
-  /** Moves large records to `large`, and returns the operations with their summaries. */
+  /** Moves large records to `large`, and returns the operations with summaries in their place. */
   #separate(operations: readonly BackendOperation[], large: BackendRow[]): BackendOperation[] {
     let { last } = this.#files;
     return operations.map((operation) => {

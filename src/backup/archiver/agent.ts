@@ -1,7 +1,11 @@
 /**
- * Archives the log of a cluster continuously. It reads the log from a member, a follower if there is one, and stores what has
- * come in each interval as one object. The cluster keeps the log until it is stored. So the archiver may be killed at any moment,
- * and another one goes on where it was. Two at the same time do no harm: they store the same log, cut in different ways.
+ * Archives the log of a cluster continuously. The archiver reads the log from a member, a follower if there is one, and stores
+ * the entries of each interval as one object. The cluster keeps the entries until they are stored, so the archiver may be killed
+ * at any moment, and its successor continues from there. Two archivers at once do no harm: they store the same log, cut
+ * differently.
+ *
+ * The member also sends marks, each of which says that the cluster had reached an entry at a certain time. A restore to a point
+ * in time needs them. A history is the folder with one cluster's log. A cluster is frozen while another one takes over from it.
  */
 import { UNKNOWN_HASH } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";
@@ -42,19 +46,21 @@ export interface AgentOptions {
 
 /** Under this name the cluster keeps the log for the archiver and its successors. */
 const READER = "archive";
-/** A connection that has lasted this long was no failed attempt. */
+/** A session (a connection to one member) that has lasted this long resets the count of failed attempts. */
 const SESSION_MS = 60_000;
 const OPEN_MS_MAX = 60_000;
-/** A member that does not answer a ping for so long is cut off from the others, or hangs. */
+/** A member that leaves a ping unanswered for longer than this is cut off from the others, or hangs. */
 const PING_MS_MAX = 15_000;
 const TICK_MS = 1_000;
-/** A member that takes longer for a ping notes its times too late. */
+/** A member that takes longer than this to answer a ping is too slow to record accurate times. */
 const PING_MS_SLOW = 1_500;
-/** A member whose times are of no use is left for another one at most this often: the others may be no better. */
+/**
+ * The archiver leaves a member with unusable times for another one at most once in this time, since the others may be no better.
+ */
 const LEAVE_MS = 30_000;
-/** After so long without times, a restore needs a new snapshot to find them again. */
+/** If the log has had no trusted times for longer than this, a restore needs a new snapshot to find the later ones. */
 const UNTIMED_MS_MAX = 20_000;
-/** Entries are stored every few seconds, so they need not arrive at once. */
+/** How long the member may hold back entries. They are stored only every few seconds, so they need not arrive at once. */
 const DELAY_MS_MAX = 250;
 
 /** The cluster whose log is archived, and the folder of its history. */
@@ -67,14 +73,14 @@ export class ArchiveAgent {
   readonly #options: AgentOptions;
   /** Null before the first contact. */
   #archived: Archived | null = null;
-  /** Null until it is known with which entry the archive begins, or goes on after a gap. */
+  /** Null until the first entry to archive is known, at the start of an archive or after a gap. */
   #writer: LogWriter | null = null;
   #reader: LogReader | null = null;
-  /** Whether this process has read any log, and so writes the history that it has entered. */
+  /** Whether this process has read any log. If so, the recent files in its current history are its own. */
   #hasRead = false;
   readonly #clocks: Clocks;
   #leftAtMs = Number.NEGATIVE_INFINITY;
-  /** Since when the member's times are not believed; null if they are. */
+  /** Since when the member's times have not been trusted; null if they are trusted. */
   #untimedAtMs: number | null = null;
 
   constructor(options: AgentOptions) {
@@ -82,18 +88,18 @@ export class ArchiveAgent {
     this.#clocks = new Clocks(options.time);
   }
 
-  /** Runs until the signal is aborted. Failures are reported, and tried again. */
+  /** Runs until the signal is aborted. Failures are reported and retried. */
   async run(): Promise<void> {
     const { signal, time, upkeep, state } = this.#options;
     for (let failures = 0; !signal.aborted; failures++) {
       const began = time.now();
       state.progress.onTurn();
       try {
-        // Without a pause, so that little is written before another member tells its times.
+        // The next member is tried without a pause, so that few entries are written before it reports their times.
         for (let left = await this.#session(null); left !== null;) left = await this.#session(left);
       } catch (thrown) {
         this.#onFailure("log", thrown);
-        // The cluster may be lost, and what has come from it is then the only copy.
+        // Store what has arrived. The cluster may be lost, and these entries are then the only copy.
         this.#writer?.begin();
       }
       if (time.now() - began > SESSION_MS) failures = 0;
@@ -103,7 +109,10 @@ export class ArchiveAgent {
     await this.#writer?.settle().catch(() => {});
   }
 
-  /** Reads from one member, other than `avoided`, until the stream ends. Returns the member if it was left for its times. */
+  /**
+   * Reads from one member other than `avoided`, until the stream ends. Returns the member's endpoint if the archiver has left it
+   * because its times were unusable, and otherwise null.
+   */
   async #session(avoided: string | null): Promise<string | null> {
     const { signal, logger } = this.#options;
     const source = { ...this.#options.source, signal };
@@ -119,7 +128,7 @@ export class ArchiveAgent {
       logger.info({ member: name, index: writer.nextIndex }, "archiving the log");
       return (await this.#read(client, reader, writer)) === "left" ? endpoint : null;
     } catch (thrown) {
-      // If it is gone while it is read, another member may have it: the next session finds out.
+      // If entries disappear in the middle of a stream, another member may still have them. The next session finds out.
       const isGone = thrown instanceof LogGoneError && this.#reader === null;
       if (isGone) await this.#onGone(thrown.firstIndex);
       else if (isOtherHistory(thrown)) await this.#onOtherHistory(thrown);
@@ -132,7 +141,7 @@ export class ArchiveAgent {
     }
   }
 
-  /** Gives up on a member that accepts the stream and never begins it. */
+  /** Opens the stream of the log. Gives up on a member that accepts the stream but never begins it. */
   async #open(client: Client, archived: Archived, endpoint: string): Promise<LogReader> {
     const { time, signal } = this.#options;
     const silent = new AbortController();
@@ -164,7 +173,7 @@ export class ArchiveAgent {
       // This member may have a shorter log than the others.
       return client.log.read({ ...next, endpoint: undefined });
     });
-    // The last entry is read again to compare it, and those before it whose times have not come.
+    // Start earlier if possible: the last entry is read again to compare it, and so are entries whose times have not arrived.
     const fromIndex = Math.min(writer.unmarkedIndex, writer.nextIndex - 1);
     const again = { ...common, endpoint: reader.endpoint, fromIndex };
     try {
@@ -183,7 +192,7 @@ export class ArchiveAgent {
     const watch = new MemberWatch({ client, reader, clocks: this.#clocks, time, signal });
     const batches = reader[Symbol.asyncIterator]();
     const tick = (): Promise<null> => sleep(time, TICK_MS, signal).then(() => null);
-    // No time of this member is taken before its clock was compared.
+    // Reading begins after the first ping, so that no time is taken from this member before its clock was compared.
     let coming = watch.answered.then(() => batches.next());
     let [ticked, storeAtMs] = [tick(), time.now() + intervalMs];
     this.#onTick(watch, writer);
@@ -196,7 +205,8 @@ export class ArchiveAgent {
         if ((watch.silentMs > PING_MS_SLOW || watch.hasWrongClock) && this.#mayLeave())
           return "left";
         this.#onTick(watch, writer);
-        // Further files would keep the successor's archiver out of the folder. The entries wait, since the freeze may end.
+        // No segment is stored after a freeze, because new files would keep the archiver of the succeeding cluster out of the
+        // folder. The entries are kept in memory, because the freeze may end.
         const hasEnded = watch.endsAt(writer.markedIndex);
         if (!hasEnded && time.now() + TICK_MS / 2 >= storeAtMs) {
           storeAtMs = time.now() + intervalMs;
@@ -216,12 +226,12 @@ export class ArchiveAgent {
       const { mark } = next.value;
       const isNew = mark !== null && mark.index >= writer.unmarkedIndex;
       const isConfirmed = mark === null || watch.confirms(mark);
-      // The first mark of a log is late at every member.
+      // A late mark may be much newer than its entries. A log's first mark is late at every member, so it does not count.
       const isOfNoUse = isNew && (!isConfirmed || (mark.isLate && writer.markedIndex > 0));
       if (isOfNoUse && !watch.isFrozen && this.#mayLeave()) return "left";
       writer.add(next.value, isConfirmed);
       if (writer.isFull) {
-        // No further session begins while the cluster is frozen.
+        // The entries after a freeze fill the writer, so the session ends. No new one begins while the cluster is frozen.
         if (watch.endsAt(writer.markedIndex)) throw toTransferError(watch.obstacle);
         await writer.settle();
         writer.begin();
@@ -259,7 +269,7 @@ export class ArchiveAgent {
     this.#untimedAtMs = null;
   }
 
-  /** Goes to the archive of this cluster, and finds out where it ends. */
+  /** Finds the history of this cluster in the archive, and the entry after which archiving continues. */
   async #enter(clusterId: bigint): Promise<Archived> {
     const { archive, time, signal, upkeep, state } = this.#options;
     await this.#writer?.flush();
@@ -272,7 +282,7 @@ export class ArchiveAgent {
     state.enter(resume?.position.index ?? 0);
     if (resume !== null) state.onStored(resume.position.index, resume.mark);
     const run = history === null ? undefined : runsOf(history).at(-1);
-    // A snapshot from before a damaged part does not lead to what follows.
+    // If the last segment is damaged, earlier snapshots do not count, because a restore from them cannot get past it.
     if (run !== undefined)
       await upkeep.enter(history, resume?.isDamaged === true ? run.last + 1 : run.first);
     this.#writer = resume === null ? null : this.#writerAfter(archived, resume);
@@ -280,7 +290,7 @@ export class ArchiveAgent {
     return archived;
   }
 
-  /** Begins a history, or goes on with it after a gap. */
+  /** Begins a history, or continues it after a gap. */
   async #begin(archived: Archived, reader: LogReader): Promise<LogWriter> {
     const { archive, cluster, time, signal, upkeep, logger } = this.#options;
     const { firstIndex, version } = reader;
@@ -328,7 +338,8 @@ export class ArchiveAgent {
   }
 
   /**
-   * Also without progress: the cluster forgets a silent reader. A successor goes on after the last entry whose time is stored.
+   * Tells the cluster up to which entry the log is stored, along with its time. A successor continues after that entry. The
+   * acknowledgment is repeated even without progress, because the cluster forgets a silent reader.
    */
   #acknowledge(): void {
     const index = this.#writer?.markedIndex ?? 0;
@@ -352,13 +363,13 @@ export class ArchiveAgent {
     }
   }
 
-  /** The cluster no longer has the next entry, because the archiver or the store was away for too long. */
+  /** Handles a cluster that no longer has the next entry, because the archiver or the store was unavailable for too long. */
   async #onGone(firstIndex: number): Promise<void> {
     const { archive, signal, state, logger } = this.#options;
     const archived = this.#archived;
     if (archived === null) return;
     await this.#writer?.flush();
-    // Another archiver may have stored what is gone.
+    // Another archiver may have stored the missing entries.
     const { history } = await findPlace(archive, archived.clusterId, signal);
     const resume = history === null ? null : await findResume(archive, history, signal);
     const index = resume?.position.index ?? 0;
@@ -373,13 +384,16 @@ export class ArchiveAgent {
     logger.warn(missing, "entries are missing from the archive: the cluster no longer has them");
   }
 
-  /** The disks of the cluster were replaced by older ones, and its log goes on in another way. */
+  /**
+   * Begins a new history, because the cluster's log no longer continues the archived one. That happens if the disks of the
+   * cluster were replaced by older ones.
+   */
   async #onOtherHistory(thrown: unknown): Promise<void> {
     const archived = this.#archived;
     if (archived === null) return;
     const { archive, time, signal, state, logger } = this.#options;
     await this.#writer?.flush();
-    // Clusters that were started with the same flags have the same id.
+    // This may also be a different cluster, since clusters that were started with the same flags have the same id.
     await assertFolderIsFree(archive, this.#hasRead ? archived.folder : null, time, signal);
     this.#writer = null;
     const folder = folderAfter(archived.folder);

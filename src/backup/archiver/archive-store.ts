@@ -1,4 +1,8 @@
-/** Reads and writes the objects of an archive. */
+/**
+ * Reads and writes the objects of an archive. A history is the folder with one cluster's log, and a segment is a part of that
+ * log. A tail records until when no entry followed the last segment, and a proof is the result of a test restore. See
+ * `layout.ts`.
+ */
 import { basename, dirname } from "node:path/posix";
 import { decodeSegment, type Segment } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";
@@ -16,7 +20,7 @@ import type { Clocks } from "./clocks.ts";
 import { type History, readInventory } from "./inventory.ts";
 import { proofPrefix, segmentKey } from "./layout.ts";
 
-/** A segment has some megabytes, or one larger entry. */
+/** A generous limit: a segment has a few megabytes, or else one larger entry. */
 const SEGMENT_BYTES_MAX = 1024 * 1024 * 1024;
 const JSON_BYTES_MAX = 64 * 1024;
 
@@ -35,13 +39,13 @@ export class ArchiveStore {
     this.folder = folder;
   }
 
-  /** All histories, or those of one cluster id. */
+  /** Lists all histories, or only those of one cluster id. */
   async inventory(signal: AbortSignal, clusterId = ""): Promise<readonly History[]> {
     const prefix = `${this.folder}/${clusterId}`;
     return await readInventory(this.objects, this.folder, prefix, signal);
   }
 
-  /** Stores an object unless it exists, as after a lost reply, or if another archiver of the same cluster was first. */
+  /** Stores an object unless it exists already. It may exist after a lost reply, or because another archiver was first. */
   async create(
     key: string,
     bytes: Uint8Array,
@@ -54,7 +58,9 @@ export class ArchiveStore {
     await (clocks?.during(put, async () => (await head())?.modifiedMs ?? null) ?? put());
   }
 
-  /** Stores a part and reads it back. Returns false if the store has a damaged one under this key, and refuses to replace it. */
+  /**
+   * Stores a segment and reads it back. Returns false if the store has a damaged object under this key and will not replace it.
+   */
   async createSegment(
     key: string,
     segment: BuiltSegment,
@@ -85,21 +91,21 @@ export class ArchiveStore {
   }
 
   async #put(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
-    // Stores keep objects of different owners apart. Those of an archive belong to their folder.
+    // A store does not let one owner overwrite another's objects. In an archive, the owner is the name of the object's folder.
     const owner = basename(dirname(key));
     await this.objects.put(key, once(bytes), { owner, signal });
   }
 
-  /** Rejects with "SnapshotDamaged". */
+  /** Reads the segment with this range of entries. Rejects with "SnapshotDamaged" if it is damaged. */
   async segment(history: string, range: IndexRange, signal: AbortSignal): Promise<Segment> {
     return (await this.segmentFile(segmentKey(history, range), signal)).segment;
   }
 
-  /** The tail that tells most about the time after this entry. Returns null if there is none that can be read. */
+  /** Returns the tail with the latest time for the entry `index`, or null if there is none that can be read. */
   async tail({ tails }: History, index: number, signal: AbortSignal): Promise<SegmentFile | null> {
     const lastMs = (file: SegmentFile | null): number => file?.segment.head.lastMs ?? -1;
     let best: SegmentFile | null = null;
-    // The tail of an earlier release does not name its entry.
+    // Index 0 stands for the tail of an earlier release, whose name does not include its entry.
     for (const named of [index, 0]) {
       const key = tails.findLast((tail) => tail.index === named)?.key;
       if (key === undefined) continue;
@@ -109,7 +115,7 @@ export class ArchiveStore {
     return best;
   }
 
-  /** The result of the last proof of a history; null if there is none that can be read. */
+  /** Returns the result of the last proof of a history, or null if there is none that can be read. */
   async lastProof(
     history: string,
     signal: AbortSignal,
@@ -128,7 +134,7 @@ export class ArchiveStore {
     await this.create(key, Buffer.from(`${JSON.stringify(value, null, 2)}\n`), signal, clocks);
   }
 
-  /** Returns null if there is none. Rejects with "SnapshotDamaged" if it is not a JSON object. */
+  /** Reads a JSON object, or returns null if the key does not exist. Rejects with "SnapshotDamaged" for any other content. */
   async json(key: string, signal: AbortSignal): Promise<Readonly<Record<string, unknown>> | null> {
     const bytes = await getSmall(this.objects, key, JSON_BYTES_MAX, signal).catch(nullIfNotFound);
     if (bytes === null) return null;
@@ -136,12 +142,12 @@ export class ArchiveStore {
       const parsed: unknown = JSON.parse(bytes.toString());
       if (typeof parsed === "object" && parsed !== null) return parsed as Record<string, unknown>;
     } catch {
-      // See below.
+      // Invalid JSON gets the same error as any other content.
     }
     throw new TransferError("SnapshotDamaged", `${this.objects.uri(key)} is not a JSON object`);
   }
 
-  /** Rejects with "SnapshotDamaged". */
+  /** Reads and decodes a segment or a tail. Rejects with "SnapshotDamaged" if it is damaged. */
   async segmentFile(key: string, signal: AbortSignal): Promise<SegmentFile> {
     const bytes = await getSmall(this.objects, key, SEGMENT_BYTES_MAX, signal);
     return { bytes, segment: this.#decode(key, bytes) };
@@ -154,7 +160,7 @@ export class ArchiveStore {
     return segment.head.last.hash.equals(last.hash);
   }
 
-  /** Without a copy of the object in memory, since this happens for each part. */
+  /** Whether the object has exactly these bytes. It is compared in chunks to save memory, since this runs for every segment. */
   async #equals(key: string, bytes: Buffer, signal: AbortSignal): Promise<boolean> {
     let rest = bytes;
     for await (const chunk of this.objects.get(key, signal)) {
@@ -175,13 +181,13 @@ export class ArchiveStore {
   }
 }
 
-/** For a file whose damage costs only what it holds. Throws every other error again. */
+/** Turns the error for a damaged file into null, for callers that can do without the file. Throws any other error again. */
 export function nullIfDamaged(thrown: unknown): null {
   if (thrown instanceof TransferError && thrown.reason === "SnapshotDamaged") return null;
   throw thrown;
 }
 
-/** Whether the store keeps an object as it is, because of a retention policy. */
+/** Whether the error means that a retention policy forbids changing or deleting the object. */
 export function isRetained(thrown: unknown): boolean {
   return thrown instanceof StoreError && thrown.kind === "immutable";
 }

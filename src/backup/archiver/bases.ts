@@ -1,4 +1,7 @@
-/** Keeps snapshots in an archive, so that no restore has to read much of the log, and deletes what is older than the window. */
+/**
+ * Stores snapshots (bases) in an archive, so that no restore has to replay much of the log. Also deletes what is older than the
+ * window, the period that must stay restorable.
+ */
 import { randomBytes } from "node:crypto";
 import { encodeManifest, manifestKey } from "../layout.ts";
 import { readManifest, storeSnapshot, verifyUpload } from "../transfer/backup.ts";
@@ -14,7 +17,7 @@ import { lineageOf } from "./lineage.ts";
 import { firstMark } from "./restorable.ts";
 import { type Anchor, type Batch, anchorsOf, planRemoval } from "./window.ts";
 
-/** The replay of so many entries takes some minutes. */
+/** A new snapshot is due after this many entries, which take some minutes to replay. */
 const ENTRIES_MAX = 5_000_000;
 
 export interface BasesOptions {
@@ -41,7 +44,7 @@ export class Bases {
   readonly #options: BasesOptions;
   /** The last snapshot after which no log is missing; null if there is none. */
   #last: Last | null = null;
-  /** Counts the reasons for a new snapshot. One that was begun before the last reason does not do. */
+  /** Counts the calls of `replace`. A snapshot that was begun before the last call does not satisfy it. */
   #breaks = 0;
 
   constructor(options: BasesOptions) {
@@ -49,8 +52,8 @@ export class Bases {
   }
 
   /**
-   * Looks for the last snapshot of the history that contains the entry before `firstIndex` or a later one. `atMs`, here and
-   * below: the present by the monotonic clock.
+   * Finds the history's last snapshot that contains the entry before `firstIndex` or a later one. Here and below, `atMs` is the
+   * current time by the monotonic clock.
    */
   async open(history: History | null, firstIndex: number, atMs: number): Promise<void> {
     const { archive, signal, now } = this.#options;
@@ -60,7 +63,7 @@ export class Bases {
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
     const createdMs = Date.parse(manifest?.created ?? "");
     const ageMs = now() - createdMs;
-    // A date in the future tells nothing about its age.
+    // A snapshot that is dated in the future is ignored, because its age is unknown.
     if (ageMs >= -SKEW_MS_MAX) this.#last = { index: base.index, createdMs, atMs: atMs - ageMs };
   }
 
@@ -78,14 +81,14 @@ export class Bases {
     this.#breaks++;
   }
 
-  /** Makes a new snapshot due if the last one is older. Returns whether it is. */
+  /** Makes a new snapshot due if the last one was created at or before `unixMs`. Returns whether it did. */
   replaceOlder(unixMs: number): boolean {
     if (this.#last === null || this.#last.createdMs > unixMs) return false;
     this.replace();
     return true;
   }
 
-  /** Stores a snapshot of the cluster, and reads it back. Resolves with the last entry in it. */
+  /** Stores a snapshot of the cluster, and reads it back. Resolves with the index of the snapshot's last entry. */
   async make(history: string, clusterId: bigint, atMs: number): Promise<number> {
     const { archive, cluster, signal, now, log } = this.#options;
     const store = archive.objects;
@@ -122,7 +125,7 @@ export class Bases {
     }
   }
 
-  /** Deletes what no restore of this cluster to a time in the window needs. Returns the number of objects. */
+  /** Deletes the objects that are not needed to restore this cluster to any time in the window. Returns how many it deleted. */
   async clean(clusterId: string): Promise<number> {
     const { archive, windowMs, everyMs, signal, now } = this.#options;
     const histories = await archive.inventory(signal);
@@ -139,7 +142,10 @@ export class Bases {
     return 0;
   }
 
-  /** Reads the snapshot once more: it was last read a window ago, and those before it are the only replacement for it. */
+  /**
+   * Whether the snapshot is intact and can restore the beginning of the window. It is read again because it was last read a
+   * window ago, and the older snapshots that are about to be deleted are its only replacement.
+   */
   async #restoresWindow({ span, base, sinceMs }: Anchor): Promise<boolean> {
     const { archive, signal, log } = this.#options;
     const mark = await firstMark(archive, span.history, span.run, base.index, signal);

@@ -6,18 +6,21 @@ import type { Time } from "../../process/time.ts";
 
 /** Clocks that differ by no more than this agree. */
 export const SKEW_MS_MAX = 10_000;
-/** A clock that was set is believed after this time. Until then it may be set back, and its times would spoil the later ones. */
+/**
+ * After a clock has jumped, its new time is trusted only once this much time has passed. Until then the clock may be set back,
+ * and its wrong times would spoil the later ones.
+ */
 export const SETTLE_MS = 300_000;
 /** How often the clock of the store is read. */
 const STORE_MS = 60_000;
-/** A store notes some moment of an upload, so a long one tells little about its clock. */
+/** An upload that takes longer than this tells little about the store's clock, since the store may note any moment of it. */
 const UPLOAD_MS_MAX = 3_000;
 
 /** Follows a clock, but not its jumps. Times named `atMs` are monotonic. */
 class SteadyClock {
   /** What the clock shows at the monotonic time 0; null before it was read. */
   #offsetMs: number | null = null;
-  /** Since when it shows something else; null if it does not. */
+  /** Since when the clock has disagreed with `#offsetMs`; null if it agrees. */
   #jumpedAtMs: number | null = null;
 
   onRead(unixMs: number, atMs: number): void {
@@ -28,7 +31,7 @@ class SteadyClock {
     this.#jumpedAtMs = null;
   }
 
-  /** Null if the clock was never read. */
+  /** Returns what the clock shows at the monotonic time `atMs`, or null if the clock was never read. */
   at(atMs: number): number | null {
     return this.#offsetMs === null ? null : Math.floor(this.#offsetMs + atMs);
   }
@@ -51,7 +54,7 @@ export class Clocks {
     this.#own.onRead(time.wall(), time.now());
   }
 
-  /** False until an upload has told the time of the store. */
+  /** Whether an upload has revealed the store's clock yet. */
   get knowsStore(): boolean {
     return this.#store.at(0) !== null;
   }
@@ -63,14 +66,16 @@ export class Clocks {
     return [this.#own, this.#store].some((clock) => clock.agrees(unixMs, sinceMs, nowMs));
   }
 
-  /** The time at a monotonic one, without a member: null unless the clocks of archiver and store agree. */
+  /**
+   * Converts a monotonic time to wall time without asking a member. Returns null unless the clocks of archiver and store agree.
+   */
   agreedAt(atMs: number): number | null {
     this.#own.onRead(this.#time.wall(), this.#time.now());
     const unixMs = this.#own.at(atMs);
     return unixMs !== null && this.#store.agrees(unixMs, atMs, atMs) ? unixMs : null;
   }
 
-  /** Runs an upload. Now and then it reads the store's clock from the new object, by `modifiedMs`. */
+  /** Runs an upload. Now and then it also reads the store's clock, from the new object's modification time. */
   async during(
     upload: () => Promise<void>,
     modifiedMs: () => Promise<number | null>,

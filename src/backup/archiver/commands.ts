@@ -174,12 +174,12 @@ export const SUBCOMMANDS: readonly Runnable<Outcome>[] = [
   prove,
 ];
 
-/** `args`: the arguments after "archive". Resolves with the exit code. */
+/** Runs `quorate archive`, and resolves with the exit code. `args` are the arguments after "archive". */
 export async function run(args: readonly string[], io: ProcessIo): Promise<number> {
   if (maybeHelp("quorate archive", SUBCOMMANDS, args.length > 0 ? args : ["help"], io)) return 0;
   if (args[0] !== runAgent.words)
     return await runArchive(args, transferIo(io), columnsOf(io.stdout) !== null);
-  // A service has no deadline, and reports to its log.
+  // `archive run` is a service, so it has no deadline, and reports errors to its log.
   try {
     await runAgent.run(scanOptions(args.slice(1)), transferIo(io));
     return 0;
@@ -191,8 +191,8 @@ export async function run(args: readonly string[], io: ProcessIo): Promise<numbe
 }
 
 /**
- * Runs a one-time command. Resolves with the exit code: 0, 1, or 2 if a retry cannot help. `args`: those after "archive". The
- * result is JSON unless it is printed to a terminal.
+ * Runs a one-time command, and resolves with the exit code: 0 for success, 1 for a failure, or 2 if a retry cannot help. `args`
+ * are the arguments after "archive". The result is printed as JSON, except on a terminal.
  */
 export async function runArchive(
   args: readonly string[],
@@ -211,14 +211,16 @@ export async function runArchive(
   }
   if (outcome === null) return 0;
   const text = "kind" in outcome ? encodeResult(outcome) : JSON.stringify(outcome);
-  // The output of extract is for another command.
+  // An error of `extract` goes to standard error, because its standard output is the input of another command.
   if ("message" in outcome && (isTerminal || name === "extract")) io.log(outcome.message);
   else io.print(isTerminal ? outcomeText(outcome) : text);
   if (resultFile !== null) writeFileSync(resultFile, text);
   return "kind" in outcome ? exitCodeOf(outcome, "archive") : 0;
 }
 
-/** Checked before the command runs: a wrong path must not fail it after its work. */
+/**
+ * Returns the path of --result, after checking that it is writable. A wrong path must not fail a command after its work is done.
+ */
 function resultFileOf(given: Given): string | null {
   const path = resultPathOf(given);
   try {
@@ -232,7 +234,7 @@ function resultFileOf(given: Given): string | null {
   }
 }
 
-/** Passes the program's output on. */
+/** Runs `quorate` with `args`, and passes its output on. */
 async function printKeys(
   [program = "", ...first]: readonly string[],
   args: readonly string[],

@@ -17,11 +17,11 @@ export interface Fetched {
   readonly base: string;
   /** The folder with the log after it. */
   readonly log: string;
-  /** Size of the snapshot and of the log, uncompressed and compressed. */
+  /** The total size of the snapshot, uncompressed, and of the log, compressed. */
   readonly bytes: number;
 }
 
-/** Requests at the same time: there are many small objects. */
+/** The number of parallel requests, since the log consists of many small objects. */
 const PARALLEL = 16;
 
 export interface FetchOptions extends Wanted {
@@ -98,7 +98,10 @@ interface Part {
   readonly bytes: Buffer;
 }
 
-/** The log after the snapshot, in order, as far as the target needs it. Rejects with "NotFound" if it falls short. */
+/**
+ * Yields the log after the snapshot, in order, as far as the target needs it. Rejects with "NotFound" if the log does not reach
+ * the target.
+ */
 async function* logAfter(
   found: Found,
   options: FetchOptions,

@@ -1,4 +1,7 @@
-/** Finds the history and the snapshot from which a target is restored. */
+/**
+ * Finds the history and the snapshot from which a target is restored. A history is the archived log of one cluster. A span is a
+ * period of a history that can be restored without a gap.
+ */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Manifest } from "../layout.ts";
@@ -16,7 +19,7 @@ export interface Wanted {
   readonly target: RestoreTarget;
   /** Hexadecimal. Only this cluster and those that it has replaced are restored; absent or null: any in the folder. */
   readonly clusterId?: string | null;
-  /** Leaves out the clusters that it has replaced, where the same revision means other data. */
+  /** If true, the clusters that this one has replaced are left out, because the same revision means other data there. */
   readonly isOwnOnly?: boolean;
   readonly signal: AbortSignal;
 }
@@ -29,7 +32,9 @@ export interface Found {
 
 const NAME_ONE = "specify one with --cluster-id, or with clusterID in the source of the restore";
 
-/** Like `lineageOf`, but rejects with "NotFound" if the cluster was never archived here: the others may be any clusters then. */
+/**
+ * Like `lineageOf`, but rejects with "NotFound" if only other clusters were archived here, since those may be unrelated to it.
+ */
 export async function findSpans(
   archive: ArchiveStore,
   histories: readonly History[],
@@ -45,7 +50,7 @@ export async function findSpans(
   return await lineageOf(archive, histories, clusterId, signal);
 }
 
-/** The snapshot from which the target is reached soonest. Rejects with "NotFound", and says what there is. */
+/** Finds the snapshot from which the target is reached soonest. Rejects with "NotFound", saying what the archive has instead. */
 export async function findRestore(wanted: Wanted): Promise<Found> {
   const { archive, target, clusterId = null, isOwnOnly = false, signal } = wanted;
   const all = await archive.inventory(signal);
@@ -72,12 +77,13 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
     found = { span, base, manifest };
     if (await isBefore(found, wanted)) break;
   }
-  // Between the first snapshot and the first mark after it, only the restore itself can tell.
+  // If no snapshot is known to precede the target, the oldest one is used. The target may lie between that snapshot and its first
+  // timestamp, and only the restore itself can tell.
   if (found === null) throw lacking(wanted, "its snapshots were deleted in the meantime");
   return found;
 }
 
-/** The error for a target that cannot be restored. */
+/** Returns the error for a target that cannot be restored. */
 export function lacking({ archive, target }: Wanted, reason: string): TransferError {
   const what =
     target.kind === "time"
@@ -100,7 +106,7 @@ function contains(span: Span, target: RestoreTarget): boolean {
   }
 }
 
-/** Whether the archive has a later log than that of its last span: after a gap, or of a cluster that has replaced this one. */
+/** Whether the archive has log that is newer than its last span: after a gap, or from a cluster that has replaced this one. */
 async function goesOn(
   { archive, clusterId = null, signal }: Wanted,
   span: Span,

@@ -1,4 +1,7 @@
-/** Builds the inventory of an archive from a listing of its store. */
+/**
+ * Builds the inventory of an archive from a listing of its store. The archive has a history for each cluster's log. A history
+ * contains bases (snapshots), segments (parts of the log), tails (records of idle time), and proofs (results of test restores).
+ */
 import { type IndexRange, missingBetween } from "../../archive/segment-names.ts";
 import { manifestKey } from "../layout.ts";
 import type { ObjectInfo, ObjectStore } from "../store.ts";
@@ -7,7 +10,7 @@ import { parseArchiveKey, parseHistoryName } from "./layout.ts";
 export type StoredFile = Pick<ObjectInfo, "key" | "modifiedMs">;
 
 export interface StoredTail extends StoredFile {
-  /** The entry after which nothing followed; 0 if the name does not tell it. */
+  /** The last entry of the log when the tail was written; 0 if the name does not tell it. */
   readonly index: number;
 }
 
@@ -16,7 +19,7 @@ export interface StoredSegment extends IndexRange {
 }
 
 export interface StoredBase {
-  /** The last entry in it. */
+  /** The index of the last entry in the snapshot. */
   readonly index: number;
   readonly folder: string;
   /** Keys of its files. */
@@ -33,26 +36,26 @@ export interface History {
   readonly folder: string;
   /** Hexadecimal. */
   readonly clusterId: string;
-  /** Counts the histories of that cluster, from 1. */
+  /** Numbers the histories with this cluster id, from 1. */
   readonly number: number;
   /** When it was last written, by the clock of the store; null if that is unknown. */
   readonly modifiedMs: number | null;
-  /** By their first entry. */
+  /** Ordered by their first entry. */
   readonly segments: readonly StoredSegment[];
   /** The oldest first. */
   readonly bases: readonly StoredBase[];
-  /** By their entry, and then by their time. */
+  /** Ordered by their entry, and then by their time. */
   readonly tails: readonly StoredTail[];
   /** The oldest first. */
   readonly proofs: readonly StoredFile[];
-  /** All objects, for a history that is deleted. */
+  /** The keys of all objects, for deleting the history. */
   readonly keys: readonly string[];
 }
 
-/** Parts of a history that have no entry missing between them. */
+/** A stretch of a history's log in which no entry is missing. */
 export interface Run extends IndexRange {
   readonly segments: readonly StoredSegment[];
-  /** Complete ones, from which the run can be restored. */
+  /** The complete snapshots from which the run can be restored. */
   readonly bases: readonly StoredBase[];
 }
 
@@ -93,7 +96,7 @@ class HistoryBuilder {
 
   add({ key, bytes, modifiedMs }: ObjectInfo, rest: string): void {
     const name = parseArchiveKey(this.#name.folder, rest);
-    // What no archiver has written is not deleted with the history either.
+    // Objects that no archiver has written are ignored, so they are not deleted with the history.
     if (name.kind === "other") return;
     const file = { key, modifiedMs };
     this.#files.push(file);
@@ -137,7 +140,7 @@ function lastModified(files: readonly StoredFile[]): number | null {
   return lastMs;
 }
 
-/** The history in parts that can each be restored without a gap. */
+/** Splits a history at its gaps into runs. */
 export function runsOf({ segments, bases }: History): readonly Run[] {
   const [first] = segments;
   if (first === undefined) return [];

@@ -1,5 +1,5 @@
 /**
- * The objects of an archive. A listing shows what there is:
+ * Names the objects of an archive, so that a listing shows what the archive contains:
  *
  * ```
  * PATH/CLUSTER/HISTORY/origin.json                         the cluster that the log belongs to
@@ -10,11 +10,11 @@
  * PATH/CLUSTER/HISTORY/proof/TIME-UID.json                 the archive was restored and compared with the cluster
  * ```
  *
- * No key is written twice, since a bucket with a retention policy refuses that. Earlier releases replaced HISTORY/tail.qlog and
- * HISTORY/proved.json instead, which are still read. They ignore the folders `tail` and `proof`.
+ * No key is written twice, since a bucket with a retention policy rejects that. Earlier releases overwrote HISTORY/tail.qlog and
+ * HISTORY/proved.json instead. Those files are still read, whereas earlier releases ignore the folders `tail` and `proof`.
  *
- * A history is the log of one cluster: HISTORY is the id of the cluster. A cluster that was restored has another id. Should the
- * log of a cluster go back, because the disks of its members did, it begins another history, ID-2.
+ * A history is the log of one cluster, and HISTORY is the id of that cluster. A restored cluster has another id. If a cluster's
+ * log goes back because its members got older disks, the log continues in a new history, ID-2.
  */
 import {
   hex16,
@@ -25,10 +25,10 @@ import {
 } from "../../archive/segment-names.ts";
 import { folderOf } from "../layout.ts";
 
-/** A complete snapshot in the archive. */
+/** A file of a snapshot (a base) in the archive. */
 export interface BaseName {
   readonly kind: "base";
-  /** The last entry in it. */
+  /** The index of the last entry in the snapshot. */
   readonly index: number;
   readonly folder: string;
   readonly file: string;
@@ -37,7 +37,7 @@ export interface BaseName {
 export type ArchiveName =
   | BaseName
   | ({ readonly kind: "segment" } & IndexRange)
-  /** `index` is 0 if only the content tells it. */
+  /** `index` is 0 for the tail of an earlier release, whose name does not include the index. */
   | { readonly kind: "tail"; readonly index: number }
   | { readonly kind: "origin" | "proof" | "other" };
 
@@ -47,7 +47,7 @@ const TAIL = /^tail\/([0-9a-f]{16})-[0-9a-f-]+\.qlog$/;
 const PROOF = /^(proved|proof\/[^/]+)\.json$/;
 const HISTORY = /^([0-9a-f]+)(?:-(\d+))?$/;
 
-/** The folder of a cluster's archive. */
+/** Returns the folder of a cluster's archive. */
 export function archiveFolder(path: string | null, cluster: string): string {
   return [...(path ?? "").split("/").filter((part) => part !== ""), cluster].join("/");
 }
@@ -56,7 +56,9 @@ export function originKey(history: string): string {
   return `${history}/${ORIGIN}`;
 }
 
-/** Returns null for a folder that is no history, such as the archive of a cluster whose path lies in this one. */
+/**
+ * Parses the name of a history's folder. Returns null for any other folder, such as another archive that lies inside this one.
+ */
 export function parseHistoryName(
   name: string,
 ): { readonly clusterId: string; readonly number: number } | null {
@@ -72,7 +74,7 @@ export function proofKey(history: string, unixMs: number, uid: string): string {
   return `${history}/proof/${hex16(unixMs)}-${uid}.json`;
 }
 
-/** What the keys of all proofs begin with, and no other. */
+/** Returns a prefix that matches only the keys of proofs: those in `proof/`, and the `proved.json` of earlier releases. */
 export function proofPrefix(history: string): string {
   return `${history}/pro`;
 }
@@ -85,7 +87,7 @@ export function baseFolder(history: string, index: number, uid: string): string 
   return folderOf(`${history}/base`, hex16(index), uid);
 }
 
-/** What a key means. `rest` is the key without the folder of the history. */
+/** Returns which kind of object a key names. `rest` is the key without the folder of the history. */
 export function parseArchiveKey(history: string, rest: string): ArchiveName {
   if (rest === ORIGIN) return { kind: "origin" };
   const tail = rest === TAIL_NAME ? "0" : TAIL.exec(rest)?.[1];

@@ -1,7 +1,7 @@
 /**
- * Finds the histories in an archive folder that lead to a cluster. A restore, a recovery, or a switch gives the same data a new
- * cluster ID, and the new history begins after the previous one has ended. Histories that overlap in time belong to different
- * clusters.
+ * Finds the histories (archived logs) in a folder that lead up to a cluster. A restore, a recovery, or a switch to a standby
+ * gives the same data a new cluster ID, and the new history begins after the previous one has ended. Histories that overlap in
+ * time belong to unrelated clusters.
  */
 import { TransferError } from "../transfer/result.ts";
 import type { ArchiveStore } from "./archive-store.ts";
@@ -9,7 +9,10 @@ import { SKEW_MS_MAX } from "./clocks.ts";
 import type { History } from "./inventory.ts";
 import { type Span, restorableSpans } from "./restorable.ts";
 
-/** The spans of a cluster and of those before it, the oldest first. `clusterId`: hexadecimal; null: the spans of all clusters. */
+/**
+ * Returns the spans (restorable periods) of a cluster and of its predecessors, the oldest first. `clusterId` is hexadecimal, or
+ * null for the spans of all clusters.
+ */
 export async function lineageOf(
   archive: ArchiveStore,
   histories: readonly History[],
@@ -19,7 +22,7 @@ export async function lineageOf(
   if (clusterId === null) return await restorableSpans(archive, histories, signal);
   const own = histories.filter((history) => history.clusterId === clusterId);
   const all = await restorableSpans(archive, histories, signal).catch((thrown: unknown) => {
-    // Another cluster may have other encryption keys.
+    // Another cluster may use other encryption keys. If so, only this cluster's own histories are read.
     if (!(thrown instanceof TransferError && thrown.reason === "Misconfigured")) throw thrown;
     return restorableSpans(archive, own, signal);
   });
@@ -30,7 +33,7 @@ export async function lineageOf(
   return earlier.filter(({ history }) => !rivals.has(history.clusterId));
 }
 
-/** The ids of the other clusters that were archived at the same time as this span. */
+/** Returns the ids of the other clusters that were archived at the same time as this span. */
 export function rivalsOf(span: Span, spans: readonly Span[]): readonly string[] {
   const overlaps = ({ history, fromMs, toMs }: Span): boolean =>
     history.clusterId !== span.history.clusterId &&

@@ -1,4 +1,7 @@
-/** Stores the log of one cluster, part by part and in order. */
+/**
+ * Stores the log of one cluster in order, in parts called segments. A segment also has marks, each of which says that an entry
+ * was the cluster's last one at a certain time. While nothing is written, marks are stored in a tail, a segment without entries.
+ */
 import { randomBytes } from "node:crypto";
 import type { LogBatch } from "../../client/client.ts";
 import {
@@ -21,7 +24,7 @@ const SEGMENT_BYTES = 8 * 1024 * 1024;
 
 export interface LogWriterOptions extends Resume {
   readonly archive: ArchiveStore;
-  /** Of the history. */
+  /** The folder of the cluster's history in the archive. */
   readonly folder: string;
   readonly clusterId: bigint;
   readonly clocks: Clocks;
@@ -30,7 +33,7 @@ export interface LogWriterOptions extends Resume {
   readonly retry: (store: () => Promise<void>) => Promise<void>;
   /** Called after a part was stored and read back. */
   readonly onStored: (segment: BuiltSegment) => void;
-  /** Called when the earlier snapshots no longer lead to the times that follow. */
+  /** Called when a new snapshot is needed, because a restore from the earlier ones cannot reach the times that follow. */
   readonly onBreak: (reason: string) => void;
   readonly signal: AbortSignal;
 }
@@ -68,7 +71,7 @@ export class LogWriter {
     return this.#builder.lastIndex + 1;
   }
 
-  /** The first entry whose time has not come yet. A member sends it only with the entry. */
+  /** The first entry whose mark has not arrived yet. A member sends a mark only together with its entry. */
   get unmarkedIndex(): number {
     return (this.#timeline.last?.index ?? this.#builder.lastIndex) + 1;
   }
@@ -98,7 +101,7 @@ export class LogWriter {
     return !hash.equals(UNKNOWN_HASH) && !hash.equals(positionOf(index, entry).hash);
   }
 
-  /** The batch may repeat entries and marks. `isConfirmed`: the time of its mark is believed. */
+  /** Adds a batch, which may repeat entries and marks. `isConfirmed` says that the time of the batch's mark is trusted. */
   add({ firstIndex, entries, mark }: LogBatch, isConfirmed: boolean): void {
     const added = entries.slice(this.nextIndex - firstIndex);
     if (added.length > 0) {
@@ -114,12 +117,12 @@ export class LogWriter {
     else this.#timeline.onMissed(isConfirmed && !mark.isLate ? mark.unixMs : 0);
   }
 
-  /** No member tells the times from `unmarkedIndex` up to `nextIndex` any more. */
+  /** Called when no member can report the times of the entries from `unmarkedIndex` up to `nextIndex` any more. */
   onTimesGone(): void {
     this.#timeline.onMissed(0);
   }
 
-  /** At this time, which is confirmed, the cluster had nothing after the entry. */
+  /** Notes that `index` was still the cluster's last entry at `unixMs`, which must be a trusted time. */
   onIdle(index: number, unixMs: number): void {
     if (index === this.#builder.lastIndex)
       this.#timeline.onIdle(index, unixMs, this.#options.time.now());
@@ -135,7 +138,7 @@ export class LogWriter {
       this.#storing = null;
     });
     this.#storing.catch(() => {}); // thrown by `settle`
-    // Times may go back only between two parts.
+    // If the stored times are in the future, the timeline restarts here. Times may go back only between two segments.
     if (!this.#timeline.isAhead(time.now())) return;
     const { last } = this.#timeline;
     this.#builder = new SegmentBuilder(clusterId, segment.last, 0);
@@ -155,14 +158,14 @@ export class LogWriter {
     await this.settle();
   }
 
-  /** Whether the last stored entry has a time that is not stored: nothing was written since it came. */
+  /** Whether the mark of the last stored entry arrived after its segment was stored, and no entry has followed to carry it. */
   get hasLateMark(): boolean {
     return this.#isIdle && this.#markedIndex < this.#stored.index;
   }
 
   /**
-   * Stores the time of the last stored entry, and until when nothing followed it. Returns the last mark of these, or null if
-   * nothing can be said, because something waits to be stored or the time has not come yet.
+   * Stores a tail, with the time of the last stored entry and the time until which no entry followed. Returns the tail's last
+   * mark. Returns null without storing if entries wait to be stored, or if the mark of the last entry has not arrived yet.
    */
   async storeTail(): Promise<Mark | null> {
     const { archive, folder, clusterId, clocks, signal } = this.#options;
@@ -171,7 +174,8 @@ export class LogWriter {
     const [last, idle] = [this.#stored, this.#timeline.idleMark];
     const marks = [...this.#builder.marks, ...(idle === null ? [] : [idle])];
     const mark = marks.at(-1) ?? null;
-    // Only a new object tells the clock of the store, without which there may be no later time for the name.
+    // While the store's clock is unknown, a random suffix forces a new object, which reveals that clock. Without the clock there
+    // may be no newer trusted time, so the name would stay the same.
     const uid = clocks.knowsStore ? "" : randomBytes(4).toString("hex");
     const key = tailKey(folder, last.index, mark?.unixMs ?? 0, uid);
     await archive.create(key, encodeSegment(clusterId, last, [], marks), signal, clocks);
@@ -184,7 +188,10 @@ export class LogWriter {
     return isStored && this.#timeline.last?.index === this.#stored.index;
   }
 
-  /** A restore may take the part before this one from another archiver, which has cut the log before that mark. */
+  /**
+   * Begins a new segment with a copy of the last mark. A restore may take the previous segment from another archiver, which has
+   * cut the log before that mark.
+   */
   #repeatLastMark(): void {
     const { last } = this.#timeline;
     const isEmpty = this.#builder.entryCount === 0 && this.#builder.marks.length === 0;
@@ -200,7 +207,7 @@ export class LogWriter {
     const { last } = segment;
     const key = segmentKey(folder, { first, last: last.index });
     await retry(async () => {
-      // The cluster forgets these entries once they are acknowledged.
+      // The segment is read back, because the cluster forgets these entries once they are acknowledged.
       if (!(await archive.createSegment(key, segment, signal, clocks)))
         onBreak(`${archive.objects.uri(key)} is damaged, and the store does not replace it`);
     });

@@ -1,4 +1,7 @@
-/** Pings the member whose log is being read, to learn the cluster's position, and whether the member's clock can be trusted. */
+/**
+ * Pings the member whose log is being read, to learn the cluster's position, and whether the member's clock can be trusted. Also
+ * detects that the cluster is frozen, which means that it rejects writes because another cluster takes over from it.
+ */
 import { reportsFreeze } from "../../api/freeze-alarm.ts";
 import { deferred } from "../../base/deferred.ts";
 import { timeText } from "../../base/time-text.ts";
@@ -16,14 +19,14 @@ export interface MemberWatchOptions {
   readonly signal: AbortSignal;
 }
 
-/** Pings that are remembered until the marks have passed them. */
+/** The most pings that are remembered. They are needed until the member's marks (timestamps of entries) have passed them. */
 const PINGS_MAX = 1_000;
 
 export class MemberWatch {
   readonly #options: MemberWatchOptions;
-  /** The last ping for each index that was answered. Later entries were committed after it was sent. */
+  /** For each index that a ping has returned, when the last such ping was sent. Later entries were committed after that time. */
   #pings: Omit<Seen, "unixMs">[] = [];
-  /** At this entry the cluster was asked whether it is frozen. */
+  /** The index at which the cluster was last asked whether it is frozen; 0 before the first answer. */
   #askedIndex = 0;
   /** The entry at which the cluster was found frozen; null if it is not. */
   #frozenIndex: number | null = null;
@@ -50,7 +53,7 @@ export class MemberWatch {
     return this.#askedIndex > 0;
   }
 
-  /** For how long the member has not answered. */
+  /** How long the member has left a ping unanswered; 0 if no ping is waiting. */
   get silentMs(): number {
     return this.#askedAtMs === null ? 0 : this.#options.time.now() - this.#askedAtMs;
   }
@@ -59,7 +62,7 @@ export class MemberWatch {
     return this.#frozenIndex !== null;
   }
 
-  /** Whether the cluster is frozen, and has only refused writes after this entry. */
+  /** Whether the cluster is frozen and has accepted no write after this entry. */
   endsAt(index: number): boolean {
     return this.#frozenIndex !== null && index >= this.#frozenIndex;
   }
@@ -68,7 +71,7 @@ export class MemberWatch {
     return this.#wrongMs !== null;
   }
 
-  /** Why the present cannot be restored by its time; null if it can. */
+  /** The reason why current changes cannot be restored by their time; null if they can. */
   get obstacle(): TransferError | null {
     const { reader, time } = this.#options;
     if (this.#frozenIndex !== null)
@@ -93,13 +96,13 @@ export class MemberWatch {
       onSeen(seen);
       this.#answered.resolve();
     };
-    // A member that cannot answer for long is left.
+    // A failed ping is ignored here. `silentMs` keeps growing, and the archiver eventually leaves the member.
     void this.#ping()
       .then(onAnswer, () => {})
       .finally(() => (this.#isAsking = false));
   }
 
-  /** Whether the time of a mark is believed. Marks come in order. */
+  /** Whether the time of a mark can be trusted. Marks must be passed in order. */
   confirms({ index, unixMs }: LogMark): boolean {
     const before = this.#pings.findLastIndex((ping) => ping.index < index);
     const sinceMs = this.#pings[before]?.atMs ?? Number.NEGATIVE_INFINITY;
@@ -108,7 +111,7 @@ export class MemberWatch {
     return !isAfterFreeze && !this.hasWrongClock && this.#options.clocks.confirms(unixMs, sinceMs);
   }
 
-  /** Rejects if the member cannot tell what the cluster has. */
+  /** Asks for the cluster's last committed index. Rejects if the member cannot tell. */
   async #ping(): Promise<Seen> {
     const { reader, clocks, time } = this.#options;
     const atMs = time.now();
@@ -118,7 +121,7 @@ export class MemberWatch {
     const isIdle = this.#pings.at(-1)?.index === index;
     this.#pings = [...this.#pings.slice(-PINGS_MAX, isIdle ? -1 : undefined), { index, atMs }];
     const isFirst = !this.hasAnswered;
-    // The log does not show that a cluster was replaced: it stands still, or grows by logins and refused writes.
+    // The log does not show a freeze: it stands still, or grows by logins and rejected writes. So ask whenever the index changes.
     if (this.#askedIndex !== index) await this.#askIfFrozen(index);
     const isTimed = (isIdle || isFirst) && this.obstacle === null;
     return { index, atMs, unixMs: !isTimed ? null : toldMs === 0 ? clocks.agreedAt(atMs) : toldMs };
@@ -126,11 +129,11 @@ export class MemberWatch {
 
   async #askIfFrozen(index: number): Promise<void> {
     const { client, reader, signal } = this.#options;
-    // Listing the alarms would add an entry to the log. The member has applied this one, since it has answered the ping.
+    // The status is used because listing the alarms would add a log entry. It covers `index`, which the member has applied.
     const status = await client.maintenance.status({ endpoint: reader.endpoint, signal });
     const { errors, raftAppliedIndex } = status;
     const isFrozen = reportsFreeze(errors);
-    // Between the freezes of two switches the cluster may have taken writes.
+    // `#frozenIndex` stays only while the same freeze lasts. Between two freezes, the cluster may have accepted writes.
     if (!reportsFreeze(errors.filter((text) => this.#errors.includes(text))))
       this.#frozenIndex = isFrozen ? Math.max(index, raftAppliedIndex) : null;
     this.#errors = errors;

@@ -6,27 +6,30 @@ import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import type { History } from "./inventory.ts";
 
 export interface Place {
-  /** Folder of the history. */
+  /** The folder of the history, which is the archived log of one cluster. */
   readonly folder: string;
-  /** Null if it has nothing yet. */
+  /** Null if the folder is still empty. */
   readonly history: History | null;
 }
 
 export interface Resume {
   /** The last entry that is stored. */
   readonly position: LogPosition;
-  /** The last mark that is stored; null if none is known. */
+  /** The last stored mark (the timestamp of an entry); null if none is known. */
   readonly mark: Mark | null;
-  /** The marks of the last entry that only a tail has. The next part needs them, since no restore reads an old tail. */
+  /**
+   * The marks of the last entry that are stored only in a tail, the file that records idle time after the last segment. The next
+   * segment must repeat them, because no restore reads an old tail.
+   */
   readonly tailMarks: readonly Mark[];
 }
 
-/** An archiver that works stores something within this time, unless it has a longer interval. */
+/** A running archiver stores something within this time, unless its --interval is longer. */
 export const QUIET_MS = 45_000;
-/** Parts without a mark that are read to find the last one. */
+/** The most segments that are read in search of the last mark. */
 const UNMARKED_MAX = 8;
 
-/** The newest history of the cluster. */
+/** Finds the newest history of the cluster, or else the folder for its first one. */
 export async function findPlace(
   archive: ArchiveStore,
   clusterId: bigint,
@@ -40,15 +43,15 @@ export async function findPlace(
   return { folder: newest?.folder ?? `${archive.folder}/${id}`, history: newest ?? null };
 }
 
-/** The folder for a log of the same cluster that does not continue the one in `folder`. */
+/** Returns the folder for a new history of the same cluster, whose log does not continue the one in `folder`. */
 export function folderAfter(folder: string): string {
   const [, first = folder, number = "1"] = /^(.*\/[0-9a-f]+)-(\d+)$/.exec(folder) ?? [];
   return `${first}-${Number(number) + 1}`;
 }
 
 /**
- * Rejects with "StoreConflict" if another cluster is being archived in the folder. A cluster that is new there takes the others
- * for its predecessors. `ended`: a history that the caller has written itself; null if there is none.
+ * Rejects with "StoreConflict" if another cluster is being archived in the archive's folder. A cluster that is new there would
+ * mistake the other one for its predecessor. `ended` is a history that the caller has written itself, or null.
  */
 export async function assertFolderIsFree(
   archive: ArchiveStore,
@@ -76,7 +79,10 @@ export async function assertFolderIsFree(
   );
 }
 
-/** Goes on after the last stored entry; null if there is none. `isDamaged`: the part with that entry cannot be read. */
+/**
+ * Finds the last stored entry, after which archiving continues. Returns null if no entry is stored. `isDamaged` says that the
+ * segment with that entry cannot be read.
+ */
 export async function findResume(
   archive: ArchiveStore,
   history: History,

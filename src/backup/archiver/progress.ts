@@ -5,7 +5,10 @@
 import type { Clock } from "../../base/ports.ts";
 import type { ObjectStore } from "../store.ts";
 
-/** Longer than all deadlines and retries of one call, and than the members keep their log. */
+/**
+ * Work is stuck after this time without progress. That is longer than all deadlines and retries of one call, and longer than the
+ * members keep their log.
+ */
 const STUCK_MS = 900_000;
 
 interface Call {
@@ -28,7 +31,7 @@ export class Progress {
     this.#movedAtMs = this.#clock.now();
   }
 
-  /** What has not moved for too long; empty if everything does. */
+  /** Returns a message for each activity that has made no progress for too long. */
   stuck(): readonly string[] {
     const isStuck = (movedAtMs: number): boolean => this.#clock.now() - movedAtMs > STUCK_MS;
     const time = `${STUCK_MS / 60_000} minutes`;
@@ -41,7 +44,7 @@ export class Progress {
     ];
   }
 
-  /** The same store, whose calls are watched. */
+  /** Wraps a store so that the progress of its calls is tracked. */
   watch(store: ObjectStore): ObjectStore {
     return {
       uri: (key) => store.uri(key),

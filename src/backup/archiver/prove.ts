@@ -28,7 +28,7 @@ export interface ProveOptions {
   readonly log: (line: string) => void;
 }
 
-/** How long the archive may take to have the revision that the member has. */
+/** How long to wait for the archive to reach the member's revision. */
 const CATCH_UP_MS = 120_000;
 const LOOK_MS = 2_000;
 
@@ -40,7 +40,10 @@ interface Hashed {
   readonly hash: number;
 }
 
-/** Rejects with "SnapshotDamaged" if the data differ or a file is damaged. The archiver then begins with a new snapshot. */
+/**
+ * Restores the archive, compares it with the cluster, and stores the result in the archive. Rejects with "SnapshotDamaged" if the
+ * data differ or a file is damaged. When the archiver reads such a result, it takes a new snapshot.
+ */
 export async function proveArchive(
   options: ProveOptions,
 ): Promise<Omit<ArchiveProveResult, "seconds">> {
@@ -118,7 +121,7 @@ async function hashOfArchive(
   const restore = [files.base, `--log=${files.log}`, `--to-revision=${revision}`];
   const at = `--data-dir=${dataDir}`;
   await runQuorate(quorate, ["snapshot", "restore", ...restore, at, "--write-out=json"], signal);
-  // The cluster may have compacted since.
+  // The hash must use the member's compact revision, because the cluster may have compacted after `revision`.
   const compacted = compactRevision > 0 ? [`--compact-revision=${compactRevision}`] : [];
   const hash = ["hashkv", at, `--rev=${revision}`, ...compacted, "--write-out=json"];
   return (JSON.parse(await runQuorate(quorate, hash, signal)) as { hash: number }).hash;

@@ -1,28 +1,33 @@
-/** Computes the periods that an archive can restore. A damaged file removes only the times that depend on that file. */
+/**
+ * Computes the periods that an archive can restore, from its snapshots and its marks. A mark says that an entry was the cluster's
+ * last one at a certain time. A damaged file removes only the times that depend on that file.
+ */
 import type { Mark } from "../../archive/segment.ts";
 import { pathFromSnapshot } from "../../archive/segment-names.ts";
 import { readManifest } from "../transfer/backup.ts";
 import { type ArchiveStore, nullIfDamaged } from "./archive-store.ts";
 import { type History, type Run, runsOf } from "./inventory.ts";
 
-/** Times between which everything is there. Both in milliseconds since 1970. */
+/** A period that can be restored without a gap. Both times are in milliseconds since 1970. */
 export interface Span {
   readonly history: History;
   readonly run: Run;
   readonly fromMs: number;
   readonly toMs: number;
-  /** False if it can be restored only by revision. Both times are then that of its first snapshot. */
+  /** False if the span can be restored only by revision. Both times are then the time of its first snapshot. */
   readonly isTimed: boolean;
   /** The first snapshot has at least this revision. */
   readonly firstRevision: number;
-  /** At the end. */
+  /** The revision at the end of the span. */
   readonly revision: number;
 }
 
-/** Parts that are read in search of a mark. The archiver makes a snapshot after it had no times for long. */
+/**
+ * The most segments that are read in search of a mark. After a longer stretch without times, the archiver takes a new snapshot.
+ */
 const SEARCHED_MAX = 32;
 
-/** The spans of these histories, the oldest first. Reads a few segments for each. */
+/** Returns the spans of these histories, the oldest first. Reads a few segments for each. */
 export async function restorableSpans(
   archive: ArchiveStore,
   histories: readonly History[],
@@ -44,8 +49,8 @@ export async function restorableSpans(
 }
 
 /**
- * The first mark at which the cluster had everything that a snapshot up to `index` contains; null if the run does not
- * have it yet, or a part on the way is damaged.
+ * Returns the first mark at or after the entry `index`, which is the last entry of a snapshot. Returns null if the run has no
+ * such mark yet, or if a segment on the way is damaged.
  */
 export async function firstMark(
   archive: ArchiveStore,
@@ -92,7 +97,7 @@ async function spanOf(
       revision,
     };
     const first = await firstMark(archive, history, run, base.index, signal);
-    // A first mark that is later than the last one is from a clock that was ahead.
+    // A first mark that is later than the last mark came from a clock that was ahead, and is not used.
     if (first !== null && first.unixMs <= end.unixMs)
       return { ...untimed, fromMs: first.unixMs, toMs: end.unixMs, isTimed: true };
   }
@@ -100,8 +105,9 @@ async function spanOf(
 }
 
 /**
- * When a snapshot without marks was made, which puts its cluster before or after others. Some clock was wrong then, so those of
- * archiver and store and the log's last time outvote each other. If the log never had a time (1 or less), the store decides.
+ * Estimates when a snapshot without timed marks was made, which decides the order of its cluster among others. Some clock was
+ * wrong at that time, so the result is the median of the archiver's time, the store's time, and the log's last time. If the log
+ * never had a time (`logMs` is 1 or less), the store's time is used.
  */
 function untimedMs(archiverMs: number, storeMs: number | null, logMs: number): number {
   if (storeMs === null || logMs <= 1) return storeMs ?? archiverMs;

@@ -1,4 +1,4 @@
-/** `quorate archive run`: the agent, with its probes and metrics. */
+/** Implements `quorate archive run`, which runs the archiver and serves its probes and metrics. */
 import { Registry, collectDefaultMetrics } from "prom-client";
 import type { Logger } from "../../base/ports.ts";
 import type { FlagValues } from "../../process/flag.ts";
@@ -16,7 +16,7 @@ import { Upkeep } from "./upkeep.ts";
 export const SERVE_FLAGS = { ...PLACE, ...SOURCE, ...AGENT, ...STORE };
 type ServeOptions = FlagValues<typeof SERVE_FLAGS>;
 
-/** A pod that is stopped has thirty seconds. */
+/** The time limit for a shutdown, below the thirty seconds that Kubernetes gives a pod. */
 const STOP_MS_MAX = 20_000;
 
 /** Archives until the signal is aborted. */
@@ -33,7 +33,7 @@ export async function serve(options: ServeOptions, signal: AbortSignal): Promise
   }
 }
 
-/** The caller closes it after the agent has ended. */
+/** Opens the store and builds the agent. The caller calls `close` after the agent has ended. */
 export async function openAgent(
   options: ServeOptions,
   context: { readonly time: Time; readonly logger: Logger; readonly signal: AbortSignal },

@@ -1,4 +1,6 @@
-/** What an archiver reports about itself. */
+/**
+ * Tracks what an archiver reports about itself, such as its lag and the spans, the periods that can be restored without a gap.
+ */
 import type { Mark } from "../../archive/segment.ts";
 import { timeText } from "../../base/time-text.ts";
 import type { Time } from "../../process/time.ts";
@@ -16,7 +18,7 @@ export interface ArchiveStatus {
   readonly index: number;
   /** Age of the newest state of the cluster that is stored completely. */
   readonly lagSeconds: number;
-  /** Times that cannot be restored, because the log of them is missing. */
+  /** Periods that cannot be restored, because their log is missing. */
   readonly gaps: readonly { readonly from: string; readonly to: string }[];
   /** When the archive was last restored and found equal to the cluster; null if never. */
   readonly provedAt: string | null;
@@ -24,7 +26,7 @@ export interface ArchiveStatus {
   readonly problem: Pick<TransferFailure, "reason" | "message"> | null;
 }
 
-/** Parts of the work that fail and recover each on their own. */
+/** The parts of the archiver's work, each of which fails and recovers on its own. */
 export type Work = "log" | "store" | "time" | "snapshot" | "review" | "deletion" | "tail" | "proof";
 
 export const PROBLEMS: Readonly<Record<Work, string>> = {
@@ -38,15 +40,17 @@ export const PROBLEMS: Readonly<Record<Work, string>> = {
   proof: "cannot read the result of the last test restore",
 };
 
-/** What a ping has told: at this time the cluster had nothing after this entry. */
+/** The answer to a ping: at the time of the ping, the cluster had no entry after `index`. */
 export interface Seen {
   readonly index: number;
   readonly atMs: number;
-  /** Null if no restore may rely on it. */
+  /** The wall time of the ping; null if no restore may rely on it. */
   readonly unixMs: number | null;
 }
 
-/** Pings whose entries are not stored yet. More come only while the store is away. */
+/**
+ * The most pings that are remembered until their entries are stored. The limit is reached only while the store is unavailable.
+ */
 const SEEN_MAX = 1_000;
 
 export class ArchiveState {
@@ -55,10 +59,10 @@ export class ArchiveState {
   readonly #problems = new Map<Work, TransferFailure>();
   #spans: readonly Span[] = [];
   #seen: Seen[] = [];
-  /** The last ping of which everything is stored. */
+  /** The last ping whose entries are all stored. */
   #covered: Seen | null = null;
   #toMs = 0;
-  /** Whether what is stored now continues the last span. It does not while a new snapshot is missing. */
+  /** Whether the entries being stored now continue the last span. False while the archive waits for a new snapshot. */
   #isCurrent = true;
   readonly progress: Progress;
   index = 0;
@@ -90,7 +94,7 @@ export class ArchiveState {
     return this.#isCurrent && this.#spans.length > 0;
   }
 
-  /** `isCurrent`: the last span reaches what is stored now. */
+  /** Sets the spans. `isCurrent` says that the last span reaches the entries being stored now. */
   onSpans(spans: readonly Span[], isCurrent: boolean): void {
     this.#spans = spans.filter(({ isTimed }) => isTimed);
     const last = spans.at(-1);
@@ -100,13 +104,13 @@ export class ArchiveState {
     if (this.revision === 0) this.revision = last.revision;
   }
 
-  /** `proof`: the result of the last one; null if there is none. */
+  /** Records the result of the last proof (a test restore). `proof` is null if there is none. */
   onProof(proof: Readonly<Record<string, unknown>> | null): void {
     const provedAt = proof?.["provedAt"];
     this.provedAtMs = typeof provedAt === "string" ? Date.parse(provedAt) : null;
   }
 
-  /** Called when the log of a cluster is archived from now on, of which everything up to this entry is stored. */
+  /** Called when the archiver starts on a cluster's log, which is already stored up to the entry `index`. */
   enter(index: number): void {
     this.index = index;
     this.revision = 0;
@@ -115,7 +119,7 @@ export class ArchiveState {
     this.#covered = null;
   }
 
-  /** Everything up to this entry is stored. `mark` is the last time in it. */
+  /** Called when everything up to the entry `index` is stored. `mark` is the last stored timestamp, with its revision. */
   onStored(index: number, mark: Omit<Mark, "index"> | null): void {
     this.index = Math.max(this.index, index);
     if (mark !== null) {
@@ -125,7 +129,7 @@ export class ArchiveState {
     this.#cover();
   }
 
-  /** A ping was answered that was sent at these times. */
+  /** Called when a ping was answered. */
   onSeen(seen: Seen): void {
     if (this.#seen.length < SEEN_MAX) this.#seen.push(seen);
     this.#cover();
@@ -172,7 +176,10 @@ export class ArchiveState {
   }
 }
 
-/** Also between two clusters, as after a switch: the later one may have taken writes before its first snapshot. */
+/**
+ * Returns the periods between the spans. The time between two clusters, as after a switch to a standby, is a gap too, because the
+ * later cluster may have accepted writes before its first snapshot.
+ */
 export function gapsBetween(spans: readonly Span[]): ArchiveStatus["gaps"] {
   const gaps: ArchiveStatus["gaps"][number][] = [];
   let reachedMs: number | null = null;

@@ -1,23 +1,24 @@
 /**
- * Turns the times that members report into the marks of an archive. Between two marks, a restore assumes that nothing was written
- * until shortly before the second mark. Where that is not known, the archive gets a mark without a time.
+ * Turns the times that members report into the marks of an archive. A mark says that an entry was the cluster's last one at a
+ * certain time. Between two marks, a restore assumes that nothing was written until shortly before the second mark. Where that
+ * assumption may be wrong, the archive gets a mark without a time.
  */
 import { MARK_DELAY_MS_MAX } from "../../api/log-marks.ts";
 import type { Mark } from "../../archive/segment.ts";
 import type { LogMark } from "../../client/client.ts";
 import { SETTLE_MS } from "./clocks.ts";
 
-/** The marks of two members for the same moment differ by this much. A mark that is earlier by no more counts as simultaneous. */
+/** Two members' marks for the same moment can differ by this much. A mark that goes back by no more counts as simultaneous. */
 const BACK_MS_MAX = 1_000;
 
 export class Timeline {
   /** Null if there is none yet. */
   #last: Mark | null;
-  /** Until when nothing followed the last mark. */
+  /** The latest time at which no entry had followed the last mark; 0 if none is known. */
   #idleMs = 0;
-  /** The earliest time of entries after the last mark whose own mark cannot be stored; null if there are none. */
+  /** The earliest time that `onMissed` has reported since the last mark; null if it has reported none. */
   #missedMs: number | null = null;
-  /** Since when, by the monotonic clock, confirmed times are earlier than the last mark; null if they are not. */
+  /** Since when, by the monotonic clock, confirmed times have been earlier than the last mark; null if they are not. */
   #behindAtMs: number | null = null;
 
   constructor(last: Mark | null) {
@@ -28,35 +29,40 @@ export class Timeline {
     return this.#last;
   }
 
-  /** Whether the last mark is in the future, by clocks that have agreed on that for long. A new timeline has to begin then. */
+  /**
+   * Whether confirmed times have been earlier than the last mark for `SETTLE_MS`. The last mark is then in the future, and a new
+   * timeline has to begin.
+   */
   isAhead(nowMs: number): boolean {
     return this.#behindAtMs !== null && nowMs - this.#behindAtMs >= SETTLE_MS;
   }
 
-  /** Entries after the last mark were there at this time, or at an unknown one (0), and get no mark of their own. */
+  /**
+   * Notes that some entries after the last mark cannot get a mark of their own. They existed at `unixMs`, which is 0 if unknown.
+   */
   onMissed(unixMs: number): void {
     this.#missedMs = Math.min(this.#missedMs ?? unixMs, unixMs);
   }
 
-  /** At this time, which is confirmed, the cluster had nothing after the entry. */
+  /** Notes that `index` was still the cluster's last entry at `unixMs`, a time that another clock has confirmed. */
   onIdle(index: number, unixMs: number, nowMs: number): void {
     if (index === this.#last?.index && !this.#isBehind(unixMs, nowMs)) this.#idleMs = unixMs;
   }
 
-  /** Says until when nothing followed the last mark; null if that tells nothing new. */
+  /** A mark that says until when no entry followed the last mark; null if it would add nothing to the last mark. */
   get idleMark(): Mark | null {
     if (this.#last === null || this.#idleMs <= this.#last.unixMs) return null;
     const { index, revision } = this.#last;
     return { index, revision, unixMs: this.#idleMs };
   }
 
-  /** The marks to store before the entry that follows the last mark. */
+  /** Ends an idle period. Returns the marks to store before the next entry. */
   endPause(): readonly Mark[] {
     const idle = this.idleMark;
     return idle === null ? [] : [this.#add(idle)];
   }
 
-  /** The marks to store for one of a member. `isConfirmed`: another clock agrees with its time. */
+  /** Returns the marks to store for a mark that a member has sent. `isConfirmed` says that another clock agrees with its time. */
   accept(told: LogMark, isConfirmed: boolean, nowMs: number): readonly Mark[] {
     const { index, revision, unixMs } = told;
     const lastMs = this.#last?.unixMs ?? 0;
@@ -67,7 +73,7 @@ export class Timeline {
     const timed = (ms: number): Mark =>
       this.#add({ index, revision, unixMs: Math.max(unixMs, ms) });
     if (!isConfirmed) return [untimed(lastMs + 1)];
-    // The same time twice tells a restore that the earlier mark may be wrong as well.
+    // The clock has gone back. Repeating the last time tells a restore that the earlier mark may be wrong as well.
     if (this.#isBehind(unixMs, nowMs)) return [untimed(lastMs)];
     return isLate
       ? [untimed(Math.max(unixMs - 1, lastMs + 1)), timed(lastMs + 2)]

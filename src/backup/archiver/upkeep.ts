@@ -1,6 +1,7 @@
 /**
- * Runs the archiver's other duties: taking snapshots, deleting old files, and computing what can be restored. Each duty runs
- * separately, so that a failure of one does not block the others.
+ * Runs the archiver's chores besides storing the log: taking snapshots, deleting old files, reviewing what can be restored,
+ * storing tails, and reading the results of proofs (test restores). Each chore runs separately, so that a failure of one does not
+ * block the others.
  */
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
@@ -23,11 +24,16 @@ export interface UpkeepOptions {
   readonly signal: AbortSignal;
 }
 
-/** While nothing is written, the time until which that is known is stored this often. */
+/**
+ * How often a tail is stored while the cluster is idle. A tail records that no entry has followed the last stored one up to now,
+ * so that recent times can still be restored.
+ */
 const TAIL_MS = 20_000;
 /** How often the archiver looks for the result of a proof. */
 const PROOF_MS = 60_000;
-/** A deletion begins by reading a whole snapshot, so one that has failed waits so many times as long as other work. */
+/**
+ * A failed deletion waits this many times as long as other chores before a retry, because it begins by reading a whole snapshot.
+ */
 const DELETION_PATIENCE = 30;
 
 type Chore = Exclude<Work, "log" | "store" | "time">;
@@ -38,12 +44,15 @@ export class Upkeep {
   readonly #failures = new Map<Chore, number>();
   /** A chore does not begin before this time. */
   readonly #notBeforeMs = new Map<Chore, number>();
-  /** Once the log is stored up to one of these entries, what can be restored has changed. */
+  /** A review is due once the log is stored up to one of these indexes. Index 0 makes it due at once. */
   #reviewAfter = new Set([0]);
   #isDeletionDue = false;
-  /** Once for each snapshot is enough. A retention releases further files all the time, so there would be no end. */
+  /**
+   * Whether old files were deleted since the last snapshot. Once per snapshot is enough. A bucket's retention policy keeps
+   * releasing more files, so deletion and review would otherwise trigger each other forever.
+   */
   #hasDeleted = false;
-  /** The last proof that was read. */
+  /** The time of the last failed proof that was handled; empty if there was none. */
   #proof = "";
 
   constructor(options: UpkeepOptions) {
@@ -51,8 +60,8 @@ export class Upkeep {
   }
 
   /**
-   * Called when the log goes on with `firstIndex` and nothing is missing from there on. `history` has what is stored; null:
-   * nothing.
+   * Called when archiving starts or resumes, and the log has no gap from `firstIndex` on. `history` lists the files that are
+   * already stored, and is null if there are none.
    */
   async enter(history: History | null, firstIndex: number): Promise<void> {
     await this.#options.bases.open(history, firstIndex, this.#options.time.now());
@@ -61,13 +70,16 @@ export class Upkeep {
     this.#notBeforeMs.clear();
   }
 
-  /** Called when the snapshots so far do not lead to what is stored from now on. */
+  /** Requests a new snapshot. Called when a restore from the existing snapshots cannot reach what is stored from now on. */
   onBreak(reason: string): void {
     this.#options.logger.warn({ reason }, "the archive needs a new snapshot");
     this.#options.bases.replace();
   }
 
-  /** Called each second. `isFrozen`: no member of the cluster is a source for a snapshot. */
+  /**
+   * Starts the chores that are due; called each second. `isFrozen` says that another cluster is taking over from this one, so
+   * that no member can provide a snapshot.
+   */
   onTick(writer: LogWriter, isFrozen: boolean): void {
     const { time, bases } = this.#options;
     if (!isFrozen && bases.isDue(writer.storedIndex, time.now()))
@@ -84,7 +96,7 @@ export class Upkeep {
     await Promise.all(this.#working.values());
   }
 
-  /** `pauseMs`: the time until it may run again after a success. */
+  /** Starts a chore unless it is running or has to wait. `pauseMs` is the time until it may run again after a success. */
   #maybeRun(chore: Chore, pauseMs: number, work: () => Promise<void>): void {
     const { state, time, logger, signal } = this.#options;
     if (this.#working.has(chore) || time.now() < (this.#notBeforeMs.get(chore) ?? 0)) return;
@@ -149,7 +161,7 @@ export class Upkeep {
     const mark = await writer.storeTail();
     if (mark === null) return;
     state.onStored(mark.index, mark);
-    // The first time of a snapshot may come with a tail.
+    // Review again, because this tail may have the first timestamp after a snapshot, which makes the snapshot restorable.
     if (!state.isRestorable) this.#reviewAfter.add(0);
   }
 

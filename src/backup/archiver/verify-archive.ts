@@ -1,4 +1,4 @@
-/** `archive verify`: reads a whole archive, and checks every byte and that nothing is missing. */
+/** Implements `archive verify`, which reads a whole archive, checks every byte, and checks that nothing is missing. */
 import { SegmentChain } from "../../archive/chain.ts";
 import { pathAfter } from "../../archive/segment-names.ts";
 import { readManifest } from "../transfer/backup.ts";
@@ -10,10 +10,13 @@ import { segmentKey } from "./layout.ts";
 import { restorableSpans } from "./restorable.ts";
 import { gapsBetween } from "./state.ts";
 
-/** In a message. */
+/** The most problems that an error message lists. */
 const PROBLEMS_MAX = 10;
 
-/** Rejects with "SnapshotDamaged", naming what is damaged, after everything was read; with "NotFound" if nothing is stored. */
+/**
+ * Verifies the archive. If files are damaged, it reads all others first, and then rejects with "SnapshotDamaged" and their names.
+ * Rejects with "NotFound" if nothing is stored.
+ */
 export async function verifyArchive(
   archive: ArchiveStore,
   signal: AbortSignal,

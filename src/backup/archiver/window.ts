@@ -1,6 +1,6 @@
 /**
- * Decides which files an archive no longer needs. No other code deletes from an archive, except for a snapshot that has just been
- * found damaged. Pure.
+ * Decides which files an archive no longer needs for its window, the period that must stay restorable. No other code deletes from
+ * an archive, except for a snapshot that has just been found damaged. Pure.
  */
 import { manifestKey } from "../layout.ts";
 import type { History, StoredBase, StoredFile } from "./inventory.ts";
@@ -15,22 +15,24 @@ export interface Window {
   readonly nowMs: number;
 }
 
-/** A snapshot with which the window may begin, so that what precedes it is no longer needed. */
+/** A snapshot from which the whole window may be restorable. If it is, the files before the snapshot are no longer needed. */
 export interface Anchor {
   readonly span: Span;
   readonly base: StoredBase;
   /** The beginning of the window by the clocks of archiver and members. The snapshot must be able to restore this time. */
   readonly sinceMs: number;
-  /** The same by the clock of the store. */
+  /** The beginning of the window by the clock of the store. */
   readonly storedSinceMs: number;
 }
 
 export type Batch = readonly string[];
 
 /**
- * The snapshots that are older than the window, the newest first. `lineage`: see `lineageOf`. No clock is evidence alone, and all
- * of them may be those of one machine. So a snapshot is old only if each clock says so, and if as many have followed it as the
- * window holds: the time between those is measured by a monotonic clock.
+ * Returns the snapshots that are older than the window, the newest first. `lineage` comes from `lineageOf`.
+ *
+ * Any clock may be wrong, and all of them may be the clock of one machine. So a snapshot is old only if every clock says so, and
+ * if enough snapshots have followed it to fill the window. That count is reliable, because a monotonic clock measures the time
+ * between snapshots.
  */
 export function anchorsOf(lineage: readonly Span[], window: Window): readonly Anchor[] {
   const { windowMs, everyMs, nowMs } = window;
@@ -47,9 +49,9 @@ export function anchorsOf(lineage: readonly Span[], window: Window): readonly An
 }
 
 /**
- * The keys to delete, in batches from old to new: where a bucket retains a key, only the rest of that batch has to wait.
- * The caller has read the anchor, and found that it restores the beginning of the window.
- * The plan does not depend on what it deletes, so the next one goes on where this one was interrupted.
+ * Returns the keys to delete, in batches from old to new. If the bucket retains a key, only the rest of that batch has to wait.
+ * The caller must have read the anchor, and found that it restores the beginning of the window. The plan does not depend on the
+ * files that it deletes, so after an interruption the next plan continues the work.
  */
 export function planRemoval(
   histories: readonly History[],
@@ -75,7 +77,7 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
   const bases = history.bases.filter(
     (each, at) => (at < history.bases.indexOf(base) || !each.isComplete) && isOld(each),
   );
-  // The part with the last entry of the snapshot tells its time.
+  // The segment with the snapshot's last entry is kept, because it tells the time of that entry.
   const segments = history.segments.filter(({ last }) => last < base.index);
   const isReplaced = (index: number, at: number): boolean =>
     index < base.index || tails[at + 1]?.index === index;
@@ -90,7 +92,9 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
   ];
 }
 
-/** Manifests go first, so that a snapshot which is partly deleted does not look complete. The origin goes last. */
+/**
+ * Sorts keys for deletion. Manifests go first, so that a partly deleted snapshot does not look complete. The origin goes last.
+ */
 function inOrder(keys: readonly string[], history: string): readonly string[] {
   const rank = (key: string): number =>
     key.endsWith(manifestKey("")) ? 0 : key === originKey(history) ? 2 : 1;
