@@ -66,7 +66,7 @@ export function unquote(text: string): Buffer | null {
   if (!/^"(?:[^"\\\n]|\\.)*"$/.test(text)) return null;
   const pieces: Buffer[] = [];
   const pattern =
-    /\\x([0-9a-fA-F]{2})|\\([0-7]{3})|\\u([0-9a-fA-F]{4})|\\U([0-9a-fA-F]{8})|\\([abtnvfr\\"])|(\\)|([^\\]+)/g;
+    /\\x([0-9a-fA-F]{2})|\\([0-3][0-7]{2})|\\u([0-9a-fA-F]{4})|\\U([0-9a-fA-F]{8})|\\([abtnvfr\\"])|(\\)|([^\\]+)/g;
   for (const match of text.slice(1, -1).matchAll(pattern)) {
     const [, hex, octal, short, long, letter, invalid, plain] = match;
     if (invalid !== undefined) return null;
@@ -74,7 +74,11 @@ export function unquote(text: string): Buffer | null {
     else if (hex !== undefined) pieces.push(Buffer.of(Number.parseInt(hex, 16)));
     else if (octal !== undefined) pieces.push(Buffer.of(Number.parseInt(octal, 8)));
     else if (letter !== undefined) pieces.push(Buffer.of(ESCAPES[letter] ?? 0));
-    else pieces.push(Buffer.from(String.fromCodePoint(Number.parseInt(short ?? long ?? "0", 16))));
+    else {
+      const code = Number.parseInt(short ?? long ?? "0", 16);
+      if (code > 0x10ffff || (code >= 0xd800 && code <= 0xdfff)) return null;
+      pieces.push(Buffer.from(String.fromCodePoint(code)));
+    }
   }
   return Buffer.concat(pieces);
 }

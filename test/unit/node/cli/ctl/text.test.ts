@@ -39,6 +39,8 @@ describe("quote and unquote", () => {
     assert.deepEqual(unquote("`raw \\n`"), Buffer.from("raw \\n"));
     assert.deepEqual(unquote(String.raw`"\101"`), Buffer.from("A"));
     for (const bad of ['"open', "bare", String.raw`"\q"`, ""]) assert.equal(unquote(bad), null);
+    for (const escape of ["400", "ud800", "U00110000", "UFFFFFFFF"])
+      assert.equal(unquote(`"\\${escape}"`), null, escape);
   });
 
   it("split a line into words, including quoted ones and bytes that are not UTF-8", () => {
