@@ -36,8 +36,8 @@ export class SealedStore implements ObjectStore {
     return this.#store.uri(key);
   }
 
-  async probe(signal: AbortSignal): Promise<void> {
-    await this.#store.probe(signal);
+  async probe(signal: AbortSignal, prefix?: string): Promise<void> {
+    await this.#store.probe(signal, prefix);
   }
 
   async put(key: string, body: AsyncIterable<Uint8Array>, options: PutOptions): Promise<number> {

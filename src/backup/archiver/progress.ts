@@ -48,7 +48,7 @@ export class Progress {
   watch(store: ObjectStore): ObjectStore {
     return {
       uri: (key) => store.uri(key),
-      probe: (signal) => store.probe(signal),
+      probe: (signal, prefix) => store.probe(signal, prefix),
       put: (key, body, options) =>
         this.#call(key, (call) => store.put(key, this.#moving(call, body), options)),
       get: (key, signal) => this.#stream(key, store.get(key, signal)),

@@ -131,7 +131,9 @@ export function encodeResult(result: TransferResult): string {
 
 function cut(text: string, bytesMax: number): string {
   // In JSON a character takes up to six bytes.
-  return Buffer.byteLength(text) * 2 <= bytesMax ? text : `${text.slice(0, bytesMax / 6)}…`;
+  return Buffer.byteLength(JSON.stringify(text)) <= bytesMax
+    ? text
+    : `${text.slice(0, bytesMax / 6)}…`;
 }
 
 /** Parses a termination message. Returns null if it is not a result: the transfer was killed, evicted, or out of memory. */

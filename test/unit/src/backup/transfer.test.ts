@@ -256,9 +256,11 @@ describe("an upload that cannot be verified", () => {
 describe("a transfer's result", () => {
   it("fits into a termination message, however long the error is", () => {
     for (const letter of ["x", "\u0000", "ü", '"', "語"]) {
-      const text = encodeResult(toFailure(new Error(letter.repeat(10_000))));
-      assert.ok(Buffer.byteLength(text) <= 4096, `${letter}: ${Buffer.byteLength(text)}`);
-      assert.equal(decodeResult(text)?.kind, "failure");
+      for (const length of [500, 1_400, 2_900, 10_000]) {
+        const text = encodeResult(toFailure(new Error(letter.repeat(length))));
+        assert.ok(Buffer.byteLength(text) <= 4096, `${letter}: ${Buffer.byteLength(text)}`);
+        assert.equal(decodeResult(text)?.kind, "failure");
+      }
     }
   });
 
