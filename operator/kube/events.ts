@@ -159,14 +159,12 @@ export class Events {
       return;
     }
     this.#waiting.push(call);
-    this.#sending ??= this.#drain().finally(() => (this.#sending = null));
+    this.#sending ??= this.#drain();
   }
 
   async #drain(): Promise<void> {
     const { logger } = this.#options;
-    for (;;) {
-      const call = this.#waiting.shift();
-      if (call === undefined) return;
+    for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) {
       try {
         await call();
       } catch (thrown) {
@@ -174,6 +172,7 @@ export class Events {
         logger.debug({ reason: String(thrown) }, "could not write an event");
       }
     }
+    this.#sending = null;
   }
 
   #drop(): void {

@@ -42,6 +42,21 @@ class Stage {
 }
 
 describe("the event recorder", () => {
+  it("sends an event that is recorded just as the previous one has been sent", async () => {
+    for (let microtasks = 0; microtasks < 20; microtasks++) {
+      const reasons = [];
+      const api = { create: async (_, { reason }) => void reasons.push(reason) };
+      const options = { api, time: new VirtualTime(), logger: silentLogger, namespace: "default" };
+      const events = new Events(options);
+      const about = configMap("default", "kv");
+      events.event(about, "Normal", "First", "");
+      for (let at = 0; at < microtasks; at++) await Promise.resolve();
+      events.event(about, "Normal", "Second", "");
+      await events.flush();
+      assert.deepEqual(reasons, ["First", "Second"], `after ${microtasks} microtasks`);
+    }
+  });
+
   it("writes the object, the controller, the time and the reason", async () => {
     const on = new Stage();
     const about = await on.make("kv");
