@@ -29,7 +29,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
     expose(registry, "gauge", `quorate_follow_${name}`, help, () => read(sourceReader));
   known(
     "lag_seconds",
-    "On the leader: this cluster has everything that the followed one had so long ago.",
+    "On the leader: how many seconds this cluster is behind the followed cluster, at most.",
     ({ lagMs }) => (lagMs === null ? null : lagMs / 1000),
   );
   known(
@@ -47,7 +47,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
     registry,
     "gauge",
     "quorate_follow_staleness_seconds",
-    "This member has everything that the followed cluster had so long ago.",
+    "How many seconds this member is behind the followed cluster, at most.",
     () => {
       const { ageMs } = member.freshness;
       return ageMs === null ? null : ageMs / 1000;

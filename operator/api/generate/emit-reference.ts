@@ -231,7 +231,9 @@ function reasonTable(rows: readonly ReasonRow[]): string[] {
 function rowsOf(node: ObjectNode, prefix: string): string[] {
   return Object.entries(node.fields).flatMap(([name, field]) => {
     const path = `${prefix}${name}`;
-    const cells = [`\`${path}\``, typeOf(field), defaultOf(field), escape(field.doc)];
+    // The stored default has a column of its own.
+    const doc = field.doc.replace(` Defaults to ${JSON.stringify(field.value)}.`, "");
+    const cells = [`\`${path}\``, typeOf(field), defaultOf(field), escape(doc)];
     return [`| ${cells.join(" | ")} |`, ...inside(field, path, rowsOf)];
   });
 }
