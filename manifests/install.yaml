@@ -1571,7 +1571,7 @@ spec:
                             - key
                           type: object
                         volumeSnapshot:
-                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster, not to restore an existing cluster with a QuorateTask.
                           properties:
                             name:
                               description: Name of the referenced object, which must be in the same namespace.
@@ -1805,7 +1805,7 @@ spec:
                       rule: "[has(self.etcd), has(self.cluster)].filter(given, given).size() == 1"
                 image:
                   default: {}
-                  description: The container image of the members. Its tag is spec.version.
+                  description: The container image of the members. To choose the image's tag, set spec.version.
                   properties:
                     digest:
                       description: "Digest of the image, as sha256: and 64 hexadecimal digits. If set, nodes pull the image by digest instead of by tag. Requires spec.version, and you must change both together."
@@ -1952,7 +1952,7 @@ spec:
                           - message: "these annotations belong to the operator: quorate.io/. Use others"
                             rule: "!self.exists(key, key.startsWith('quorate.io/'))"
                       gateways:
-                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name. Requires hostNames.
+                        description: Gateways through which clients reach the members. The operator attaches one TLSRoute for hostNames to them, and one for each member that has its own host name. Each Gateway needs a TLS listener in Passthrough mode that allows routes from the cluster's namespace. Requires Gateway API 1.5 or later, and a DNS name in hostNames.
                         items:
                           description: A Gateway API ParentReference, with fields such as name, namespace, and sectionName.
                           type: object
@@ -2379,7 +2379,7 @@ spec:
                       default:
                         onDelete: Retain
                         onScaleIn: Delete
-                      description: What happens to volumes that are no longer needed.
+                      description: Whether the members' volumes are kept or deleted when you scale down, and when you delete the QuorateCluster.
                       properties:
                         onDelete:
                           default: Retain
@@ -3629,7 +3629,7 @@ spec:
                             - key
                           type: object
                         volumeSnapshot:
-                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster, not to restore an existing cluster with a QuorateTask.
                           properties:
                             name:
                               description: Name of the referenced object, which must be in the same namespace.

@@ -162,7 +162,7 @@ spec:
                                 message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                         description: A Secret of type kubernetes.io/dockerconfigjson.
                       description: Secrets for pulling the image.
-                  description: The container image of the members. Its tag is spec.version.
+                  description: The container image of the members. To choose the image's tag, set spec.version.
                   default: {}
                 layoutRevision:
                   type: string
@@ -256,7 +256,7 @@ spec:
                             - Delete
                           description: What happens to the PersistentVolumeClaims when the QuorateCluster is deleted. Retain keeps them, and a new cluster with the same name reuses their data. Delete deletes them. Defaults to "Retain".
                           default: Retain
-                      description: What happens to volumes that are no longer needed.
+                      description: Whether the members' volumes are kept or deleted when you scale down, and when you delete the QuorateCluster.
                       default:
                         onScaleIn: Delete
                         onDelete: Retain
@@ -1063,7 +1063,7 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster, not to restore an existing cluster with a QuorateTask.
                         archive:
                           type: object
                           properties:
@@ -1518,7 +1518,7 @@ spec:
                           type: object
                           x-kubernetes-preserve-unknown-fields: true
                           description: A Gateway API ParentReference, with fields such as name, namespace, and sectionName.
-                        description: Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name. Requires hostNames.
+                        description: Gateways through which clients reach the members. The operator attaches one TLSRoute for hostNames to them, and one for each member that has its own host name. Each Gateway needs a TLS listener in Passthrough mode that allows routes from the cluster's namespace. Requires Gateway API 1.5 or later, and a DNS name in hostNames.
                       annotations:
                         type: object
                         maxProperties: 32

@@ -8,7 +8,7 @@ export interface LocalReference {
   readonly name: string;
 }
 
-/** The container image of the members. Its tag is spec.version. */
+/** The container image of the members. To choose the image's tag, set spec.version. */
 export interface ImageSpec {
   /**
    * Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the
@@ -29,7 +29,7 @@ export interface ImageSpec {
   readonly pullSecrets?: readonly LocalReference[];
 }
 
-/** What happens to volumes that are no longer needed. */
+/** Whether the members' volumes are kept or deleted when you scale down, and when you delete the QuorateCluster. */
 export interface RetentionSpec {
   /**
    * What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the
@@ -70,7 +70,7 @@ export interface StorageSpec {
   readonly labels?: Readonly<Record<string, string>>;
   /** Annotations to add to the PersistentVolumeClaims, for example for tools that resize or back up volumes. */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** What happens to volumes that are no longer needed. */
+  /** Whether the members' volumes are kept or deleted when you scale down, and when you delete the QuorateCluster. */
   readonly retention?: RetentionSpec;
 }
 
@@ -483,7 +483,10 @@ export interface RestoreSource {
   readonly store?: StoredSnapshot;
   /** A snapshot file on a PersistentVolumeClaim in the same namespace. */
   readonly pvc?: ClaimedSnapshot;
-  /** A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster. */
+  /**
+   * A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster, not to restore an
+   * existing cluster with a QuorateTask.
+   */
   readonly volumeSnapshot?: LocalReference;
   /**
    * A point in time in an archive, which is the continuous backup that a QuorateCluster writes if it has
@@ -637,8 +640,9 @@ export interface ListenerSpec {
    */
   readonly memberHostName?: string;
   /**
-   * Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for
-   * each host name. Requires hostNames.
+   * Gateways through which clients reach the members. The operator attaches one TLSRoute for hostNames to them,
+   * and one for each member that has its own host name. Each Gateway needs a TLS listener in Passthrough mode that
+   * allows routes from the cluster's namespace. Requires Gateway API 1.5 or later, and a DNS name in hostNames.
    */
   readonly gateways?: readonly JsonObject[];
   /**
@@ -718,7 +722,7 @@ export interface QuorateClusterSpec {
    * created the cluster.
    */
   readonly version?: string;
-  /** The container image of the members. Its tag is spec.version. */
+  /** The container image of the members. To choose the image's tag, set spec.version. */
   readonly image?: ImageSpec;
   /**
    * Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With
@@ -804,7 +808,7 @@ export interface QuorateClusterSpec {
   readonly paused?: boolean;
 }
 
-/** The container image of the members. Its tag is spec.version. */
+/** The container image of the members. To choose the image's tag, set spec.version. */
 export interface DefaultedImageSpec {
   /**
    * Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the
@@ -825,7 +829,7 @@ export interface DefaultedImageSpec {
   readonly pullSecrets?: readonly LocalReference[];
 }
 
-/** What happens to volumes that are no longer needed. */
+/** Whether the members' volumes are kept or deleted when you scale down, and when you delete the QuorateCluster. */
 export interface DefaultedRetentionSpec {
   /**
    * What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the
@@ -866,7 +870,7 @@ export interface DefaultedStorageSpec {
   readonly labels?: Readonly<Record<string, string>>;
   /** Annotations to add to the PersistentVolumeClaims, for example for tools that resize or back up volumes. */
   readonly annotations?: Readonly<Record<string, string>>;
-  /** What happens to volumes that are no longer needed. */
+  /** Whether the members' volumes are kept or deleted when you scale down, and when you delete the QuorateCluster. */
   readonly retention: DefaultedRetentionSpec;
 }
 
@@ -1229,8 +1233,9 @@ export interface DefaultedListenerSpec {
    */
   readonly memberHostName?: string;
   /**
-   * Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for
-   * each host name. Requires hostNames.
+   * Gateways through which clients reach the members. The operator attaches one TLSRoute for hostNames to them,
+   * and one for each member that has its own host name. Each Gateway needs a TLS listener in Passthrough mode that
+   * allows routes from the cluster's namespace. Requires Gateway API 1.5 or later, and a DNS name in hostNames.
    */
   readonly gateways?: readonly JsonObject[];
   /**
@@ -1296,7 +1301,7 @@ export interface DefaultedClusterSpec {
    * created the cluster.
    */
   readonly version?: string;
-  /** The container image of the members. Its tag is spec.version. */
+  /** The container image of the members. To choose the image's tag, set spec.version. */
   readonly image: DefaultedImageSpec;
   /**
    * Version of the pod template that the operator generates for the members: v1, or v2, which is the newest. With

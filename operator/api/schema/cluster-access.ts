@@ -60,7 +60,7 @@ export const listeners: ListNode = list(
         },
       ),
       gateways: list(
-        "Gateways that pass TLS connections through to the members. The operator creates a Gateway API TLSRoute for each host name. Requires hostNames.",
+        "Gateways through which clients reach the members. The operator attaches one TLSRoute for hostNames to them, and one for each member that has its own host name. Each Gateway needs a TLS listener in Passthrough mode that allows routes from the cluster's namespace. Requires Gateway API 1.5 or later, and a DNS name in hostNames.",
         opaque(
           "A Gateway API ParentReference, with fields such as name, namespace, and sectionName.",
         ),

@@ -52,7 +52,7 @@ export const accessModeStays: Rule = {
 
 export const image: ObjectNode = object(
   "ImageSpec",
-  "The container image of the members. Its tag is spec.version.",
+  "The container image of the members. To choose the image's tag, set spec.version.",
   {
     repository: string(
       'Image repository without a tag, such as "registry.example/quorate". Defaults to the repository that the operator is configured with.',
@@ -117,7 +117,7 @@ export const storage: ObjectNode = object(
     ),
     retention: object(
       "RetentionSpec",
-      "What happens to volumes that are no longer needed.",
+      "Whether the members' volumes are kept or deleted when you scale down, and when you delete the QuorateCluster.",
       {
         onScaleIn: choice(
           "What happens to a member's PersistentVolumeClaim when scaling down removes the member. Delete deletes the claim. Retain keeps it, and you must delete it before you scale up again.",

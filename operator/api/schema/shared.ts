@@ -236,7 +236,7 @@ export function restoreSource(doc: string, options: { readonly required?: true }
       store,
       pvc,
       volumeSnapshot: localReference(
-        "A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.",
+        "A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster, not to restore an existing cluster with a QuorateTask.",
       ),
       archive: archivedMoment,
     },

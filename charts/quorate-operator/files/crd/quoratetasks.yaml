@@ -272,7 +272,7 @@ spec:
                               x-kubernetes-validations:
                                 - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                   message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
-                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster.
+                          description: A VolumeSnapshot of a member's volume. You can use this source only to create a new cluster, not to restore an existing cluster with a QuorateTask.
                         archive:
                           type: object
                           properties:
