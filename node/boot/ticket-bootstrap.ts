@@ -40,11 +40,13 @@ async function createCluster(
   if (urls.own === null) {
     return refused(`the ticket's initialCluster does not name this member, ${config.name}`);
   }
-  const found = await findMembership(
+  const lookup = await findMembership(
     { urls: urls.others, own: new Set(urls.own), clusterId: null },
     dial,
   );
-  if (found.kind === "found" || found.answered) {
+  // Any member that answers belongs to a cluster, even if its member list does not have this member.
+  const hasCluster = lookup.kind === "found" || lookup.answered;
+  if (hasCluster) {
     return refused(
       "the ticket would create a cluster, but one exists already at its initialCluster",
     );
@@ -96,6 +98,11 @@ async function join(
   return created(ticket, lookup.bootstrap);
 }
 
+/**
+ * Adds the ticket's nonce and incarnation to the member's identity. The incarnation increases with each recovery, and a member
+ * with an older one is fenced: it serves nothing. It is stored as `fenceIncarnation`, because the identity's `incarnation` is
+ * something else: an id that distinguishes clusters that were created with the same flags.
+ */
 function created(ticket: BootTicket, bootstrap: Bootstrap): TicketBootstrap {
   const { nonce: usedNonce, incarnation: fenceIncarnation } = ticket;
   const identity = { ...bootstrap.identity, usedNonce, fenceIncarnation };

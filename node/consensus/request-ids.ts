@@ -8,7 +8,7 @@
 import type { MemberId } from "../../src/raft/types.ts";
 import type { RequestId } from "../../src/state-machine/command.ts";
 
-const COUNTER_BITS = 256;
+const IDS_PER_MILLISECOND = 2 ** 8;
 const MILLISECONDS = 2 ** 40;
 
 export class RequestIds {
@@ -19,7 +19,7 @@ export class RequestIds {
 
   constructor(member: MemberId, startedAtMs: number) {
     this.prefix = Number(BigInt.asUintN(16, member));
-    this.#next = (Math.floor(startedAtMs) % MILLISECONDS) * COUNTER_BITS + 1;
+    this.#next = (Math.floor(startedAtMs) % MILLISECONDS) * IDS_PER_MILLISECOND + 1;
     this.#first = this.#next;
   }
 

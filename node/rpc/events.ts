@@ -49,10 +49,17 @@ export function list(
   message: Uint8Array,
   principal: Principal | null,
 ): void {
-  const isRedacted = principal !== null && context.machine.authorizer.checkRoot(principal) !== null;
+  const isRedacted = !maySeeAll(context, principal);
   answer(context, call, decodeEventsRequest(message), isRedacted).catch((error: unknown) =>
     failWith(call, error),
   );
+}
+
+/** Whether the caller has the role root, or authentication is off, in which case `principal` is null. */
+function maySeeAll({ machine }: ReportContext, principal: Principal | null): boolean {
+  if (principal === null) return true;
+  const error = machine.authorizer.checkRoot(principal);
+  return error === null;
 }
 
 async function answer(
@@ -65,7 +72,7 @@ async function answer(
   await events.load();
   recorder.flush();
   const found = vitalsOnly ? [] : events.list({ sinceUnixMs, kinds });
-  const newest = found.slice(-limit);
+  const newest = limit === 0 ? found : found.slice(-limit);
   // Encode the events in batches. Concatenated protobuf messages of one type decode as a single message.
   const parts: Uint8Array[] = [];
   for (let at = 0; at < newest.length && !call.ended; at += EVENTS_PER_TURN) {
@@ -87,6 +94,7 @@ function encode(fields: Partial<EventsResponse>): Uint8Array {
   return copyBytes(encodeEventsResponse(eventsResponse(fields)));
 }
 
+/** Removes `detail`, which not even root gets: it holds internal data for the part of the member that recorded the event. */
 function withoutDetail(event: MemberEvent): MemberEvent {
   return event.detail.length === 0 ? event : { ...event, detail: new Uint8Array(0) };
 }

@@ -11,9 +11,10 @@ import type { CallContext } from "./context.ts";
 const FRAGMENT_OVERHEAD_BYTES = 512 * 1024;
 /**
  * The most bytes of events that fit, with the header, into a message of 32 KiB. For a larger message, grpc-go takes a buffer of 1
- * MiB and clears all of it, which costs as much as eight small messages. So a response is split if eight or so are enough.
+ * MiB and clears all of it, which costs as much as eight small messages.
  */
 const SMALL_BYTES_MAX = 32 * 1024 - 128;
+/** A response up to this size is split into small messages. A larger one is cheaper for the client as one message. */
 const SPLIT_BYTES_MAX = 8 * SMALL_BYTES_MAX;
 /**
  * Responses of at least this size use a pooled buffer. They often have to wait for the client, and `StreamCall.send` would then
@@ -30,6 +31,8 @@ export function sendEvents(
   { watchId, revision, events, fragment, isLive }: WatchResponseParts,
 ): void {
   const bytes = bytesOf(events);
+  // The header of a part has the revision of its last event. A watcher that is catching up gets the store's newer revision in
+  // its other headers, so splitting its responses would make the revisions go back and forth.
   const isSplit = isLive === true && bytes > SMALL_BYTES_MAX && bytes <= SPLIT_BYTES_MAX;
   const parts = isSplit ? smallParts(events) : null;
   if (parts !== null) {

@@ -1,5 +1,5 @@
 /**
- * Implements `report`, which collects objects, logs, and the report of `doctor` in one archive. Secrets are read only to connect.
+ * Implements `report`, which collects objects, logs, and the report of `doctor` in one file. Secrets are read only to connect.
  */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -57,11 +57,11 @@ export const REPORT_COMMAND = command({
     await report.addList(resources.NODE, null);
     await report.addList(resources.STORAGE_CLASS, null);
     for (const pod of await podsOf(session, name)) await report.addLogs(session, pod);
-    await report.addArchive(name);
+    await report.addArchiver(name);
     await report.addOperator();
     await report.addDoctor(name);
     const path = flags.output ?? `quorate-report-${name}.tar.gz`;
-    await session.writeFile(path, await report.archive());
+    await session.writeFile(path, await report.toTarGz());
     session.out(`${path}\n`);
   },
 });
@@ -105,6 +105,7 @@ class Report {
       await this.#try(`the log of ${pod}`, async () => {
         for await (const line of logLines(session, pod, options)) lines.push(redactText(line));
       });
+      // If a log cannot be read, as when there was no previous run, `logLines` yields the error in parentheses.
       const hasLog = lines.length > 1 || lines[0]?.startsWith("(") === false;
       if (hasLog || !previous)
         this.#add(`${folder}/${pod}${previous ? ".previous" : ""}.log`, `${lines.join("\n")}\n`);
@@ -112,7 +113,7 @@ class Report {
   }
 
   /** Adds the objects and logs of the cluster's archiver, and of the Jobs that have tested a restore from the archive. */
-  async addArchive(cluster: string): Promise<void> {
+  async addArchiver(cluster: string): Promise<void> {
     const { namespace } = this.#session;
     const labelSelector = `${ARCHIVE_LABEL}=${cluster}`;
     const found = await this.#try("the archive", async () => {
@@ -161,7 +162,7 @@ class Report {
     await rm(folder, { recursive: true, force: true });
   }
 
-  async archive(): Promise<Uint8Array> {
+  async toTarGz(): Promise<Uint8Array> {
     const now = this.#session.time.wall();
     const about = [`kubectl-quorate ${QUORATE_VERSION}, ${new Date(now).toISOString()}`];
     this.#add("about.txt", `${[...about, ...this.#errors].join("\n")}\n`);

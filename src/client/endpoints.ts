@@ -8,7 +8,7 @@ import { retryPauseMs } from "./retry.ts";
 import type { Deadline } from "./time.ts";
 
 /** A call with less time left than this does not count on a member that is still connecting. */
-const EXPECT_MIN_MS = 250;
+const AWAIT_CONNECTING_MS_MIN = 250;
 
 export class Endpoints {
   #settings: EndpointSettings;
@@ -59,16 +59,19 @@ export class Endpoints {
     return added;
   }
 
-  /** Returns a connected member, preferably one that is not in `tried`. Waits for one until the deadline, and then throws. */
+  /**
+   * Returns a connected member, preferably one that is not in `tried`. Waits for one until the deadline, and then throws.
+   * `previousError` is why the call's previous attempt failed; null for the first attempt.
+   */
   async acquire(
     tried: Set<Endpoint>,
     deadline: Deadline,
-    last: ClientError | null,
+    previousError: ClientError | null,
   ): Promise<Endpoint> {
-    let failure = last;
+    let failure = previousError;
     for (let round = 0; ; round++) {
       if (this.#list.some((endpoint) => endpoint.isBackingOff))
-        await this.#awaitExpected(tried, deadline);
+        await this.#awaitConnecting(tried, deadline);
       deadline.check(failure);
       const fresh = this.#pick((endpoint) => !tried.has(endpoint));
       if (fresh !== null) return fresh;
@@ -79,7 +82,7 @@ export class Endpoints {
         continue;
       }
       await this.#anyReady(this.#list, deadline);
-      failure = last ?? unreached(this.#list);
+      failure = previousError ?? unreached(this.#list);
     }
   }
 
@@ -93,20 +96,24 @@ export class Endpoints {
       (other) =>
         other !== chosen &&
         !other.isBackingOff &&
-        (other.isReady || (other.isExpected && deadline.leftMs > EXPECT_MIN_MS)),
+        (other.isReady || (other.isExpected && deadline.leftMs > AWAIT_CONNECTING_MS_MIN)),
     );
   }
 
   /** Waits until the endpoint is connected. */
-  async await(name: string, deadline: Deadline, last: ClientError | null): Promise<Endpoint> {
-    let failure = last;
+  async await(
+    name: string,
+    deadline: Deadline,
+    previousError: ClientError | null,
+  ): Promise<Endpoint> {
+    let failure = previousError;
     for (;;) {
       deadline.check(failure);
       // `replace` may have closed the endpoint that had this name in the last round.
       const endpoint = this.named(name);
       if (endpoint.isReady) return endpoint;
       await this.#anyReady([endpoint], deadline);
-      failure = last ?? unreached([endpoint]);
+      failure = previousError ?? unreached([endpoint]);
     }
   }
 
@@ -123,10 +130,10 @@ export class Endpoints {
 
   /**
    * Waits for members that are about to connect, so that a call need not return to a member that has failed. Uses up to half of
-   * the call's remaining time.
+   * the call's remaining time. An endpoint `isExpected` to connect if it has only just begun to, and has not failed yet.
    */
-  async #awaitExpected(tried: Set<Endpoint>, deadline: Deadline): Promise<void> {
-    if (deadline.leftMs <= EXPECT_MIN_MS) return;
+  async #awaitConnecting(tried: Set<Endpoint>, deadline: Deadline): Promise<void> {
+    if (deadline.leftMs <= AWAIT_CONNECTING_MS_MIN) return;
     const untilMs = performance.now() + deadline.leftMs / 2;
     while (performance.now() < untilMs && !deadline.isAborted) {
       const good = this.#list.filter((endpoint) => !tried.has(endpoint) && !endpoint.isBackingOff);

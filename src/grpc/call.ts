@@ -400,13 +400,13 @@ export class Call
 
   /** Ends a call that the client, the deadline or the network has cut short. */
   #abort(status: Status): void {
-    const waiting = this.#handled;
-    const isWaiting = this.#onDrainedConnection !== null;
+    const wasHandlerCalled = this.#handled;
+    const isWaitingForDrain = this.#onDrainedConnection !== null;
     this.#close(status);
-    if (this.#method.kind !== "unary" || !waiting) return;
+    if (this.#method.kind !== "unary" || !wasHandlerCalled) return;
     const { onCancel } = this.#method;
     if (onCancel === null) {
-      if (isWaiting) return; // No handler is running, so none will return.
+      if (isWaitingForDrain) return; // No handler is running, so none will return.
       this.#abandoned = true;
       this.#host.onAbandoned(1);
       return;

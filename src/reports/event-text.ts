@@ -26,6 +26,12 @@ const PHASES: Readonly<Record<string, string>> = {
   handle: "doing the requested work",
 };
 
+/**
+ * A write to the store must take this many times as long as a write to the WAL to be as severe, because no call waits for a
+ * single commit of the store.
+ */
+const STORE_DELAY_TOLERANCE = 10;
+
 const info = (): EventSeverity => "info";
 const warning = (): EventSeverity => "warning";
 
@@ -81,9 +87,8 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
       if (count === 1) return `A write to ${target} took ${span(worstMs)}`;
       return `${count} slow writes to ${target}${within(event)}, the longest ${span(worstMs)}`;
     },
-    // No call waits for a single commit of the store.
     severity: ({ cause, worstMs }, electionMs) =>
-      byDelay(cause === "wal" ? worstMs : worstMs / 10, electionMs),
+      byDelay(cause === "wal" ? worstMs : worstMs / STORE_DELAY_TOLERANCE, electionMs),
   },
   stall: {
     text: (event) => {
@@ -245,7 +250,8 @@ export function standingText(subject: string, event: Facts, isOngoing: boolean):
 }
 
 /**
- * Whether the event is about the whole cluster. Only the leader records the relation to another cluster, but it is not at fault.
+ * Whether the event is about the whole cluster, namely its relation to another cluster. Only the leader records such an event,
+ * but that does not mean that the leader is at fault.
  */
 export function isOfCluster({ kind }: Facts): boolean {
   return kind === "following" || kind === "secondWriter";

@@ -54,6 +54,7 @@ export interface ArchiveInput {
   readonly source: SourceCluster;
   readonly image: TransferImage;
   readonly template: JobTemplateSpec;
+  /** Whether Kubernetes assigns the user and group ids of the pod, as OpenShift does. The pod then specifies none. */
   readonly assignsIds: boolean;
   /** A digest that changes with the Secrets that the pod reads only when it starts. */
   readonly secrets: string;
@@ -65,7 +66,7 @@ function placeArguments(path: string, cluster: string): string[] {
 }
 
 /** Returns what a Job needs, in addition to the store, to read an archive up to a given time or revision. */
-export function attachMoment({ archive }: ArchivedState): readonly Attached[] {
+export function attachArchivedState({ archive }: ArchivedState): readonly Attached[] {
   const { path, cluster, clusterId, keys, at } = archive;
   const flags = { "cluster-id": clusterId, "to-time": at?.time, "to-revision": at?.revision };
   const moment = Object.entries(flags).flatMap(([name, value]) =>

@@ -9,7 +9,7 @@ import type {
   RestoreTarget,
 } from "../../cluster/model/backup-port.ts";
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
-import { attachMoment } from "./archive.ts";
+import { attachArchivedState } from "./archive.ts";
 import { attachFollowed } from "./followed.ts";
 import { type Attached, NOTHING } from "./attached.ts";
 import { type TransferImage, buildJob } from "./job.ts";
@@ -79,7 +79,7 @@ export function attachOrigin(
   if ("followed" in origin) return attachFollowed(origin);
   const store =
     relay === undefined ? attachStorage(origin.place, true) : attachRelay(relay, namespace);
-  if ("archive" in origin) return [store, ...attachMoment(origin)];
+  if ("archive" in origin) return [store, ...attachArchivedState(origin)];
   const { key, sha256 } = origin;
   const args = [`--key=${key}`, ...(sha256 === null ? [] : [`--sha256=${sha256}`])];
   return [store, { ...NOTHING, args }];

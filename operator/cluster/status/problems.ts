@@ -24,7 +24,7 @@ const DISK_FULL_MS = 30_000;
 
 /**
  * A problem of the cluster. `message` must stay the same while the problem lasts, because each new message causes an event.
- * `isStalling` means that the problem ends only if a person acts.
+ * `isStalling` means that the problem ends only if a person acts. Other problems are transient: they may end by themselves.
  */
 export type Problem = { readonly message: string } & (
   | { readonly isStalling: true; readonly reason: WaitReason }
@@ -34,6 +34,7 @@ export type Problem = { readonly message: string } & (
 /** The result of a reconcile. */
 export interface Outcome {
   readonly action: Action;
+  /** The actions that the plan skips because they do not work (../model/setbacks.ts). Only a stalled one is also a problem. */
   readonly setbacks: readonly Setback[];
   readonly problems: readonly Problem[];
 }
@@ -61,6 +62,7 @@ export function problemsOf(
     ...diskProblem(view),
     ...spaceProblem(view),
     ...cordonProblems(view),
+    // The action may be the wait for deleted claims, and a setback may be what the action waits for. Each is listed only once.
     ...waiting.filter(({ reason }) => reason !== deleted?.reason),
     ...setbacks.flatMap(({ wait }) =>
       wait.stalled && wait.message !== waiting[0]?.message
@@ -68,9 +70,9 @@ export function problemsOf(
         : [],
     ),
     ...stalling("SpecRefused", unfulfilledSpec(view)),
-    ...passing("PodRejected", rejectedPodMessage(view)),
-    ...passing("NodeDown", silentNodesMessage(view)),
-    ...(deleted?.stalled === false ? passing(deleted.reason, deleted.message) : []),
+    ...transient("PodRejected", rejectedPodMessage(view)),
+    ...transient("NodeDown", silentNodesMessage(view)),
+    ...(deleted?.stalled === false ? transient(deleted.reason, deleted.message) : []),
   ];
 }
 
@@ -78,7 +80,7 @@ function stalling(reason: WaitReason, message: string | null): Problem[] {
   return message === null ? [] : [{ reason, message, isStalling: true }];
 }
 
-function passing(reason: ClusterReason<"Ready">, message: string | null): Problem[] {
+function transient(reason: ClusterReason<"Ready">, message: string | null): Problem[] {
   return message === null ? [] : [{ reason, message, isStalling: false }];
 }
 
@@ -143,7 +145,7 @@ function spaceProblem(view: ClusterView): Problem[] {
   const what = "the cluster refuses writes for lack of space (alarm NOSPACE)";
   const refusal = spaceRefusal(view);
   return refusal === null
-    ? passing("NoSpace", `${what}${fillerText(view)}`)
+    ? transient("NoSpace", `${what}${fillerText(view)}`)
     : stalling("NoSpace", `${what}, and ${refusal}${fillerText(view)}`);
 }
 
@@ -154,14 +156,14 @@ function diskProblem(view: ClusterView): Problem[] {
   const ready = findCondition(cluster.status?.conditions, "Ready");
   const isLasting =
     ready?.status === "False" && now - Date.parse(ready.lastTransitionTime) >= DISK_FULL_MS;
-  return (isLasting && !areFullDisksGrowing(view) ? stalling : passing)("DiskFull", message);
+  return (isLasting && !areFullDisksGrowing(view) ? stalling : transient)("DiskFull", message);
 }
 
 function cordonProblems(view: ClusterView): Problem[] {
   return view.slots
     .filter((slot) => awaitsCordonedNode(view, slot))
     .flatMap((slot) =>
-      (isCordonedForLong(view, slot) ? stalling : passing)(
+      (isCordonedForLong(view, slot) ? stalling : transient)(
         "NodeCordoned",
         cordonedMessage(view, slot),
       ),

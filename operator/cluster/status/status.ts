@@ -1,4 +1,7 @@
-/** The status of a QuorateCluster. */
+/**
+ * Builds the status of a QuorateCluster. The `boot` of a member's slot is the report that the member serves at `/boot`, even
+ * without a quorum (src/api/boot.ts). It is null if the report could not be read.
+ */
 import { versionInTag } from "../../../src/base/version.ts";
 import type { MemberStatus, OperationStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
@@ -156,6 +159,7 @@ function logOf(
   view: ClusterView,
   { boot }: MemberSlot,
 ): Pick<MemberStatus, "raftTerm" | "raftIndex"> {
+  // The member list is read linearizably, which succeeds only if there is a leader.
   const isLed = view.memberList !== null || view.slots.some((slot) => slot.boot?.leader != null);
   if (isLed || !expectsQuorum(view) || boot === null) return {};
   const { lastTerm, lastIndex } = boot;

@@ -1,7 +1,9 @@
 /**
- * Finds the records that a bucket should not have. The totals of a bucket (count, size, and digest) are sums, so the shares of
- * the surplus records add up to the difference between the actual and the expected totals. To find N surplus records, the search
- * tries each set of N - 1 records, and looks up the last record by the share that remains.
+ * Finds the records that a bucket should not have. A bucket is all records of one kind, such as keys or leases (../buckets.ts).
+ * Its totals are the records' count, their size, and a digest, whose two halves of 32 bits are `low` and `high`.
+ *
+ * The totals are sums, so the shares of the surplus records add up to the difference between the actual and the expected totals.
+ * To find N surplus records, the search tries each set of N - 1 records, and looks up the last record by the share that remains.
  */
 import type { BucketTotals } from "../record.ts";
 
@@ -35,7 +37,10 @@ export class SurplusSearch {
     this.#links = new Int32Array(found.count);
   }
 
-  /** Must be called for each record that was found, with the totals of that record alone. */
+  /**
+   * Must be called for each record that was found, with the totals of that record alone. `isSuspect` marks a record that is
+   * likely to be surplus. `find` tries the sets of suspects first, because the sets of all records may be too many.
+   */
   add({ bytes, low, high }: BucketTotals, isSuspect: boolean): void {
     const place = this.#count++;
     this.#bytes[place] = bytes;

@@ -77,9 +77,12 @@ const status = command(
     const archive = archiveIn(store, options);
     const histories = await archive.inventory(signal);
     const spans = await findSpans(archive, histories, options["cluster-id"], signal);
+    // No archiver runs here, so the clock for its uptime stands still. The lag is then the age of the archive's end.
     const state = new ArchiveState({ now: () => 0, wall: now });
     const last = spans.at(-1);
-    state.onSpans(spans, true);
+    // Treats the last span as current, so that the status takes its revision and the lag from that span.
+    const isCurrent = true;
+    state.onSpans(spans, isCurrent);
     state.index = last?.run.last ?? 0;
     state.onProof(last === undefined ? null : await archive.lastProof(last.history.folder, signal));
     return state.status();
@@ -110,6 +113,7 @@ const fetch = command(
     const archive = archiveIn(store, options);
     const folder = required(options, "dir");
     const fetched = await timed(io, () => fetchArchive(wantedOf(options, archive, io), folder));
+    // --to-time may have a space between the date and the time. With a "T" instead, the printed command needs no quotes.
     const flags = targetFlags(options).map((flag) => ` ${flag.replaceAll(" ", "T")}`);
     io.log(
       `next: quorate snapshot restore ${fetched.base} --log=${fetched.log}${flags.join("")} --data-dir=…`,

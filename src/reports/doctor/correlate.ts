@@ -104,7 +104,7 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
     const waited = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
     const leader = leaderAt(period.untilMs);
     const found = [...suspectsNear(waited), ...undated].find((one) =>
-      harms(one, event, waited, leader),
+      explainsHarm(one, event, waited, leader),
     );
     if (found !== undefined) found.harms.push(event);
     else if (event.kind !== "slowCalls" || isWidespread(event))
@@ -113,10 +113,16 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
   return incidents;
 }
 
+/** Whether the fault is too small to be reported, unless it explains something. */
+function isMinor({ severity }: Fault): boolean {
+  return severity === null;
+}
+
 /** Ranks a fault; the most likely cause has the lowest rank. A member that was cut off ranks before its broken links. */
-function rankOf({ kind, severity, member }: Fault): number {
+function rankOf(fault: Fault): number {
+  const { kind, member } = fault;
   const rank = SUSPECTS.indexOf(kind) + (kind === "partition" && member === null ? 0.5 : 0);
-  return rank + (severity === null && kind !== "restarted" ? SUSPECTS.length : 0);
+  return rank + (isMinor(fault) && kind !== "restarted" ? SUSPECTS.length : 0);
 }
 
 /** Returns a function that names the last leader before a given time, as far as the members have recorded it. */
@@ -139,9 +145,10 @@ function incidentOf(fault: Fault): Incident {
   return { ...fault, elections: [], harms: [] };
 }
 
-function mayHarm({ kind, severity, elections }: Incident): boolean {
+function mayHarm(incident: Incident): boolean {
+  const { kind, elections } = incident;
   return (
-    severity !== null || elections.length > 0 || kind === "heavyCaller" || kind === "restarted"
+    !isMinor(incident) || elections.length > 0 || kind === "heavyCaller" || kind === "restarted"
   );
 }
 
@@ -182,7 +189,7 @@ function explains(fault: Fault, election: Election): boolean {
   const isEnd = fault.kind === "down" || fault.kind === "crashed" || fault.kind === "restarted";
   if (election.cause === "leaderGone" && !isEnd) return false;
   // A busy machine has short waits all the time. So a minor fault counts only if one wait took half an election timeout.
-  if (fault.severity === null && (fault.worstMs ?? Infinity) < election.timeoutMs / 2) return false;
+  if (isMinor(fault) && (fault.worstMs ?? Infinity) < election.timeoutMs / 2) return false;
   const fromMs = fault.fromMs - (fault.isUndated === true ? NOTICE_MS : 0);
   return overlaps({ ...fault, fromMs }, election, SLACK_MS);
 }
@@ -201,7 +208,7 @@ function lostQuorum(
       (fault) =>
         fault.member === name &&
         ABSENT.includes(fault.kind) &&
-        (fault.severity !== null || fault.kind === "restarted") &&
+        (!isMinor(fault) || fault.kind === "restarted") &&
         overlaps(absenceOf(fault, election), middle, election.leaderlessMs / 4),
     ),
   );
@@ -236,20 +243,15 @@ function unexplained({ former, cause: loss, untilMs, leaderlessMs }: Election): 
 }
 
 /** Whether the incident explains an event of failed calls, slow calls, or an ended lease. */
-function harms(
+function explainsHarm(
   incident: Incident,
   event: ShownEvent,
   period: Period,
   leader: string | undefined,
 ): boolean {
-  const { kind, member, severity, elections } = incident;
+  const { kind, elections } = incident;
   const only = event.kind === "failedCalls" ? CAUSES_OF_ERRORS.get(event.cause) : undefined;
-  if (only !== undefined) {
-    const isFull = severity === "problem" || kind === "prefixLimit";
-    const isThere = isFull && (kind !== "diskFull" || member === event.member);
-    const isThen = incident.isUndated === true || overlaps(incident, period, SLACK_MS);
-    return only.includes(kind) && isThere && isThen;
-  }
+  if (only !== undefined) return only.includes(kind) && explainsError(incident, event, period);
 
   const waited = {
     ...period,
@@ -262,21 +264,33 @@ function harms(
   if (!SUSPECTS.includes(kind) || !overlaps(incident, waited, SLACK_MS)) return false;
   // A restart or a short burst does not explain calls that stay slow long after it.
   const isOutlasted = !incident.isOngoing && period.untilMs > incident.untilMs + TIMEOUT_MS;
-  if (severity === null && isOutlasted && isWidespread(event)) return false;
+  if (isMinor(incident) && isOutlasted && isWidespread(event)) return false;
+  return affectsClients(incident, event, leader);
+}
+
+/** Whether a fault from `CAUSES_OF_ERRORS` was severe enough, at the right member, and at the right time to fail the calls. */
+function explainsError(fault: Fault, event: ShownEvent, period: Period): boolean {
+  const { kind, member, severity } = fault;
+  const isSevere = severity === "problem" || kind === "prefixLimit";
+  const isThere = kind !== "diskFull" || member === event.member;
+  const isThen = fault.isUndated === true || overlaps(fault, period, SLACK_MS);
+  return isSevere && isThere && isThen;
+}
+
+/** Whether the fault, given its kind and its place, can affect the clients in the event. The caller compares the times. */
+function affectsClients(fault: Fault, event: ShownEvent, leader: string | undefined): boolean {
+  const { kind, member } = fault;
   if (kind === "heavyCaller" && event.kind === "slowCalls")
     // The phases "log" and "replicate" wait for disks and peers, so a heavy caller does not explain them.
     return member === event.member && event.cause !== "log" && event.cause !== "replicate";
-  if (severity === null && kind !== "heavyCaller" && kind !== "restarted") return false;
+  if (isMinor(fault) && kind !== "heavyCaller" && kind !== "restarted") return false;
   if (member === event.member) return true;
   // Of all its links, a member needs only the one to the leader.
   const isFollower = leader !== undefined && leader !== event.member;
-  if (isFollower && incident.ends?.includes(leader) && involves(incident, event.member))
-    return true;
+  if (isFollower && fault.ends?.includes(leader) && involves(fault, event.member)) return true;
   if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENT.includes(kind);
   // A follower that is away harms only its own clients.
-  return (
-    severity !== null && kind !== "unreachable" && (kind === "paused" || !ABSENT.includes(kind))
-  );
+  return !isMinor(fault) && kind !== "unreachable" && (kind === "paused" || !ABSENT.includes(kind));
 }
 
 function byItself(event: ShownEvent, period: Period): Fault {

@@ -10,7 +10,7 @@ import type { MarkedObjects } from "./report.ts";
 
 const VERSIONS_MAX = 200;
 
-export class Marked {
+export class MarkedObjectFinder {
   #count = 0;
   /** The marked object whose value was written at the lowest revision. */
   #oldest: Pick<Step, "key" | "pastRevision"> | null = null;

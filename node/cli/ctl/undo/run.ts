@@ -19,7 +19,7 @@ import { CLEAR_LINE } from "../../base/command-io.ts";
 import { badArgs, CtlError, Exit } from "../exit.ts";
 import type { UndoContext } from "./command.ts";
 import { Leftovers } from "./leftovers.ts";
-import { Marked } from "./marked.ts";
+import { MarkedObjectFinder } from "./marked.ts";
 import { type Decision, isStep, Planner, type Step } from "./plan.ts";
 import {
   countOf,
@@ -34,6 +34,11 @@ import {
 import { Spool } from "./spool.ts";
 import { type Outcome, writeSteps } from "./write.ts";
 
+/**
+ * The revision to go back to, and how it was chosen. `onlyDeletion` is the revision that the user has named with --deletion. If
+ * the user has named no deletion, revision, or time, `deletion` is the latest deletion, which is then undone, and `deletions`
+ * lists those that the user could name instead. `UndoPlan` describes each field.
+ */
 type Target = Pick<
   UndoPlan,
   | "revision"
@@ -155,7 +160,8 @@ async function makePlan(
     deletion: flags.deletion,
   });
   const tally = new Tally<Decision["action"]>(flags["show-keys"]);
-  const marked = new Marked();
+  // Kubernetes would again delete the objects that come back marked for deletion, so the plan reports them.
+  const marked = new MarkedObjectFinder();
   using progress = progressOf(ctl, "Compared");
   for await (const decision of planner.decisions()) {
     tally.add(decision.action, decision.key);
@@ -279,7 +285,9 @@ function isComplete(
   // If the deletion only released locks, the user must have meant a different deletion.
   const isMistaken =
     plan.lock !== undefined && result === null && (deletion ?? onlyDeletion) !== null;
-  return kept === 0 && isAllDone && cutAfter === null && !isMistaken;
+  // If a compaction interrupted the planning, the plan lacks the keys after `cutAfter`.
+  const coversAllKeys = cutAfter === null;
+  return kept === 0 && isAllDone && coversAllKeys && !isMistaken;
 }
 
 function progressOf({ io }: UndoContext, verb: string): Disposable & { count(): void } {

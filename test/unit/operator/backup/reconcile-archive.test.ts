@@ -15,7 +15,7 @@ import type { QuorateCluster } from "../../../../operator/api/gen/types.ts";
 import { BackupService } from "../../../../operator/backup/backup-service.ts";
 import type { ArchiveReport } from "../../../../operator/backup/archive-report.ts";
 import type { Job, PodSpec } from "../../../../operator/backup/objects.ts";
-import { attachMoment } from "../../../../operator/backup/jobs/archive.ts";
+import { attachArchivedState } from "../../../../operator/backup/jobs/archive.ts";
 import { restoreTargetOf } from "../../../../src/backup/transfer/options.ts";
 import { observeArchive } from "../../../../operator/backup/observe-archive.ts";
 import { reconcileArchive } from "../../../../operator/backup/reconcile-archive.ts";
@@ -99,7 +99,10 @@ describe("the archive of a cluster", () => {
     assert.equal(options["base-every"], 6 * HOUR);
     const place = { kind: "claim", claimName: "shelf" } as const;
     const at = { time: "2026-12-19T10:14:59Z" };
-    const moment = attachMoment({ place, archive: { path: "p", cluster: "kv", keys: "k", at } });
+    const moment = attachArchivedState({
+      place,
+      archive: { path: "p", cluster: "kv", keys: "k", at },
+    });
     const restored = transferOptions(moment.flatMap((each) => each.args));
     assert.deepEqual(restoreTargetOf(restored), { kind: "time", unixMs: Date.parse(at.time) });
   });
