@@ -66,9 +66,10 @@ describe("an archive", { timeout: LOAD_MS + 600_000 }, () => {
         const time = new Date(timeMs).toISOString();
         const folder = join(cluster.folder, `restored-${count}`);
         mkdirSync(folder);
-        const target = `--to-time=${time}`;
+        const target = `--to-time=${time.replace("T", " ").replace("Z", " UTC")}`;
         const fetched = await run(archive("fetch", `--dir=${join(folder, "archive")}`, target));
         assert.equal(fetched.code, 0, fetched.stdout + fetched.stderr);
+        assert.ok(fetched.stderr.includes(` '${target}' `), fetched.stderr);
         const { base, log } = JSON.parse(fetched.stdout) as { base: string; log: string };
         const data = `--data-dir=${join(folder, "data")}`;
         await quorate("snapshot", "restore", base, `--log=${log}`, target, data);

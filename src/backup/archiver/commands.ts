@@ -113,8 +113,10 @@ const fetch = command(
     const archive = archiveIn(store, options);
     const folder = required(options, "dir");
     const fetched = await timed(io, () => fetchArchive(wantedOf(options, archive, io), folder));
-    // --to-time may have a space between the date and the time. With a "T" instead, the printed command needs no quotes.
-    const flags = targetFlags(options).map((flag) => ` ${flag.replaceAll(" ", "T")}`);
+    // --to-time may contain spaces, but no quotes.
+    const flags = targetFlags(options).map((flag) =>
+      flag.includes(" ") ? ` '${flag}'` : ` ${flag}`,
+    );
     io.log(
       `next: quorate snapshot restore ${fetched.base} --log=${fetched.log}${flags.join("")} --data-dir=…`,
     );
