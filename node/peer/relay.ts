@@ -1,5 +1,5 @@
 /** The stream of `Peer.Forward` that carries one client's call to a peer. */
-import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
+import type { Client, ClientDuplexStream, Interceptor } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import {
   decodeForwardResponse,
@@ -9,6 +9,7 @@ import {
   type ForwardResponse,
 } from "../../src/api/gen/peer.ts";
 import type { MemberId } from "../../src/raft/types.ts";
+import { grpcJs } from "./grpc-js.ts";
 
 export interface RelayListener {
   onResponse(response: ForwardResponse): void;
@@ -30,6 +31,9 @@ export class Relay {
   readonly #stream: ClientDuplexStream<Buffer, ForwardResponse>;
   #unsentBytes = 0;
   #isClosed = false;
+  #isPaused = false;
+  /** Delivers the response that arrived during a pause. grpc-js reads no further response until then. */
+  #held: (() => void) | null = null;
 
   constructor(pool: RelayPool, peer: MemberId, client: Client, listener: RelayListener) {
     this.peer = peer;
@@ -39,6 +43,7 @@ export class Relay {
       Peer.forward.path,
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => decodeForwardResponse(bytes),
+      { interceptors: [this.#holdWhilePaused] },
     );
     this.#stream.on("data", (response: ForwardResponse) => {
       if (!this.#isClosed) listener.onResponse(response);
@@ -60,11 +65,15 @@ export class Relay {
   }
 
   pause(): void {
-    if (!this.#isClosed) this.#stream.pause();
+    if (!this.#isClosed) this.#isPaused = true;
   }
 
   resume(): void {
-    this.#stream.resume();
+    const held = this.#held;
+    this.#isPaused = false;
+    this.#held = null;
+    // The caller may be in the middle of sending, so the response is not delivered before this returns.
+    if (held !== null) queueMicrotask(held);
   }
 
   /**
@@ -74,7 +83,6 @@ export class Relay {
   close(): void {
     if (!this.#release()) return;
     this.#stream.end();
-    this.#stream.resume();
   }
 
   /** Gives up a peer that does not answer. */
@@ -82,6 +90,17 @@ export class Relay {
     this.#onEnd();
     this.#stream.cancel();
   }
+
+  /** Pausing the stream itself would let grpc-js read 16 more responses of any size, for each client that does not read. */
+  readonly #holdWhilePaused: Interceptor = (options, nextCall) => {
+    const onReceiveMessage = (response: unknown, deliver: (response: unknown) => void): void => {
+      if (this.#isPaused) this.#held = () => deliver(response);
+      else deliver(response);
+    };
+    return new (grpcJs().InterceptingCall)(nextCall(options), {
+      start: (metadata, _, next) => next(metadata, { onReceiveMessage }),
+    });
+  };
 
   #onEnd(): void {
     if (this.#release()) this.#listener.onLost();
@@ -93,6 +112,7 @@ export class Relay {
     this.#isClosed = true;
     this.#count(-this.#unsentBytes);
     this.#pool.relays.delete(this);
+    this.resume();
     return true;
   }
 

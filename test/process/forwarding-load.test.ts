@@ -13,7 +13,9 @@ import { withClient } from "./support.ts";
 const KEY = Buffer.from("k");
 const LARGE = randomBytes(1_000_000);
 const BURST = 20;
-const PUTS = 160;
+const PUTS = 45;
+/** Each queue between the peer and the client may hold one or two events. */
+const ON_THE_WAY_MAX = 10;
 
 /** Runs `body` with a client of a follower whose disk stalls, and with the two healthy members. */
 async function besideStall(flags, body) {
@@ -33,25 +35,28 @@ async function sentEventsOf(member) {
 
 it("a client that stops reading a forwarded watch holds back the peer, and misses no event", async () => {
   await besideStall(["--watch-stream-bytes=1048576"], async (client, healthy) => {
-    const watch = client.open("Watch/Watch");
+    const watch = client.open("Watch/Watch").on("error", () => {});
     watch.write({ createRequest: { key: KEY } });
     await once(watch, "readable");
     assert.equal(watch.read().created, true);
 
     await withClient(healthy[0], async (writer) => {
-      const value = LARGE.subarray(0, 200_000);
-      for (let at = 0; at < PUTS; at++) await writer.call("KV/Put", { key: KEY, value });
+      for (let puts = 1; puts <= PUTS; puts++) {
+        await writer.call("KV/Put", { key: KEY, value: LARGE });
+        const buffered = Math.min(puts, watch.readableHighWaterMark);
+        await until("the client has the event", 60_000, () => watch.readableLength >= buffered);
+      }
     });
-    // The buffers on the way hold about 40 of these events.
     const [one, other] = await Promise.all(healthy.map(sentEventsOf));
-    assert.ok(one + other < 0.75 * PUTS, `the peers have sent ${one + other} events`);
+    const onTheWay = one + other - watch.readableLength;
+    assert.ok(onTheWay <= ON_THE_WAY_MAX, `${onTheWay} events are between the peer and the client`);
 
     const versions = [];
     for await (const { events } of watch.iterator({ destroyOnReturn: false })) {
       versions.push(...events.map(({ kv }) => Number(kv.version)));
       if (versions.at(-1) === PUTS) break;
     }
-    watch.on("error", () => {}).cancel();
+    watch.cancel();
     assert.deepEqual(
       versions,
       Array.from({ length: PUTS }, (_, at) => at + 1),
