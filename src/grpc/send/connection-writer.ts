@@ -199,6 +199,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     while (moved && this.#blocked.size > 0 && !this.congested) {
       moved = false;
       let hasLed = false;
+      const served: Stream[] = [];
       for (const stream of this.#blocked) {
         const { isInParts } = stream;
         if (isInParts && hasLed) continue;
@@ -208,10 +209,12 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
         if (done || stream.sendWindow <= 0) this.#blocked.delete(stream);
         if (done || sent > 0) moved = true;
         this.#pumpBytes -= sent;
-        if (!isInParts || sent === 0) continue;
-        hasLed = true;
-        if (!this.#keepsLead(stream, sent)) this.#endLead(stream);
+        if (sent === 0) continue;
+        hasLed ||= isInParts;
+        if (!isInParts || !this.#keepsLead(stream, sent)) served.push(stream);
       }
+      // One quantum can use up a small window, so the next window goes to the streams that have not had their turn.
+      for (const stream of served) if (this.#blocked.delete(stream)) this.#blocked.add(stream);
       if (this.#pumpBytes > 0) continue;
       setImmediate(this.#pumpAgain);
       return;
@@ -231,12 +234,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
       this.#leadUntilMs = now + LEAD_MS;
     }
     this.#leadBytes += sent;
-    return this.#leadBytes < LEAD_BYTES && now < this.#leadUntilMs;
-  }
-
-  #endLead(stream: Stream): void {
-    this.#leadId = 0;
-    if (this.#blocked.delete(stream)) this.#blocked.add(stream);
+    if (this.#leadBytes >= LEAD_BYTES || now >= this.#leadUntilMs) this.#leadId = 0;
+    return this.#leadId !== 0;
   }
 
   onWrote(): void {

@@ -350,6 +350,22 @@ describe("flow control", () => {
     await raw.trailers(1);
   });
 
+  it("a short reply does not wait for all the messages of a stream that fills the connection's window", async () => {
+    const raw = await open([[INITIAL_WINDOW, 10_000_000]]);
+    const body = message(Buffer.alloc(16_000, 5));
+    const chat = Array.from({ length: 40 }, () => frame(FrameType.data, 0, 1, body));
+    raw.write(frame(FrameType.headers, 4, 1, requestBlock("/t.T/Chat")), ...chat);
+    raw.write(unaryRequest(3, "/t.T/Echo", Buffer.from("hi")));
+    await raw.next(FrameType.headers, 3);
+    let granted = 65_535;
+    while (raw.body(3).length === 0) {
+      assert.ok(granted <= 2 * 65_535, "the reply had no turn in two windows");
+      raw.write(windowUpdate(0, 65_535));
+      granted += 65_535;
+      await raw.until(() => raw.body(1).length + raw.body(3).length === granted, "the window");
+    }
+  });
+
   it("large replies share the connection's window, and respect the frame size", async () => {
     const raw = await open([[INITIAL_WINDOW, 1_000_000]]);
     raw.write(unaryRequest(1, "/t.T/Parts", uint32(30)), unaryRequest(3, "/t.T/Parts", uint32(3)));
