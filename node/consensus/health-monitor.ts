@@ -147,7 +147,9 @@ export class HealthMonitor {
     return toMemberState(state) ?? (state === "" && !isImpaired ? "serving" : "slow");
   }
 
+  /** Whether the peer is connected, and runs a release that serves forwarded calls. */
   takesCalls(peer: MemberId): boolean {
+    if (this.#context.links.activeSinceMs(peer) === null) return false;
     return (this.#heard.get(peer)?.report.state ?? "") !== "";
   }
 

@@ -137,15 +137,15 @@ export class StateKeeper implements States {
   }
 
   /**
-   * Returns the voters that answer and are ready. The current stand-in is kept while it has no leader, because that happens for a
-   * moment in every leadership transfer.
+   * Returns the voters that answer and are ready. A member that forwards already also accepts peers without a leader, because
+   * that happens for a moment in every election.
    */
   #readyPeers(): MemberId[] {
     const { health, machine } = this.#context;
     return (machine.membership().voters as readonly MemberId[]).filter((peer) => {
       if (!health.isAnswering(peer)) return false;
       const state = this.of(peer);
-      return MEMBER_STATES[state].isReady || (state === "leaderless" && peer === this.#standIn);
+      return MEMBER_STATES[state].isReady || (state === "leaderless" && this.#standIn !== null);
     });
   }
 

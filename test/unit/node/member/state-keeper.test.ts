@@ -23,7 +23,7 @@ function memberOf(context) {
         return world.impairment;
       },
       isAnswering: (peer) => peer !== SELF,
-      takesCalls: () => true,
+      takesCalls: (peer) => peer !== world.gone,
       stateOf: (peer) => world.peers.get(peer) ?? "serving",
       detourMs: (peer) => world.roundTrips.get(peer) ?? 1,
     },
@@ -103,4 +103,13 @@ it("a member whose disk has recovered forwards its calls until it has caught up"
   assert.deepEqual(run(ELECTION_MS), [`behind ${LEADER}`]);
   catchUp();
   assert.deepEqual(run(ELECTION_MS), ["serving null"]);
+});
+
+it("an impaired member whose stand-in was the leader and is gone forwards to a peer during the election", (context) => {
+  const { world, run } = memberOf(context);
+  world.impairment = "disk";
+  run(HEARTBEAT_MS);
+  world.gone = LEADER;
+  world.peers.set(OTHER, "leaderless");
+  assert.deepEqual(run(HEARTBEAT_MS), [`impaired ${OTHER}`]);
 });
