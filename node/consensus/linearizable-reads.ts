@@ -14,10 +14,12 @@ export interface ReadWaiter {
   /** Called once the read may be served. `times` are those of the whole batch. */
   onReadable(times: ReadTimes): void;
   onReadFailure(failure: ReadFailure): void;
+  /** A waiter that has this method would rather give up than wait for a stalled disk. No other method is called afterward. */
+  onStalled?(): void;
 }
 
 interface Batch extends ReadTimes {
-  readonly waiters: ReadWaiter[];
+  waiters: ReadWaiter[];
   readonly deadline: number;
   /** True once the batch is counted as slow. */
   slow: boolean;
@@ -130,6 +132,15 @@ export class LinearizableReads {
       for (const waiter of next.batch.waiters) waiter.onReadable(next.batch);
     }
     if (served > 0) this.#confirmed = this.#confirmed.slice(served);
+  }
+
+  /** Lets the reads give up that have their read index, but wait for entries that a stalled disk holds back. */
+  onStalled(): void {
+    for (const { batch } of this.#confirmed) {
+      const { waiters } = batch;
+      batch.waiters = waiters.filter((waiter) => waiter.onStalled === undefined);
+      for (const waiter of waiters) waiter.onStalled?.();
+    }
   }
 
   expire(now: number): void {

@@ -116,7 +116,10 @@ export class Detours {
   tick(nowMs: number): void {
     this.#repeats.tick();
     this.#departures.tick(nowMs);
-    const { standIn } = this.#context.states;
+    const { health, loop, states } = this.#context;
+    const { standIn } = states;
+    if (standIn !== null && health.impairment === "disk" && health.isStalled)
+      loop.reads.onStalled();
     if (standIn !== this.#standIn) this.#unmoved = this.#streams.values();
     this.#standIn = standIn;
     for (let moves = 0; moves < MOVES_PER_TICK && this.#unmoved !== null; moves++) {

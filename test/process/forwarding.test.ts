@@ -115,6 +115,24 @@ it("a member whose disk stalls has a peer answer its clients, except for calls a
   });
 });
 
+it("a read that a member has accepted just before its disk stalled does not wait for that disk", async () => {
+  await Sickness.use(THREE, async (sickness, cluster) => {
+    const [leader, sick] = await roles(cluster);
+    await withClient(sick, async (client) => {
+      const read = () => client.call("KV/Range", { key: bytes("k") }, 60_000);
+      await read();
+      sickness.begin(sick, STALL);
+      await withClient(leader, (writer) => writer.call("KV/Put", { key: bytes("k") }));
+      // On a slow machine, the member may be forwarding already.
+      const { count } = await read().catch((error) => {
+        assert.equal(error.code, status.UNAVAILABLE);
+        return read();
+      });
+      assert.equal(count, "1");
+    });
+  });
+});
+
 it("a watch and a stream of renewals move to a peer and back, and their client gets each response once", async () => {
   await Sickness.use(THREE, async (sickness, cluster) => {
     const [leader, sick] = await roles(cluster);

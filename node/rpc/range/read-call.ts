@@ -1,5 +1,5 @@
 /** The base of ranges and read-only transactions, which both wait for a read index. */
-import type { UnaryCall } from "../../../src/grpc/service.ts";
+import { Status, type UnaryCall } from "../../../src/grpc/service.ts";
 import type { ReadFailure, ReadWaiter } from "../../consensus/linearizable-reads.ts";
 import { fail } from "../../consensus/fail.ts";
 import { READ_ERRORS } from "../../consensus/propose.ts";
@@ -45,6 +45,11 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
 
   onReadFailure(failure: ReadFailure): void {
     fail(this.call, READ_ERRORS[failure]);
+  }
+
+  /** Clients repeat a read after this status, and the member forwards the next attempt. */
+  onStalled(): void {
+    this.call.end(Status.unavailable, this.context.states.reason);
   }
 
   phases(_timeline: Timeline, startMs: number, endMs: number): Phases {
