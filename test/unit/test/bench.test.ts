@@ -26,7 +26,7 @@ describe("the benchmark's verdict", () => {
   });
 
   it("a cost of an ordinary day is judged by its ratio", () => {
-    const row = "idle: CPU, % of a core";
+    const row = "at rest, a minute after the last write: CPU, % of a core";
     const missed = (quorate: number, etcd: number): string[] => {
       const figures = new Figures({ a: "quorate", b: "etcd" }, DAY_BARS);
       figures.note(row, "a", quorate);
