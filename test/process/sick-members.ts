@@ -38,7 +38,8 @@ export async function impairmentOf(member: Member): Promise<string | null> {
 
 export async function awaitImpairment(member: Member, causes: RegExp): Promise<void> {
   await until(`${member.name} is impaired: ${causes}`, 30_000, async () =>
-    causes.test(String(await impairmentOf(member))),
+    // A starved member may not answer one scrape in time.
+    causes.test(String(await impairmentOf(member).catch(() => "no answer"))),
   );
 }
 
