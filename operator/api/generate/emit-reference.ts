@@ -12,7 +12,7 @@ import {
   WAIT_REASONS,
 } from "../reasons.ts";
 import { GROUP, VERSION } from "../../kube/resources.ts";
-import type { Node, ObjectNode, ResourceSchema } from "../schema/node.ts";
+import { type Node, type ObjectNode, type ResourceSchema, withDefault } from "../schema/node.ts";
 import { EVENT_REASONS } from "../event-reasons.ts";
 import { OPERATIONS } from "../operations.ts";
 
@@ -232,7 +232,7 @@ function rowsOf(node: ObjectNode, prefix: string): string[] {
   return Object.entries(node.fields).flatMap(([name, field]) => {
     const path = `${prefix}${name}`;
     // The stored default has a column of its own.
-    const doc = field.doc.replace(` Defaults to ${JSON.stringify(field.value)}.`, "");
+    const doc = field.doc.replace(withDefault("", field), "");
     const cells = [`\`${path}\``, typeOf(field), defaultOf(field), escape(doc)];
     return [`| ${cells.join(" | ")} |`, ...inside(field, path, rowsOf)];
   });

@@ -143,7 +143,7 @@ export interface ResourceSchema {
 type Options<T extends Node> = Partial<Omit<T, "kind" | "doc">>;
 
 /** Adds the stored default to a description, because `kubectl explain` does not show the `default` of a schema. */
-function withDefault(doc: string, { value }: Pick<Common, "value">): string {
+export function withDefault(doc: string, { value }: Pick<Common, "value">): string {
   return value === undefined ? doc : `${doc} Defaults to ${JSON.stringify(value)}.`;
 }
 
