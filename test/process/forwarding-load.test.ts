@@ -7,7 +7,7 @@ import { status } from "@grpc/grpc-js";
 import { scrape, valueOf } from "../support/scrape.ts";
 import { Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
-import { awaitState, counterOf, nudge, roles, STALL, THREE } from "./sick-members.ts";
+import { counterOf, roles, stall, THREE } from "./sick-members.ts";
 import { withClient } from "./support.ts";
 
 const KEY = Buffer.from("k");
@@ -21,9 +21,7 @@ const ON_THE_WAY_MAX = 10;
 async function besideStall(flags, body) {
   await Sickness.use({ ...THREE, flags }, async (sickness, cluster) => {
     const [leader, sick, other] = await roles(cluster);
-    sickness.begin(sick, STALL);
-    nudge(leader);
-    await awaitState(sick, "impaired");
+    await stall(sickness, sick, leader);
     await withClient(sick, (client) => body(client, [leader, other]));
     assert.ok((await counterOf(sick, "forwarded")) > 0);
   });

@@ -26,17 +26,10 @@ import { Sickness } from "../support/sickness.ts";
 import { issue, Pki } from "../support/tls.ts";
 import { until } from "../support/tools.ts";
 import { Connection } from "./bare-connection.ts";
-import { awaitState, counterOf, nudge, readiness, roles, STALL, THREE } from "./sick-members.ts";
+import { awaitState, counterOf, readiness, roles, stall, STALL, THREE } from "./sick-members.ts";
 import { idOf, putMany, readAll, withClient } from "./support.ts";
 
 const bytes = (text) => Buffer.from(text);
-
-async function stall(sickness, sick, healthy) {
-  const bout = sickness.begin(sick, STALL);
-  nudge(healthy);
-  await awaitState(sick, "impaired");
-  return bout;
-}
 
 /** Returns a function that resolves with the next message of the stream. */
 function readerOf(stream) {

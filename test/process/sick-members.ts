@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Cluster, Member } from "../support/cluster.ts";
 import { scrape, valueOf } from "../support/scrape.ts";
-import type { Fault } from "../support/sickness.ts";
+import type { Fault, Sickness } from "../support/sickness.ts";
 import { until } from "../support/tools.ts";
 import { awaitLeader, withClient } from "./support.ts";
 
@@ -65,4 +65,12 @@ export async function roles(cluster: Cluster): Promise<[Member, Member, Member]>
   const [one, other] = cluster.members.filter((member) => member !== leader);
   assert.ok(one !== undefined && other !== undefined);
   return [leader, one, other];
+}
+
+/** Stalls the disk of `sick`, and waits until that member is impaired. */
+export async function stall(sickness: Sickness, sick: Member, healthy: Member) {
+  const bout = sickness.begin(sick, STALL);
+  nudge(healthy);
+  await awaitState(sick, "impaired");
+  return bout;
 }
