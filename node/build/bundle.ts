@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { build } from "esbuild";
 import { bundlePage } from "../console/bundle-page.ts";
 import { MANIFEST, MEMBER_SCRIPTS, MODULES, licenses } from "./bundling.ts";
+import { plainMembers } from "./plain-members.ts";
 
 const OUTPUT = "dist/bin";
 const SCRIPTS = {
@@ -20,6 +21,7 @@ const { metafile } = await build({
   entryPoints: Object.entries(SCRIPTS).map(([out, path]) => ({ in: `dist/${path}.js`, out })),
   // Other packages become part of the build: see "Dependencies" in CONTRIBUTING.md.
   external: [...Object.keys(MANIFEST.dependencies), "*/bundle-page.js"],
+  plugins: [plainMembers],
   outdir: OUTPUT,
 });
 const page = await bundlePage("node/console");

@@ -5,6 +5,7 @@ import { type Plugin, build } from "esbuild";
 import { bundlePage } from "../../console/bundle-page.ts";
 import { type Addon, LOADER, START, assetOfPackage } from "../../executable/names.ts";
 import { MANIFEST, MEMBER_SCRIPTS, MODULES, licenses } from "../bundling.ts";
+import { plainMembers } from "../plain-members.ts";
 
 /**
  * Loads the program. If the program waits for something that can no longer happen, the script exits with 13, as Node does for a
@@ -71,7 +72,7 @@ export async function bundleScripts(): Promise<Scripts> {
     ...common,
     entryPoints: Object.entries(MEMBER_SCRIPTS).map(([out, path]) => ({ in: `${path}.ts`, out })),
     external: ["*/bundle-page.ts"],
-    plugins: [WITHOUT_FILES, ON_DEMAND],
+    plugins: [WITHOUT_FILES, ON_DEMAND, plainMembers],
   });
   // Bundles the packages that the program still refers to by name: the on-demand ones, and those loaded through `createRequire`.
   const packages = await build({

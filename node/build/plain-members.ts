@@ -1,0 +1,66 @@
+/**
+ * An esbuild plugin that turns the private members of classes into plain properties with unique names. V8's middle tier runs a
+ * member's code for its first thousands of requests, and compiles each write to a `#field` as a generic call. That costs about 4%
+ * of the processor time. To build without this plugin, set QUORATE_KEEP_PRIVATE=1.
+ */
+import { createHash } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import { relative } from "node:path";
+import { type AnyNode, parse } from "acorn";
+import { fullAncestor } from "acorn-walk";
+import { type Plugin, transform } from "esbuild";
+
+/** Plain properties can be listed, and therefore logged. Classes that keep secrets in fields must be outside these folders. */
+const REQUEST_PATH =
+  /^(?:dist\/)?(?:src\/(?:api|backend|base|grpc|lease|mvcc|raft|state-machine|wal)|node\/(?:consensus|member|peer|recorder|rpc|stats|storage))\//;
+
+export const plainMembers: Plugin = {
+  name: "plain-members",
+  setup(build) {
+    if (process.env["QUORATE_KEEP_PRIVATE"] === "1") return;
+    build.onLoad({ filter: /\.[jt]s$/ }, async ({ path }) => {
+      const file = relative(".", path);
+      if (!REQUEST_PATH.test(file)) return null;
+      const source = await readFile(path, "utf8");
+      const script = file.endsWith(".ts") ? await withoutTypes(source) : source;
+      return { contents: withPlainMembers(file, script) };
+    });
+  },
+};
+
+async function withoutTypes(source: string): Promise<string> {
+  const tsconfigRaw = { compilerOptions: { verbatimModuleSyntax: true } };
+  return (await transform(source, { loader: "ts", tsconfigRaw })).code;
+}
+
+/** `file` only makes the names unique, because a class may extend a class of another file. */
+export function withPlainMembers(file: string, source: string): string {
+  const edits: { readonly start: number; readonly end: number; readonly text: string }[] = [];
+  const program = parse(source, { ecmaVersion: "latest", sourceType: "module" });
+  fullAncestor(program, (node, _, ancestors) => {
+    const member = namedBy(node);
+    if (member?.type !== "PrivateIdentifier") return;
+    const owner = ancestors.findLast((outer) => declares(outer, member.name));
+    const suffix = createHash("sha256").update(`${file}:${owner?.start}`).digest("hex");
+    const name = `${member.name}$${suffix.slice(0, 6)}`;
+    const text = node.type === "BinaryExpression" ? `"${name}"` : name;
+    edits.push({ start: member.start, end: member.end, text });
+  });
+  return edits
+    .toSorted((a, b) => b.start - a.start)
+    .reduce((code, { start, end, text }) => code.slice(0, start) + text + code.slice(end), source);
+}
+
+/** Returns the part of a node that may be a private name: `a.#b`, `#b = 0`, `#b() {}`, or `#b in a`. */
+function namedBy(node: AnyNode): AnyNode | null {
+  if (node.type === "MemberExpression") return node.property;
+  if (node.type === "PropertyDefinition" || node.type === "MethodDefinition") return node.key;
+  return node.type === "BinaryExpression" ? node.left : null;
+}
+
+function declares(node: AnyNode, name: string): boolean {
+  if (node.type !== "ClassBody") return false;
+  return node.body
+    .map(namedBy)
+    .some((key) => key?.type === "PrivateIdentifier" && key.name === name);
+}
