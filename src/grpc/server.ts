@@ -1,6 +1,6 @@
 /** The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes the connections on. */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
-import type { SecureContextOptions, Server as TlsServer, TLSSocket } from "node:tls";
+import { type SecureContextOptions, type Server as TlsServer, TLSSocket } from "node:tls";
 import { type ListenAddress, listenOn, listenShared, type TcpAddress } from "./accept.ts";
 import { Connection, type ConnectionTraffic } from "./connection.ts";
 import { Crowding } from "./crowding.ts";
@@ -8,7 +8,7 @@ import { type Counters, Engine, type EngineOptions } from "./engine.ts";
 import { CLIENT_PREFACE } from "./frame.ts";
 import { Http1 } from "./http1.ts";
 import { streamsMaxOf } from "./limits.ts";
-import { readInPlace } from "./receive/in-place.ts";
+import { decryptInPlace, readInPlace } from "./receive/in-place.ts";
 import { HTTP_METHODS } from "./node-http.ts";
 import { closeAfter, detectTls } from "./detect-tls.ts";
 import { addressOf, type ServerSocket } from "./peer.ts";
@@ -355,6 +355,7 @@ export class GrpcServer {
       this.#track(own, onEnd);
     }
     connection = this.#serve(own ?? socket, first);
+    if (socket instanceof TLSSocket) decryptInPlace(socket, (chunk) => connection.receive(chunk));
   }
 
   #serve(socket: ServerSocket, first: Buffer | null): Connection {

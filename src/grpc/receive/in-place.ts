@@ -1,7 +1,7 @@
 /**
  * Reads TCP sockets into one buffer that all connections share. By default node:net allocates 64 KiB of native memory for each
  * read, which fragments the heap. The option `onread` avoids that, but accepted sockets do not offer it: so this replaces the
- * socket by a new one over the same handle.
+ * socket by a new one over the same handle. A TLS socket is given the fields that the option sets.
  */
 import type { Server, Socket } from "node:net";
 import type { Duplex } from "node:stream";
@@ -18,6 +18,8 @@ const SLICE_MS = 4;
 const shared: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
 /** When the first read of this turn that filled the buffer happened; 0 if there was none. */
 let fullSinceMs = 0;
+/** The version of Node whose private symbols `decryptInPlace` was tested with. A later version may give them another meaning. */
+const KNOWN_NODE = "24.";
 
 function noteFullRead(): void {
   if (fullSinceMs !== 0) return;
@@ -70,4 +72,23 @@ export function readInPlace(
   (own as unknown as Accepted)._server = old._server;
   old._server = null;
   return own;
+}
+
+/**
+ * Like `readInPlace`, but for a TLS socket, which is not replaced. The caller must also listen for "data". Bytes that the socket
+ * has already buffered arrive that way, and so do all bytes if this version of Node is not supported.
+ */
+export function decryptInPlace(socket: TLSSocket, onBytes: (chunk: Buffer) => void): void {
+  if (!process.versions.node.startsWith(KNOWN_NODE)) return;
+  // Emits the buffered bytes, which would otherwise arrive after later ones.
+  while (socket.read() !== null);
+  const fields = Object.getOwnPropertySymbols(socket);
+  const [buffer, callback] = ["kBuffer", "kBufferCb"].map((name) =>
+    fields.find(({ description }) => description === name),
+  );
+  const handle = (socket as unknown as Accepted)._handle;
+  if (buffer === undefined || callback === undefined || handle?.useUserBuffer === undefined) return;
+  Reflect.set(socket, buffer, shared);
+  Reflect.set(socket, callback, (size: number) => onBytes(shared.subarray(0, size)));
+  handle.useUserBuffer(shared);
 }

@@ -1,10 +1,13 @@
 // @threads
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
-import { it } from "node:test";
+import { it, type TestContext } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { readInPlace } from "../../../../../../src/grpc/receive/in-place.ts";
+import * as tls from "node:tls";
+import { decryptInPlace, readInPlace } from "../../../../../../src/grpc/receive/in-place.ts";
+import { issue, newAuthority } from "../../../../../support/tls.ts";
 import { until } from "../../../../../support/tools.ts";
 
 const SENT = Buffer.alloc(8 * 1024 * 1024);
@@ -37,4 +40,45 @@ it("a socket that is paused in the middle of a large request reads nothing until
     client.destroy();
     server.close();
   }
+});
+
+/** Sends data over TLS, checks that all of it arrives in order, and returns how many buffers `decryptInPlace` has used. */
+async function buffersOfDecrypted(t: TestContext): Promise<number> {
+  const authority = newAuthority("root");
+  const order = { commonName: "server", names: ["127.0.0.1"], uses: ["server"] } as const;
+  const { certificate: cert, key } = issue(authority, order);
+  const server = tls.createServer({ cert, key }).listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  const client = tls.connect({ host: "127.0.0.1", port, ca: authority.certificate });
+  t.after(() => client.destroy());
+  const sent = randomBytes(SENT.length);
+  client.end(sent);
+  const [accepted] = (await once(server, "secureConnection")) as [tls.TLSSocket];
+  t.after(() => accepted.destroy());
+  const isFull = (): boolean => accepted.readableLength >= accepted.readableHighWaterMark;
+  await until("the socket has stopped reading", 20_000, isFull);
+
+  const received: Buffer[] = [];
+  const memories = new Set<ArrayBufferLike>();
+  accepted.on("data", (chunk: Buffer) => received.push(chunk));
+  decryptInPlace(accepted, (chunk) => {
+    memories.add(chunk.buffer);
+    received.push(Buffer.from(chunk));
+  });
+  await until("the end", 20_000, () => accepted.readableEnded);
+  assert.ok(Buffer.concat(received).equals(sent));
+  return memories.size;
+}
+
+it("a TLS socket delivers its buffered bytes first, and the rest in one reused buffer", async (t) => {
+  assert.equal(await buffersOfDecrypted(t), 1);
+});
+
+it("a TLS socket delivers everything as events in another version of Node", async (t) => {
+  const real = Object.getOwnPropertyDescriptor(process.versions, "node") ?? {};
+  Object.defineProperty(process.versions, "node", { value: "26.0.0" });
+  t.after(() => Object.defineProperty(process.versions, "node", real));
+  assert.equal(await buffersOfDecrypted(t), 0);
 });
