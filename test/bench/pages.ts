@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { AT_REST, COMMAND_ROW, DAY, DAY_FIGURES, MEMORY_ROW, PHASES } from "./bars.ts";
 import { type Figures, shorten, toTable } from "./figures.ts";
 
-export const DEFAULT_TABLES = ["day", "three", "slow", "one", "plain", "command"] as const;
+export const DEFAULT_TABLES = ["day", "three", "one", "plain", "command"] as const;
 export type Run = Readonly<Record<(typeof DEFAULT_TABLES)[number], Figures>>;
 
 const ROOT = join(import.meta.dirname, "../..");
@@ -47,12 +47,18 @@ function dayTable(day: Figures): string {
   return toTable(["load", ...columns], rows);
 }
 
-function throughputTable({ three, slow, one, plain }: Run): string {
-  const heads = ["three members: Quorate", "etcd", "ratio", "slow disk", "one member", "no TLS"];
+function throughputTable({ three, one, plain }: Run): string {
+  const heads = [
+    "three members: Quorate",
+    "etcd",
+    "ratio",
+    "one member: ratio",
+    "without TLS: ratio",
+  ];
   const rows = [...new Set([...three.rows, ...plain.rows])].map((row) => [
     row,
     ...three.mediansOf(row),
-    ...[three, slow, one, plain].map((figures) => figures.ratioOf(row)),
+    ...[three, one, plain].map((figures) => figures.ratioOf(row)),
   ]);
   return toTable(["keys or events per second", ...heads], rows);
 }
