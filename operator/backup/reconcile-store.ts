@@ -1,4 +1,10 @@
-/** Reconciles one QuorateBackupStore: checks whether the store can be reached with its credentials. */
+/**
+ * Reconciles one QuorateBackupStore, which describes a bucket for backups. In this file, "store" means that bucket. The reconcile
+ * checks whether the store can be read with its credentials.
+ *
+ * The credentials come either from a Secret, or from the environment of the Jobs that take backups. The operator can check only
+ * the credentials in a Secret.
+ */
 import { timeText } from "../../src/base/time-text.ts";
 import {
   findCondition,
@@ -31,9 +37,11 @@ import { StoreError, type StoreErrorKind } from "../../src/backup/store.ts";
 import { writeStatus } from "../kube/write-status.ts";
 
 const PROBE_MS = 10_000;
+/** How many folders are tried if the credentials cannot read the whole bucket. */
 const FOLDERS_MAX = 5;
-/** Intervals of checks, since no watch reports changes of Secrets or buckets. */
+/** The interval between checks of a ready store. No watch reports changes of Secrets or buckets. */
 const LOOK_MS = 600_000;
+/** The interval between checks of a store that is not ready. */
 const LOOK_AGAIN_MS = 60_000;
 
 interface StoreCheck {
@@ -88,6 +96,7 @@ async function checkStore(
   } catch (thrown) {
     if (thrown instanceof MissingSecret) return bad("SecretNotFound")(thrown.message);
     if (!(thrown instanceof StoreError)) throw thrown;
+    // Without a Secret, the probe lacks the Jobs' credentials. A rejection then shows only that the store is reachable.
     const isRejected = thrown.kind === "credentials" || thrown.kind === "denied";
     return credentialsSecretRef === undefined && isRejected
       ? unseen(`the store answers; ${notSeen}`)

@@ -109,7 +109,9 @@ async function readMembers(admin: Admin): Promise<readonly Candidate[]> {
   return answers.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
 }
 
+/** Chooses the member to copy. With `PreferFollower`, the leader is chosen if no follower is suitable. */
 function choose(candidates: readonly Candidate[], policy: SourcePolicy): Candidate | null {
+  // The minimum revision is 0, because every candidate has just answered a linearizable read.
   const chosen = chooseMember(candidates, 0, policy);
   return chosen === null && policy === "PreferFollower"
     ? chooseMember(candidates, 0, "Any")

@@ -49,7 +49,8 @@ export function recordOn(backup: QuorateBackup): BackupRecord | null {
 /** The UID in the name of the backup's folder, or on its VolumeSnapshot. */
 export function storedUid(backup: QuorateBackup): string {
   const { metadata, status } = backup;
-  // A backup of an older operator has no record, but may have been restored with its status.
+  // The URI in the status ends with `-UID/FILE`. That is the only source of the UID if a backup of an older operator, which has
+  // no record, was restored with its status.
   const inUri = /-([\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12})\/[^/]+$/.exec(status?.uri ?? "")?.[1];
   return recordOn(backup)?.uid ?? inUri ?? metadata.uid ?? "";
 }
@@ -62,10 +63,12 @@ export function isCopy(backup: QuorateBackup): boolean {
   return recordOn(backup)?.uid === null || storedUid(backup) !== backup.metadata.uid;
 }
 
-/** The record that the backup should have now. */
+/** Returns the record that the backup should have now. A record is created once, and gets its result when the backup ends. */
 export function currentRecord(backup: QuorateBackup): BackupRecord {
   const { metadata, status } = backup;
+  // Velero has restored this backup without its status. If the backup has no record either, the original's UID is unknown.
   const isRestored = status?.phase === undefined && metadata.labels?.[VELERO_LABEL] !== undefined;
+  // Matters only if `recordOn` finds no record. The annotation is then that of another backup, so this backup is a new one.
   const isRenamed = metadata.annotations?.[RECORD_ANNOTATION] !== undefined;
   const record = recordOn(backup) ?? {
     of: keyOf(backup),

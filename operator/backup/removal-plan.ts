@@ -1,4 +1,7 @@
-/** Decides how the stored file of a QuorateBackup is deleted with it. Pure. */
+/**
+ * Decides the next action for a QuorateBackup that is being deleted. A finalizer keeps the QuorateBackup until a Job has deleted
+ * its stored file. Pure.
+ */
 import type { DefaultedBackupSpec, JobTemplateSpec } from "../api/gen/types.ts";
 import { jobTemplateOf } from "../cluster/objects/job-template.ts";
 import {
@@ -20,6 +23,7 @@ const LOOK_MS = 5_000;
 export const AGAIN_MS = 60_000;
 
 export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDecision {
+  // `job` takes the backup, and `deleteJob` deletes the stored file.
   const { backup, job, deleteJob } = facts;
   const { finalizers = [], annotations = {} } = backup.metadata;
   if (!finalizers.includes(FILE_FINALIZER)) return { status: null, action: NONE, afterMs: null };
@@ -27,9 +31,9 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
   const wasNeverBegun = backup.status?.phase === "Pending" && job === null;
   // Without its volume claim the file is gone too.
   const isClaimGone = spec.destination.pvc !== undefined && facts.claim === null;
-  if (isAbandoned || wasNeverBegun || isClaimGone) return release();
-  // A copy of a QuorateBackup leaves the file alone, because the original may still need it.
-  if (isCopy(backup)) return release();
+  if (isAbandoned || wasNeverBegun || isClaimGone) return removeFinalizer();
+  // A copy of a QuorateBackup, such as one that Velero has restored, shares its file with the original, which may still need it.
+  if (isCopy(backup)) return removeFinalizer();
   if (job !== null && isRunning(job, facts.now))
     return deleting(facts, "the running backup is being stopped", {
       kind: "deleteJob",
@@ -37,7 +41,7 @@ export function planRemoval(facts: ObservedBackup, spec: DefaultedBackupSpec): B
     });
   const place = storageOf(facts, spec);
   if (place === null)
-    // The store may have been deleted together with its namespace.
+    // The QuorateBackupStore may have been deleted with its namespace. In that case, the action removes the finalizer.
     return deleting(
       facts,
       `the stored file cannot be deleted, since the QuorateBackupStore ${spec.destination.storeRef?.name ?? ""} does not exist: create it again, or set the annotation ${ABANDON_FILE}=true to leave the file behind`,
@@ -62,7 +66,12 @@ export function templateOf({
   return (backup.status?.jobTemplate ?? {}) as JobTemplateSpec;
 }
 
+/**
+ * Whether the Job must be stopped, or is still stopping. A Job is "held" if its transfer has failed, but another container keeps
+ * the pod running.
+ */
 function isRunning({ job, pods }: ObservedJob, now: number): boolean {
+  // A deleted pod that is stranded on a failed node may never stop, so the deletion does not wait for it.
   if (strandedPod(pods, now) !== undefined) return false;
   const { kind } = jobOutcome(job, pods, now);
   return job.metadata.deletionTimestamp !== undefined || kind === "running" || kind === "held";
@@ -80,18 +89,19 @@ function planDeleteJob(facts: ObservedBackup, { job, pods }: ObservedJob): Backu
     }
     case "failed": {
       const message = `the stored file could not be deleted: ${outcome.message}. The operator will try again. To leave the file behind, set the annotation ${ABANDON_FILE}=true`;
+      // After the delay, the failed Job is deleted, so that the next reconcile creates a new one.
       return facts.now - failedAt(job, pods) < AGAIN_MS
         ? deleting(facts, message)
         : deleting(facts, message, { kind: "deleteJob", job, leavesPods: true });
     }
     default:
-      return release();
+      return removeFinalizer();
   }
 }
 
 const NONE: BackupDecision["action"] = { kind: "none" };
 
-function release(): BackupDecision {
+function removeFinalizer(): BackupDecision {
   return { status: null, action: { kind: "finalizer", present: false }, afterMs: null };
 }
 

@@ -61,6 +61,8 @@ function expiredAmong(
     sorted.filter(({ outcome }) => outcome !== "failed").map(({ cluster }) => cluster),
   );
   const recent = new Set([...clusters].slice(0, CLUSTERS_KEPT));
+  // A newer verified backup replaces a backup of the same cluster. It also replaces a failed backup of any cluster, and a backup
+  // of a cluster that is not among the recent ones.
   const isReplaced = ({ at, cluster, outcome }: EndedBackup): boolean =>
     backups.some(
       (other) =>
@@ -102,6 +104,7 @@ function keptSuccesses(
 /** 1 January 1970 was a Thursday, three days after a Monday. */
 const DAYS_FROM_MONDAY = 3;
 
+/** Returns the newest backup of each of the last `count` slots that have a backup. A slot is an hour, day, week, or month. */
 function newestOfSlots(
   newestFirst: readonly EndedBackup[],
   count: number,

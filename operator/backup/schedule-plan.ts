@@ -58,6 +58,7 @@ function dueAt(facts: ObservedSchedule): number | null {
   return now - at <= facts.startingDeadlineMs ? at : null;
 }
 
+/** Counts the scheduled times that have passed without a backup. The time `due` does not count, because it can still get one. */
 function missedOf(
   { now, schedule, createdAt, lastAt }: ObservedSchedule,
   due: number | null,

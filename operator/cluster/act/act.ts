@@ -1,6 +1,9 @@
 /**
  * Carries out one action. A destructive action first reads the cluster, the journal, and the StatefulSet again. If any of them
  * has changed since the plan was made, the action fails with a "conflict".
+ *
+ * Many writes have preconditions because two operators can overlap. A delayed operator may still act on an old plan after it has
+ * lost the leader election.
  */
 import type { Admin } from "../../members/port.ts";
 import { roleOf } from "../../members/users.ts";
@@ -59,6 +62,7 @@ const HANDLERS: Handlers = {
     for (const { resource, object } of objects) {
       await assertOwned(actor, resource, object);
       const isBudget = resource === POD_DISRUPTION_BUDGET;
+      // The disruption budget protects the quorum from evictions, so a change of the budget is checked like a destructive action.
       if (isBudget) await assertUnchanged(actor);
       await actor.kube.apply(
         resource,
@@ -104,6 +108,8 @@ const HANDLERS: Handlers = {
   async choosePassword(actor) {
     const { admin, observed } = actor;
     const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
+    // The bytes in the user's Secret can mean several passwords, for example with and without a line ending. Of those candidates,
+    // only one stays saved: the one that root has, or else the most likely one.
     const meant = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
     const chosen = (await admin.rootPasswordAmong(meant)) ?? meant[0];
     const kept = saved.filter((each) => each === chosen || !meant.includes(each));
@@ -138,6 +144,7 @@ const HANDLERS: Handlers = {
 
   deletePod: destructive(async ({ kube, admin, observed }, action) => {
     const { name, uid, resourceVersion, vacated } = action;
+    // `vacated` is the peer URL of a removed member. It is set to force the deletion, which is safe only after the removal.
     if (vacated !== undefined) await assertVacated(admin, vacated);
     await kube.delete(POD, refTo(observed, name), {
       preconditions: { uid, ...(resourceVersion === undefined ? {} : { resourceVersion }) },
@@ -176,6 +183,10 @@ async function deleteStatefulSet(
   await kube.delete(STATEFUL_SET, ref, { preconditions: { uid }, propagation });
 }
 
+/**
+ * Creates a claim with the storage settings of the newest spec, which the operator may not have accepted yet. The access mode
+ * comes from the accepted spec, as does the StorageClass if the newest spec names none.
+ */
 async function createNewVolume(
   { kube, observed: { cluster, journal } }: Actor,
   { ordinal }: Actions["createNewVolume"],
@@ -282,8 +293,8 @@ async function writeJournal({ kube, observed }: Actor, document: Journal): Promi
 }
 
 /**
- * Writes the boot ConfigMap, but only if that ConfigMap has not changed since it was read. The ConfigMap was read before the
- * journal, so a delayed operator cannot restore a revoked ticket.
+ * Writes the boot ConfigMap, which delivers the journal's boot tickets to the members. The write fails if the ConfigMap has
+ * changed since it was read. The ConfigMap was read before the journal, so a delayed operator cannot bring back a revoked ticket.
  */
 async function writeBootFiles({ kube, observed }: Actor): Promise<void> {
   const { cluster, journal, bootFiles } = observed;

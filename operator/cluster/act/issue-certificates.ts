@@ -1,4 +1,9 @@
-/** Builds the Secrets that the operator fills: its CA, certificates, passwords. */
+/**
+ * Builds the Secrets that the operator fills: its CA, the certificates, and root's passwords.
+ *
+ * The CA's Secret has the current CA in `tls.crt` and `tls.key`. During a rotation, it also has the new CA in `next.crt` and
+ * `next.key`, or the old CA in `previous.crt`.
+ */
 import { assertDefined, unreachable } from "../../../src/base/assert.ts";
 import { CertificateAuthority } from "../../../src/x509/authority.ts";
 import { SECRET } from "../../kube/resources.ts";
@@ -61,6 +66,7 @@ function caSecret(observed: ObservedState, texts: Readonly<Record<string, string
   return keptSecret(observed, clusterNames(observed.cluster.metadata.name).authority, texts);
 }
 
+/** Builds a Secret that must live as long as the data. Its owners are therefore the members' claims, and not the cluster. */
 function keptSecret(
   observed: ObservedState,
   name: string,
@@ -98,6 +104,7 @@ export function certificateSecret(
 
 function sign({ cluster, secrets, now }: ObservedState, leaf: ManagedCertificate): Pair {
   const held = secrets.get(clusterNames(cluster.metadata.name).authority);
+  // If the current CA's key was lost, only the new CA can sign.
   const current = textOf(held, "tls.key") === null ? "next" : "tls";
   const authority = new CertificateAuthority(
     assertDefined(textOf(held, `${current}.crt`), "the CA has a certificate"),

@@ -1,6 +1,11 @@
 /**
- * Creates and deletes the objects of a restore: the Job that verifies the snapshot, the first member's claim, and the Job that
- * fills it.
+ * Creates and deletes the objects of a restore. A restore fills only the first member's volume, and the other members then join.
+ * The objects are:
+ *
+ * - the check Job, which verifies the snapshot before the members stop
+ * - the first member's claim
+ * - the restore Job, which fills that claim
+ * - the relay Job, which serves a claim with backups to Jobs on other nodes
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";
@@ -66,9 +71,11 @@ export const RESTORE_HANDLERS = {
   }),
   deleteCheckJob: deletingJob(checkJobName),
   deleteRestoreJob: deletingJob(restoreJobName),
+  // A held Job has ended its transfer, but its pod keeps running or blocks the deletion of a claim.
   deleteHeldJob: ({ restores, observed }, { job }) => restores.drop(refTo(observed, job)),
 } satisfies Partial<Handlers>;
 
+/** Wraps a handler so that it gets the journal and the restore operation. The handler is skipped if no restore is in progress. */
 function restoring<One>(
   handle: (
     actor: Actor,
@@ -155,6 +162,10 @@ function jobBaseOf(
   return { namespace, name: job, owner, labels: labelsOf(name), template, assignsIds };
 }
 
+/**
+ * Returns how a Job reads the snapshot: with which images, and through which relay. `programImage` has the `quorate-operator`
+ * program that runs the Job, and `image` has the members' program, which writes the data.
+ */
 function readerOf(
   observed: ObservedState,
   journal: Journal,

@@ -34,6 +34,7 @@ export function givenAccessMode({
 }: Pick<ObservedState, "cluster" | "statefulSet" | "claims">): AccessMode | undefined {
   const { accessMode, storageClassName } = cluster.spec.storage;
   const own = statefulSet !== null && belongsTo(statefulSet, cluster) ? statefulSet : null;
+  // A bound claim counts if it has the spec's StorageClass, or if the spec names none.
   const kept = [...claims.values()].find(
     ({ spec, status }) =>
       status?.phase === "Bound" && [undefined, spec?.storageClassName].includes(storageClassName),

@@ -15,7 +15,10 @@ import type { ClaimChange } from "./volumes.ts";
 export interface AppliedObject {
   readonly resource: Resource;
   readonly object: KubeObject;
-  /** The field of the live object that has changed since `object` was applied. Absent if `object` was not applied last. */
+  /**
+   * The field of the live object that has changed since the operator applied `object`. Absent if the operator last applied
+   * another version of the object.
+   */
   readonly changedField?: string;
 }
 
@@ -48,8 +51,9 @@ export type Action =
    */
   | { readonly kind: "checkJob"; readonly origin: SnapshotLocation; readonly node?: string }
   | { readonly kind: "deleteCheckJob" }
+  /** Creates the Job that serves a claim with backups to Jobs on other nodes. */
   | { readonly kind: "relayJob"; readonly place: BackupStorage }
-  /** `origin` is null if the claim already has the data. */
+  /** Creates the Job that restores a snapshot to the first member's claim. `origin` is null if the claim already has the data. */
   | { readonly kind: "restoreJob"; readonly origin: SnapshotLocation | null }
   /** Deletes a Job that has ended with an unknown result. */
   | { readonly kind: "deleteRestoreJob" }
@@ -57,10 +61,11 @@ export type Action =
   | { readonly kind: "deleteHeldJob"; readonly job: string }
   /** Creates the Secret of the operator's CA. */
   | { readonly kind: "createCa" }
+  /** Writes a certificate, its key, and its trust bundle into a Secret. */
   | { readonly kind: "issue"; readonly leaf: ManagedCertificate }
   /** Changes the CAs. "introduce" adds trust in a new CA, "promote" signs with the new CA, and "retire" drops the old CA. */
   | { readonly kind: "rotateCa"; readonly stage: "introduce" | "promote" | "retire" }
-  /** Renders the boot ConfigMap, if the journal is newer than the ConfigMap. */
+  /** Writes the ConfigMap with the members' boot tickets, if the journal is newer than that ConfigMap. */
   | { readonly kind: "bootFiles" }
   | {
       readonly kind: "labelPod";
@@ -125,7 +130,10 @@ export type Action =
   | { readonly kind: "compact"; readonly revision: number; readonly afterwards: Journal }
   | { readonly kind: "defragment"; readonly member: string; readonly afterwards: Journal }
   | { readonly kind: "enableAuth"; readonly afterwards: Journal }
-  /** Chooses among the passwords that the user's Secret may mean. Keeps the one that root has, or else the most likely one. */
+  /**
+   * The bytes in the user's Secret can mean several passwords, for example with and without a line ending. Keeps the password
+   * that root has, or else the most likely one.
+   */
   | { readonly kind: "choosePassword" }
   /** Saves the passwords that root may have, for later logins of the operator. */
   | { readonly kind: "savePasswords"; readonly passwords: readonly string[] }

@@ -1,4 +1,9 @@
-/** Declares what the cluster controller needs from backups and restores. `operator/backup` implements it. */
+/**
+ * Declares what the cluster controller needs from backups and restores. `operator/backup` implements it.
+ *
+ * A restore runs as Jobs. A check Job verifies the snapshot, and a restore Job writes it to the first member's volume. A restore
+ * "in place" replaces the data of an existing cluster. Any other restore starts a new cluster.
+ */
 import type { ClusterCondition, WaitReason } from "../../api/conditions.ts";
 import type {
   ArchiveStatus,
@@ -15,7 +20,7 @@ import type {
 import type { KubeApi, ObjectRef, OwnerReference } from "../../kube/api.ts";
 import type { FollowedCluster } from "./followed.ts";
 
-/** The store that a QuorateBackupStore describes. */
+/** The bucket that a QuorateBackupStore describes. */
 export type Bucket =
   | { readonly kind: "s3"; readonly s3: DefaultedS3StoreSpec }
   | { readonly kind: "gcs"; readonly gcs: GCSStoreSpec }
@@ -53,7 +58,7 @@ export interface StoredFile {
 export interface ArchivedState {
   readonly place: BackupStorage;
   readonly archive: {
-    /** Folder of the archives in the store or on the volume. */
+    /** Folder of the archives in the bucket or on the volume. */
     readonly path: string;
     /** Name of the archived cluster. */
     readonly cluster: string;
@@ -117,7 +122,7 @@ export interface RestoreTarget extends JobBase {
   readonly peerUrl: string;
   /** Ids are computed from this `--initial-cluster-token` and the nonce, so that no two restores have the same cluster id. */
   readonly token: string;
-  /** The restored member's incarnation, which the fences require from then on. */
+  /** The restored member's incarnation. From then on, a member whose data has a lower one serves nothing. */
   readonly incarnation: number;
 }
 
@@ -250,9 +255,11 @@ export interface BackupPort {
   ): Promise<RestoreProgress>;
   /** Creates the Job that restores a snapshot. */
   start(order: RestoreRequest): Promise<void>;
+  /** Returns the progress of the relay Job. */
   relayed(job: ObjectRef, now: number): Promise<RelayProgress>;
   /** Creates the relay, or its missing parts. */
   relay(order: RelayRequest): Promise<void>;
+  /** Deletes a Job. */
   drop(job: ObjectRef): Promise<void>;
   /**
    * Returns whether there is a backup as recent as the schedules promise. `backups` are all backups of the cluster. `awakeSince`

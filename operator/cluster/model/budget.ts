@@ -20,7 +20,8 @@ export function podsToKeep(view: ClusterView, stopping: MemberSlot | null = null
   // Planned voters count too, so that the budget is in place before a promotion raises the quorum.
   const members = Math.max(voters.length, spec.replicas, journal.size);
   if (view.memberList === null || members < 2) return null;
-  // The pod of a removed or fenced member stays ready until several probes have failed.
+  // The pod of a removed member stays ready until several probes have failed. So does the pod of a member that a user has fenced,
+  // which means that the member must serve nothing.
   const isSilent = ({ member, name }: MemberSlot): boolean =>
     member === null || isFencedByUser(journal, name);
   const lost = slots.filter((slot) => slot === stopping || (isCounted(slot) && isSilent(slot)));

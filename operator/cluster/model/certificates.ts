@@ -1,5 +1,10 @@
 /**
  * Decides the names, trust bundles, and renewal times of a cluster's certificates. Pure; `act/issue-certificates.ts` signs them.
+ *
+ * The operator has its own CA for each cluster. A certificate is either signed by that CA, or supplied by a user or cert-manager
+ * and then copied. Members reload these files while they run, and report in `GET /boot` which certificates and CAs they use. A
+ * new certificate is used only when every member trusts its CA, and an old CA stays trusted until no member uses its
+ * certificates.
  */
 import { X509Certificate } from "node:crypto";
 import { decodeLoosely } from "../../../src/base/text.ts";
@@ -35,10 +40,15 @@ export interface ManagedCertificate {
 
 /** Certificates are valid from this long before they are signed, since clocks may be slow. */
 export const BACKDATE_MS = 3_600_000;
+/** The share of a certificate's lifetime after which it is renewed. */
 const RENEW_AT = 2 / 3;
-/** Kubelets update a mounted Secret within a minute or two. */
+/** How long a pod may still see the old content of a Secret. Kubelets update a mounted Secret within a minute or two. */
 const STALE_MOUNT_MS = 300_000;
 
+/**
+ * Returns the cluster's four certificates: for the members' client listener, for their peer listener, for applications, and for
+ * the operator.
+ */
 export function managedCertificatesOf(
   view: Pick<ClusterView, "spec" | "journal" | "observed">,
 ): readonly ManagedCertificate[] {
@@ -180,6 +190,7 @@ export function suppliedCa({ secrets }: ObservedState, leaf: ManagedCertificate)
     splitBundle(textOf(secrets.get(name ?? ""), "ca.crt") ?? ""),
   );
   const signer = publicSignerOf(textOf(secrets.get(leaf.trusts), "tls.crt") ?? "", given);
+  // If a public CA has signed the certificate, the members' bundle loses all public CAs, and a client's bundle gets that CA.
   const known =
     signer === null
       ? given
@@ -280,6 +291,7 @@ function readPair(secret: Secret | undefined): Pair | null {
 function isTrustedByAll(observed: ObservedState, side: Side, authorities: string | null): boolean {
   if (isAnySilent(observed)) return false;
   const prints = splitBundle(authorities ?? "").map(fingerprint);
+  // A listener that reports no CAs does not verify certificates.
   return reportedTls(observed, side).every(
     ({ authorities: trusted }) =>
       trusted.length === 0 || prints.every((print) => trusted.includes(print ?? "")),

@@ -53,12 +53,14 @@ export interface MemberSlot {
   /** The peer URL in the member list. For a new member, the URL that the member will get. */
   readonly peerUrl: string;
   readonly pod: Pod | null;
-  /** How the running pod serves; null if there is no pod. */
+  /** Whether the running pod serves TLS, plaintext, or both; null if there is no pod. */
   readonly transport: Transport | null;
   readonly claim: Claim | null;
   /** The entry in the member list. Null if the list has no member at this peer URL, or could not be read. */
   readonly member: MemberEntry | null;
+  /** The member's answer to `GET /boot`, which it gives even before it serves clients. Null if the member did not answer. */
   readonly boot: BootReport | null;
+  /** The status that the member reports over gRPC, such as its leader and log indexes. Null if it is unknown. */
   readonly state: MemberState | null;
   /** A voter with a ready pod that knows a leader, answers linearizable reads and is not far behind. */
   readonly isHealthy: boolean;
@@ -72,6 +74,7 @@ export interface MemberSlot {
 export interface ClusterView {
   readonly observed: ObservedState;
   readonly journal: Journal;
+  /** The spec that the operator has accepted, which may be older than the spec of the QuorateCluster. */
   readonly spec: DefaultedClusterSpec;
   /** Every ordinal below the journal's size, or with a pod, a claim or a member. */
   readonly slots: readonly MemberSlot[];
@@ -170,7 +173,8 @@ function buildSlot(
     member !== null &&
     pod !== null &&
     !isTerminating(pod) &&
-    // An impaired member becomes ready as soon as the quorum needs it.
+    // Two kinds of unready pods still count. An impaired member becomes ready as soon as the quorum needs it, and a read replica
+    // whose data is too old is unready although nothing is wrong with the member.
     (isReady(pod) ||
       boot?.isImpaired === true ||
       isOutdatedReplica(observed, journal.pinned.follow)) &&
@@ -181,7 +185,8 @@ function buildSlot(
     // The read may fail in two cases: a frozen cluster rejects linearizable reads, and a following cluster needs its
     // source for them.
     (found?.linearizableRead.known === true || isFollowing(observed) || isFrozen(observed));
-  // The member knows its state several seconds before the kubelet's probes do.
+  // The state in the boot report says whether a quorum can rely on the member. The member knows that several seconds before the
+  // kubelet's probes do.
   const counts = isActive && traitsOf(boot).counts;
   return {
     ordinal,
@@ -198,7 +203,10 @@ function buildSlot(
   };
 }
 
-/** Returns the traits of the member's state. Releases before 0.3.0 report no state, only whether the member is impaired. */
+/**
+ * Returns the traits of the state in a boot report, such as "serving" or "impaired". Releases before 0.3.0 report no state, only
+ * whether the member is impaired.
+ */
 function traitsOf(boot: BootReport | null): StateTraits {
   const assumed = boot?.isImpaired === true ? "impaired" : "serving";
   return MEMBER_STATES[toMemberState(boot?.state ?? "") ?? assumed];
@@ -262,6 +270,7 @@ export function mayServe({ observed, journal }: ClusterView, slot: MemberSlot): 
   if (slot.isHealthy) return true;
   if (member?.isLearner !== false || isFencedByUser(journal, name)) return false;
   if (pod === null || isTerminating(pod) || isDown(slot)) return false;
+  // A sidelined member runs, but stays out of the cluster because it has the wrong disk.
   if (boot !== null && (boot.phase !== "Running" || isSidelined(boot.reason))) return false;
   return (observed.unhealthyMs?.get(member.id) ?? 0) < DOWN_AFTER_MS;
 }
@@ -291,7 +300,10 @@ export function isCaughtUp(view: ClusterView, slot: MemberSlot): boolean {
   return slot.state.appliedIndex + LAG_MAX >= leader.state.raftIndex;
 }
 
-/** Returns the extra time that a member gets while it opens its data or receives data from the leader. Otherwise returns 0. */
+/**
+ * Returns the extra time that a member gets before it counts as late, which is the time to copy the database. Returns 0 unless
+ * the member is opening its data or receiving data from the leader.
+ */
 export function catchUpMs({ slots, leader }: ClusterView, { boot, member }: MemberSlot): number {
   if (boot === null) return 0;
   // A learner always counts as behind. After a restore the log is short, however much data the learner has to copy.
@@ -328,6 +340,7 @@ export function updateRevision(view: ClusterView): string | null {
   return seen >= (set.metadata.generation ?? 0) ? set.status.updateRevision : null;
 }
 
+/** Whether the pod does not match the newest template. That includes a pod whose CPU and memory are still being changed. */
 export function isOutdated(view: ClusterView, { pod }: MemberSlot): boolean {
   const revision = updateRevision(view);
   if (pod === null || revision === null) return false;
@@ -338,6 +351,7 @@ export function isOutdated(view: ClusterView, { pod }: MemberSlot): boolean {
 
 /** Returns the claims of current, joining, and hibernating members. Claims that removed members have left are not included. */
 export function memberClaims({ slots, journal }: ClusterView): Claim[] {
+  // While the cluster hibernates, it has no pods, and `wakeSize` is its earlier size.
   const size = journal.wakeSize ?? journal.size;
   return slots.flatMap(({ claim, pod, member, ordinal }) =>
     claim !== null && (pod !== null || member !== null || ordinal < size) ? [claim] : [],
@@ -357,6 +371,7 @@ export function containerOf(pod: Pod): ContainerStatus | null {
 export function isDown({ pod, boot }: MemberSlot): boolean {
   // A member that answers runs, even if the pod's status does not say so yet.
   if (pod === null || boot !== null || isTerminating(pod)) return false;
+  // Velero is still copying files into the pod's volume, and a deletion would interrupt that.
   if (isBeingRestored(pod)) return false;
   if (pod.status?.phase === "Pending" || pod.status?.phase === "Failed") return true;
   const state = containerOf(pod)?.state;

@@ -55,16 +55,21 @@ function wasApplied({ metadata }: KubeObject, live: KubeObject): boolean {
 /** The first field that has changed since `desired` was applied; null if none has, or if another object was applied last. */
 export function changedField(desired: KubeObject, live: KubeObject): string | null {
   if (!wasApplied(desired, live)) return null;
+  // Drops the path's leading dot.
   return firstDifference(live, desired, "", desired.kind === SERVICE.kind)?.slice(1) ?? null;
 }
 
+/**
+ * The fields of a StatefulSet that are not compared. The API server may store the templates in another notation, and scaling is a
+ * separate action.
+ */
 const UNCOMPARED: readonly string[] = [
   ".spec.template",
   ".spec.volumeClaimTemplates",
   ".spec.replicas",
 ];
 
-/** Lists of a Service to which Kubernetes adds the other IP family. */
+/** The lists of a dual-stack Service that Kubernetes completes, by adding the other IP family. */
 const COMPLETED = ["ipFamilies", "clusterIPs"] as const;
 
 /** Returns the path of the first value in `desired` that is different in `live`, or null if there is none. */
@@ -79,6 +84,7 @@ function firstDifference(
   if (desired === null || typeof desired !== "object") return live === desired ? null : path;
   if (live === null || typeof live !== "object")
     return live === undefined && Object.keys(desired).length === 0 ? null : path;
+  // A live object may have more fields than `desired`, but a live list must have the same length, unless Kubernetes extends it.
   if (Array.isArray(desired) && !COMPLETED.some((name) => path === `.spec.${name}`)) {
     if (!Array.isArray(live) || live.length !== desired.length) return path;
   }

@@ -18,12 +18,13 @@ export const CAUSES = [
 
 export type Cause = (typeof CAUSES)[number];
 
+/** How the current operation can be interrupted. */
 export interface Exit {
   /** The least urgent cause that interrupts the operation now. Null if no cause interrupts the operation. */
   readonly yieldsTo: Cause | null;
   /**
-   * What the journal must record so that the work begins again later. Most operations need no record, because the state of the
-   * cluster shows what is left to do.
+   * What the journal must record beside the interruption, so that the work begins again later. Most operations need no record,
+   * because the state of the cluster shows what is left to do.
    */
   readonly beside?: Partial<Journal>;
   /** Begins to remove what the operation has added, if that would be in the way of the next operation. */

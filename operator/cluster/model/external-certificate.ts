@@ -64,7 +64,7 @@ function findProblem(view: ClusterView, leaf: ManagedCertificate): string | null
   const given = view.observed.secrets.get(from);
   const [chain, key] = ["tls.crt", "tls.key"].map((name) => textOf(given, name));
   if (chain == null || key == null) return missing(view, leaf, from);
-  // Clients may trust a public CA, and members may not.
+  // With `isServer`, public CAs are left out. Clients may trust a public CA, but members must not trust one for their peers.
   const bundle = suppliedCa(view.observed, { ...leaf, isServer: side === "peer" });
   if (bundle === null) return unknownCa(view, leaf, from);
   const certificate = parse(chain);
@@ -90,6 +90,7 @@ function missing(view: ClusterView, leaf: ManagedCertificate, secret: string): s
 }
 
 function unknownCa(view: ClusterView, leaf: ManagedCertificate, secret: string): string {
+  // No CA was found without the public ones. So if one is found with them, it is public.
   const isPublic = suppliedCa(view.observed, { ...leaf, isServer: false }) !== null;
   if (isPublic)
     return `a public CA has signed the certificate in the Secret ${secret}. The members would accept any client with a publicly issued certificate as a peer. ${REMEDIES.useOwnCa()}`;

@@ -4,6 +4,7 @@ import type { RaisedAlarm } from "../../members/port.ts";
 import type { ObservedState } from "./observed-state.ts";
 import { valueOf } from "./observed-state.ts";
 
+/** Whether the alarm is a freeze. A freeze is stored as a CORRUPT alarm with a special member ID, which belongs to no member. */
 export function isFreeze({ alarm, memberId }: RaisedAlarm): boolean {
   return alarm === "CORRUPT" && isFreezeId(BigInt(`0x${memberId}`));
 }

@@ -3,6 +3,9 @@
  * has a precondition on the resourceVersion, and comes before the action that it announces. So an operation in the journal says
  * only what was intended. The operator reads from the cluster whether that was done.
  *
+ * An operation is work of several steps, such as adding a member. At most one runs at a time. A QuorateTask is a user's request
+ * for an operation. A member's boot file has its boot ticket and its fence, which says which disk the member may run with.
+ *
  * Property names, operation types, and step names are stored, and operators of other versions read them. To rename a property,
  * keep its stored name in `stored-journal.ts`.
  */
@@ -13,15 +16,19 @@ import type { RestoreStage, SnapshotLocation } from "./backup-port.ts";
 import type { FollowedCluster } from "./followed.ts";
 import type { Scheme, Transport } from "./transport.ts";
 
-/** Settings that an upgrade of the operator does not change. They follow the spec, and not the operator's defaults. */
+/**
+ * Settings that are pinned, which means stored so that an upgrade of the operator does not change them. They follow the spec, and
+ * not the operator's defaults.
+ */
 export interface PinnedSettings {
   /** The image's tag, which names a version or one build of a version. */
   readonly version: string;
   /** The image without a tag. Used if the spec names no repository. */
   readonly repository: string;
+  /** The version of the pod's layout, such as its paths and scheduling rules. */
   readonly layoutRevision: string;
   readonly clusterDomain: string;
-  /** The transport in the members' template. A member that restarts uses this transport. */
+  /** Whether the members' template has TLS, plaintext, or both. A member that restarts uses this transport. */
   readonly transport: Transport;
   /** The database quota while the volumes are too small for the quota in the spec. If absent, the spec's quota applies. */
   readonly quotaBytes?: number;
@@ -31,7 +38,7 @@ export interface PinnedSettings {
   readonly follow?: FollowedCluster;
 }
 
-/** The accepted spec. */
+/** The spec that the operator works toward. A newer spec of the QuorateCluster is normally accepted only between operations. */
 export interface AcceptedSpec {
   readonly generation: number;
   readonly spec: DefaultedClusterSpec;
@@ -82,7 +89,7 @@ interface OperationHead {
   readonly task: string | null;
 }
 
-/** Why a member is replaced. All reasons but the last two mean that the member's data is lost. */
+/** Why a member is replaced. All reasons but `KeepsFailing` and `Asked` mean that the member's data is lost. */
 export type MemberReplacement =
   /** The member is in the member list, and its disk is empty. */
   | "DiskEmpty"
@@ -232,7 +239,7 @@ interface OperationStates {
     readonly stage?: RestoreStage | undefined;
     /** Whether the other members were a quorum without the first one when they stopped. */
     readonly isFirstSpare?: boolean;
-    /** Whether Jobs read the claim with the backups through a relay. */
+    /** Whether Jobs read the claim with the backups through a relay, which is a Job that serves the claim to other nodes. */
     readonly isRelayed?: boolean;
     /** Whether a Job could not start with the operator's image. */
     readonly lacksOperatorImage?: boolean;
@@ -283,7 +290,8 @@ export interface Surge {
   /** Whether the surge member is due to leave, or has left. */
   readonly isOver: boolean;
   /**
-   * The ID of the member that is replaced a second time, to take the place that the surge member frees. Null if there is none.
+   * The ID of a member whose replacement landed in another member's zone or on its node, because the surge member had the free
+   * place. That member is replaced a second time, to take the place that the surge member frees. Null if there is none.
    */
   readonly displaced: string | null;
   /** Set if the member has joined for a move to other volumes: the StorageClass that the members are leaving. */
@@ -320,7 +328,7 @@ export interface Journal {
   readonly size: number;
   /** Absent if no surge is in progress. */
   readonly surge?: Surge | undefined;
-  /** Absent if no move is in progress. */
+  /** Absent if no move to other volumes is in progress. */
   readonly volumeMove?: VolumeMove | undefined;
   /** Number of pods before hibernation; null if the cluster does not hibernate. */
   readonly wakeSize: number | null;
@@ -331,6 +339,7 @@ export interface Journal {
   readonly abandonedReplacements?: readonly AbandonedReplacement[] | undefined;
   /** Number of operations so far. */
   readonly counter: number;
+  /** For each member, how often its unready pod was recreated, and when that last happened. */
   readonly recreates: Readonly<Record<string, { readonly count: number; readonly since: string }>>;
   /** The `UID/resourceVersion` of the Secret from which root's password was last set. Null if the password was never set. */
   readonly rootPassword: string | null;
@@ -426,7 +435,7 @@ export function withBootFile(
   return Object.fromEntries(file === null ? rest : [...rest, [member, file]]);
 }
 
-/** Whether members still run, so that the snapshot must be verified before they stop. */
+/** Whether a restore in place has not stopped the members yet. The snapshot must be verified before they stop. */
 export function isBeforeStop(
   { size }: Pick<Journal, "size">,
   { inPlace, restored }: Operation<"Restore">,

@@ -61,6 +61,7 @@ export interface StoredBootFiles {
 }
 
 export interface ObservedMember {
+  /** The member's answer to `GET /boot`, which it gives even before it serves clients. */
   readonly boot: Read<BootReport>;
   readonly state: Read<MemberState>;
   /** The revision of a linearizable read through this member. */
@@ -89,7 +90,7 @@ export interface ObservedState {
   readonly unhealthyMs?: ReadonlyMap<string, number>;
   readonly memberList: Read<readonly MemberEntry[]>;
   readonly alarms: Read<readonly RaisedAlarm[]>;
-  /** The mode with which the cluster is to be created. Absent once the cluster has a journal. */
+  /** The access mode of the volumes with which the cluster is to be created. Absent once the cluster has a journal. */
   readonly accessMode?: DefaultedClusterSpec["storage"]["accessMode"] | undefined;
   /** Claims with a volume on a node that does not exist any more. */
   readonly strandedClaims: ReadonlySet<string>;
@@ -107,7 +108,7 @@ export interface ObservedState {
   readonly rejectedPods: ReadonlyMap<string, string>;
   /** The progress of the check of a restore's snapshot. Null if there is no check. */
   readonly check: CheckProgress | null;
-  /** Absent unless a restore reads through a relay. */
+  /** The progress of the Job that serves a claim with backups to other nodes. Absent unless a restore reads through that Job. */
   readonly relay?: RelayProgress;
   /** Names of the cluster's Jobs, without those that are being deleted. */
   readonly jobs: readonly string[];
@@ -119,7 +120,7 @@ export interface ObservedState {
   readonly readyNodes: ReadonlySet<string>;
   /** By name: Secrets of the cluster, and those that its spec refers to. */
   readonly secrets: ReadonlyMap<string, Secret>;
-  /** By `kind/name`. */
+  /** The StatefulSet, and the Services, policies, and similar objects that have the cluster's label, by `kind/name`. */
   readonly owned: ReadonlyMap<string, KubeObject>;
   /** What cert-manager says about each Certificate that is not issued, by name. */
   readonly issuance: ReadonlyMap<string, string>;
@@ -137,11 +138,11 @@ export interface ObservedState {
   readonly followed: Read<FollowedCluster> | null;
   /** What the members report about following another cluster. Null if there is no cluster to follow. */
   readonly following: Read<FollowReport> | null;
-  /** Null or absent if the users could not be read from the members. */
+  /** The users that the operator made, and that have no QuorateUser. Null or absent if the members' users could not be read. */
   readonly orphanedUsers?: OrphanedUsers | null;
   /** Null unless space is low and a member has reported its largest prefix. */
   readonly largestPrefix: LargestPrefix | null;
-  /** Pinned when the cluster is created. */
+  /** The operator's current defaults. A new cluster copies them into its journal, so that later changes do not affect it. */
   readonly defaults: OperatorDefaults;
 }
 

@@ -1,6 +1,9 @@
 /**
- * Reads passwords from Secrets. Users often create a Secret from a file, so the password may include bytes that an editor or
- * `echo` added.
+ * Reads passwords from Secrets. Users often create a Secret from a file, so the value may include bytes that an editor or `echo`
+ * added. Releases differ in which of those bytes they remove, so one Secret can mean several passwords.
+ *
+ * The operator saves the passwords that root may have in a Secret of its own, so that it can still log in after the user's Secret
+ * has changed.
  */
 import { QuorateError } from "../../../src/base/errors.ts";
 import { decodePassword, possiblePasswords, parsePasswords } from "../../../src/base/text.ts";

@@ -25,7 +25,7 @@ export function isResizable(before: object, after: object): boolean {
       Object.keys(from[part] ?? {}).every((name) => to[part]?.[name] !== undefined),
     );
     const isSame = digestOf(from) === digestOf(to);
-    return isSame || (isKept && !readsResources(container, from.limits, to.limits));
+    return isSame || (isKept && !needsRestart(container, from.limits, to.limits));
   });
 }
 
@@ -37,7 +37,7 @@ function withoutResources(template: Template): object {
 /**
  * Whether the container must restart for the new limits, because its policy says so or its process reads them only at its start.
  */
-function readsResources(
+function needsRestart(
   { name, env, resizePolicy }: Container,
   from: Quantities = {},
   to: Quantities = {},
@@ -49,7 +49,10 @@ function readsResources(
   return [heapBytes, budgetedBytes].some((size) => size(from["memory"]) !== size(to["memory"]));
 }
 
-/** Returns the part of the memory limit from which a member computes the sizes of its caches and budgets when it starts. */
+/**
+ * Returns the part of the memory limit from which a member computes the sizes of its caches and budgets when it starts. A limit
+ * above 4 GiB makes no difference to those sizes.
+ */
 function budgetedBytes(memoryLimit: string | number | undefined): number {
   return Math.min(memoryLimit === undefined ? Infinity : quantityOf(memoryLimit), 4 * 2 ** 30);
 }
@@ -123,6 +126,7 @@ export function mayResize({ status }: Pod, now: number): boolean {
   if (status?.observedGeneration === undefined) return false;
   const pending = resizeCondition(status.conditions);
   if (pending === null) return true;
+  // The kubelet retries a resize that is deferred or has failed, but never one that is infeasible.
   const isStuck = pending.reason === "Deferred" || pending.reason === "Error";
   const isLate = now - Date.parse(pending.lastTransitionTime ?? "") > RESIZE_MS;
   return pending.reason !== "Infeasible" && !(isStuck && isLate);

@@ -1,6 +1,10 @@
 /**
  * Holds back a new StorageClass or a smaller size until the setting is proven, which means that a member has such a volume. Until
- * then, the accepted spec keeps the earlier settings. So a mistake in the new settings affects neither repairs nor the quota.
+ * then, the accepted spec, which is the one in the journal, keeps the earlier settings. So a mistake in the newest spec affects
+ * neither repairs nor the quota.
+ *
+ * The first such volume usually comes from a move, which is a QuorateTask that puts all members on new volumes. A move begins by
+ * adding a surge member with the new settings.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
@@ -60,6 +64,7 @@ export function withProvenVolumes(
   const bound = claims.filter(({ status }) => status?.phase === "Bound");
   if (bound.length === 0) return asked;
   const demand = demandOf(asked.storage, before.storage);
+  // A return to the class from before a move needs no proof (see `fallbackClassOf`).
   const isWayBack = demand?.size === undefined && demand?.storageClassName === fallbackClass;
   if (demand !== null && !isWayBack && !bound.some((claim) => meets(claim, demand)))
     return withEarlierVolumes(asked, before);
@@ -94,6 +99,7 @@ export function provingClaims(view: ClusterView): Claim[] {
         sizeOfExcessData(view) === null &&
         crampedMember(view) === undefined
       );
+    // Without a member list, every ordinal of the cluster counts as a voter. `wakeSize` is the size before hibernation.
     return memberList === null
       ? slot.ordinal < (journal.wakeSize ?? journal.size)
       : slot.member?.isLearner === false;

@@ -14,13 +14,13 @@ export function publicCaOf(certificate: string, others: readonly string[] = []):
   const question = [certificate, ...others].join("");
   const known = answers.get(question);
   if (known !== undefined) return known;
-  const answer = signerOf(certificate) ?? signerBy(certificate, others);
+  const answer = directSignerOf(certificate) ?? signerThrough(certificate, others);
   if (answers.size >= ANSWERS_MAX) answers.clear();
   answers.set(question, answer);
   return answer;
 }
 
-function signerOf(certificate: string): string | null {
+function directSignerOf(certificate: string): string | null {
   const added = new Set(getCACertificates("extra"));
   const found = getCACertificates("default").find(
     (root) => !added.has(root) && isSignedBy(certificate, root),
@@ -28,7 +28,8 @@ function signerOf(certificate: string): string | null {
   return found === undefined ? null : `${found.trim()}\n`;
 }
 
-function signerBy(certificate: string, others: readonly string[]): string | null {
+/** Returns the public CA to which the certificate leads through the intermediate CAs in `others`, or null if there is none. */
+function signerThrough(certificate: string, others: readonly string[]): string | null {
   for (const [index, other] of others.entries()) {
     if (!isSignedBy(certificate, other)) continue;
     const found = publicCaOf(other, others.toSpliced(index, 1));

@@ -32,14 +32,16 @@ export function votersOnDeletedClaims(view: ClusterView): MemberSlot[] {
 
 /**
  * Returns the number of members that the cluster needs now, including a surge member. While claims are being deleted, the number
- * may exceed `replicas`. The data of a single member must be copied before that member is replaced, and a cluster hibernates only
- * after the replacement.
+ * may exceed `replicas`, because the data must be copied to another member before the members on those claims are replaced.
  */
 export function neededMembers(view: ClusterView, replicas: number = view.spec.replicas): number {
   const { size, surge } = view.journal;
+  // Zero replicas mean hibernation, which waits for replacements. Until then, the cluster keeps its size without the surge
+  // member.
   const regular = replicas === 0 ? Math.min(size, surge?.ordinal ?? size) : replicas;
   const wanted = surge?.isOver === false ? Math.max(regular, surge.ordinal + 1) : regular;
   if (isReplacementManual(view)) return wanted;
+  // Asks for one member more than there are voters on deleted claims, but for no more than three.
   return Math.max(wanted, Math.min(votersOnDeletedClaims(view).length + 1, VOTERS_WITH_SPARE));
 }
 
@@ -62,6 +64,8 @@ export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | nu
       "AwaitPodGone",
       `${slot.name} will not be removed until the pod ${extra.name} is gone`,
     );
+  // All needed members must vote, as far as the cluster has pods for them. If this member's claim is being deleted, the cluster
+  // can still grow to three pods. At least two members must vote, so that a copy remains after the removal.
   const size = isDeleted ? Math.max(journal.size, VOTERS_WITH_SPARE) : journal.size;
   const needed = Math.max(2, Math.min(size, neededMembers(view)));
   if (voters.length >= needed) return null;
@@ -86,5 +90,6 @@ export function unsafeWithout(view: ClusterView, slot: MemberSlot): string | nul
 function isUnsafe(view: ClusterView, slot: MemberSlot): boolean {
   const { member, boot } = slot;
   if (member?.isLearner !== false) return false;
+  // A voter that waits for a boot ticket has an empty disk.
   return boot?.phase === "AwaitingTicket" || isOnDeletedClaim(view, slot);
 }

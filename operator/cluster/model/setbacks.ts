@@ -3,7 +3,10 @@
  * after they were done. Such an action is set aside: the plan continues without it, and tries it again when there is nothing else
  * to do.
  *
- * This is kept in memory only. An operator that has forgotten it finds out again with the next attempt.
+ * Each reconcile calls `begin`, then `admit` for the actions that its plan proposes, then `end`, and finally `record` for the
+ * action that it has carried out.
+ *
+ * The attempts are kept in memory only. An operator that has restarted finds out again with the next attempt.
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -18,6 +21,7 @@ const ATTEMPTS_MAX = 3;
 const STALLED_AFTER_MS = 60_000;
 /** An action has worked if it is not needed for this long. Another controller may undo it within this time. */
 const LASTS_MS = 1_000;
+/** The shortest pause before an action that is set aside is tried again. */
 const PAUSE_MS_MIN = 2_000;
 /** Members reject a membership change until they have been connected for five seconds, as is usual right after a join. */
 const CONNECTING_MS = 15_000;
@@ -31,6 +35,7 @@ interface Attempts {
   failure: Failure | null;
   /** Why the action is set aside; null while it is not. */
   wait: Wait | null;
+  /** When a plan last proposed the action. */
   plannedAt: number;
 }
 
@@ -52,9 +57,10 @@ export class Setbacks {
   readonly #attempts = new Map<string, Attempts>();
   /** The entries for the actions that the current plan has proposed. */
   readonly #planned = new Set<Attempts>();
+  /** The UID and generation of the cluster for which the attempts were made. */
   #subject = "";
 
-  /** Called before each plan. A new spec may be the remedy, so everything is tried again with it. */
+  /** Starts a plan. Forgets all attempts if the spec has changed, because the new spec may be the remedy. */
   begin({ cluster: { metadata } }: ObservedState): void {
     const subject = `${metadata.uid}/${metadata.generation}`;
     if (subject !== this.#subject) this.#attempts.clear();
@@ -71,6 +77,7 @@ export class Setbacks {
     if (action.kind === "wait") this.#attemptsOf(observed, action).wait = action;
     const waits = partsOf(action).map((part) => this.#waitOf(observed, part));
     const [first] = waits;
+    // Every part is set aside.
     if (first != null && !waits.includes(null)) return first;
     const isOpen = (_part: unknown, at: number): boolean => waits[at] === null;
     if (action.kind === "apply") return { ...action, objects: action.objects.filter(isOpen) };
@@ -85,6 +92,7 @@ export class Setbacks {
   end({ now }: ObservedState, isIdle: boolean): void {
     for (const [key, each] of this.#attempts) {
       if (this.#planned.has(each)) continue;
+      // An action that succeeded is remembered for `LASTS_MS`, so that its count continues if another controller undoes it.
       const isOver = each.failure !== null || each.count === 0 || now - each.lastAt >= LASTS_MS;
       if ((isIdle && isOver) || now - each.plannedAt > STALLED_AFTER_MS) this.#attempts.delete(key);
     }
@@ -94,6 +102,7 @@ export class Setbacks {
   nextRetry(): { readonly action: Action; readonly at: number } | null {
     const retries = [...this.#planned].flatMap(({ action, wait: why, firstAt, lastAt }) => {
       if (why === null || action.kind === "wait") return [];
+      // The pause is as long as the attempts have lasted so far, so it doubles each time, up to the interval of the wait.
       const pauseMs = Math.min(why.afterMs, Math.max(PAUSE_MS_MIN, lastAt - firstAt));
       return [{ action, at: lastAt + pauseMs }];
     });
@@ -119,6 +128,7 @@ export class Setbacks {
     );
   }
 
+  /** Notes that the current plan has proposed the action. Returns why the action is set aside, or null if it may run. */
   #waitOf(observed: ObservedState, action: Action): Wait | null {
     const attempts = this.#attempts.get(keyOf(observed, action));
     if (attempts === undefined) return null;
@@ -171,6 +181,7 @@ function waitFor({ action, count, failure, firstAt, lastAt }: Attempts): Wait | 
   return lastAt - firstAt < STALLED_AFTER_MS ? why : stalled(why.reason, why.message);
 }
 
+/** Returns a hint at why the action has no lasting effect, or "" for a membership change or a leadership transfer. */
 function suspectOf(action: Action): string {
   const field = action.kind === "apply" ? action.objects[0]?.changedField : undefined;
   if (field !== undefined)

@@ -16,8 +16,9 @@ export function shareOf(
 }
 
 /**
- * Whether the space that is left for writes is small compared with the volume. The member's work space does not count as free.
- * `volumeBytes` is the size of the claim, which is needed because a volume may be a folder on a much larger file system.
+ * Whether the space that is left for writes is small compared with the volume. A member keeps some space free for LevelDB's work,
+ * and that space does not count. `volumeBytes` is the size of the claim, which is needed because a volume may be a folder on a
+ * much larger file system.
  */
 export function isDiskLow({ disk, dbSizeInUse }: MemberState, volumeBytes: number): boolean {
   if (disk?.size == null) return false;

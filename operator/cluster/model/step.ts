@@ -87,8 +87,9 @@ export function proceed<One extends Operation>(
 }
 
 /**
- * Returns the write that extends the deadline while the awaited member catches up, or null if the deadline stays. The deadline is
- * extended as soon as half of the time has passed, so that the operation does not depend on a single observation.
+ * Returns the write that extends the step's deadline while the member in `slot` catches up, or null if the deadline stays. The
+ * deadline is extended as soon as half of the step's time has passed, so that the operation does not depend on a single
+ * observation. Extensions end when the member has had the time for a copy of the database.
  */
 export function extendDeadline(
   view: ClusterView,
@@ -128,7 +129,7 @@ export function endTask(
   return write(view, { ...beside, history, counter });
 }
 
-/** Returns the boot files without this member's ticket. The member's fence stays. */
+/** Returns the boot files without this member's boot ticket. The member's fence, which says which disk it may run with, stays. */
 export function revoked(view: ClusterView, name: string): Journal["boot"] {
   const file = view.journal.boot[name];
   if (file === undefined || file.ticket === null) return view.journal.boot;

@@ -28,7 +28,8 @@ const NAMES: Names<keyof Journal> = {
   },
 };
 
-const PARTS = ["latched", "adopted", "boot", "recreates", "history"] as const;
+/** The stored names of the objects and lists that every journal has. */
+const REQUIRED_PARTS = ["latched", "adopted", "boot", "recreates", "history"] as const;
 
 /**
  * Renames properties between their names in the code and their stored names. Keeps the order of the properties, and keeps those
@@ -43,6 +44,7 @@ function translated(
   const entries = Object.entries(value).map(([key, part]) => {
     const isKey = ([name, row]: [string, Names[string]]): boolean =>
       key === (direction === "read" ? row?.stored : name);
+    // A property without a row in `names` keeps its key.
     const [name = key, row] = Object.entries(names).find(isKey) ?? [];
     return [
       direction === "read" ? name : (row?.stored ?? key),
@@ -82,7 +84,7 @@ export function parseJournal(text: string): Journal {
       `the journal has version ${version}: run the newer operator that wrote it`,
     );
   }
-  const missing = PARTS.find((part) => !(Reflect.get(parsed, part) instanceof Object));
+  const missing = REQUIRED_PARTS.find((part) => !(Reflect.get(parsed, part) instanceof Object));
   if (missing !== undefined) throw damaged(`lacks "${missing}"`);
   try {
     return withAllDefaults(translated(parsed, NAMES, "read") as Journal);

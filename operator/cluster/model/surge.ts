@@ -22,7 +22,8 @@ export function beginSurge(view: ClusterView): Action | null {
   // A failed read in this reconcile is no reason to skip the surge member. The join waits, and is abandoned if the wait lasts.
   if (slots.filter((slot) => mayServe(view, slot)).length < quorumOf(size + 1)) return null;
   if ((valueOf(observed.alarms) ?? []).length > 0) return null;
-  // Without the right to read nodes, `displacedMember` would not see that two members end up in one zone.
+  // No node is known to be ready if the operator may not read nodes. `displacedMember` could then not see that two members end up
+  // in one zone.
   if (observed.readyNodes.size === 0 && spec.scheduling.zones !== "Ignored") return null;
   return write(view, withSurge(view));
 }
@@ -49,8 +50,9 @@ export function unscheduledMs({ observed }: ClusterView, { pod }: MemberSlot): n
 }
 
 /**
- * Whether this is a surge member that may have taken the only place for the pod of a replacement. Always false during a move.
- * Then an unscheduled replacement usually lacks a volume, and removing the surge member would cost a voter for nothing.
+ * Whether this is a surge member that may have taken the only place for the pod of a replacement. Always false during a move to
+ * other volumes, which is when `formerClass` is set. An unscheduled replacement then usually lacks a volume, and removing the
+ * surge member would cost a voter for nothing.
  */
 export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
   const patienceMs = durationMs(view.spec.repair.notReadyAfter);
@@ -65,7 +67,7 @@ export function isInTheWay(view: ClusterView, slot: MemberSlot): boolean {
 /**
  * Returns a replacement that the surge member has pushed into the zone or onto the node of another member, or null if there is
  * none. The replacement's volume would keep it there permanently. This happens because the surge member may fill a node, and
- * because with layout v1 the scheduler counts the surge member when it spreads pods.
+ * because with the older pod layout (v1), the scheduler counts the surge member when it spreads pods.
  */
 export function displacedMember(view: ClusterView, surge: MemberSlot): MemberSlot | null {
   const { hosts, zones } = view.spec.scheduling;
@@ -75,14 +77,16 @@ export function displacedMember(view: ClusterView, surge: MemberSlot): MemberSlo
   const createdAt = ({ claim }: MemberSlot): number =>
     Date.parse(claim?.metadata.creationTimestamp ?? "");
   const members = view.slots.filter(({ ordinal }) => ordinal < surge.ordinal);
+  // A member is crowded if it would spread the members more evenly by moving to the surge member's zone or node.
   const isCrowded = (slot: MemberSlot, placeOf: typeof nodeOf): boolean => {
-    const beside = (one: MemberSlot): number =>
+    const countAt = (one: MemberSlot): number =>
       members.filter((each) => placeOf(each) === placeOf(one)).length;
     const isKnown = placeOf(slot) !== undefined && placeOf(surge) !== undefined;
-    return isKnown && beside(slot) > beside(surge) + 1;
+    return isKnown && countAt(slot) > countAt(surge) + 1;
   };
   const isDisplaced = (slot: MemberSlot): boolean =>
     (zones !== "Ignored" && isCrowded(slot, zoneOf)) ||
     (hosts !== "Ignored" && isCrowded(slot, nodeOf));
+  // A member whose claim is newer than that of the surge member is a replacement.
   return members.find((slot) => createdAt(slot) > createdAt(surge) && isDisplaced(slot)) ?? null;
 }

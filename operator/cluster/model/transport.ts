@@ -1,6 +1,10 @@
 /**
- * Describes whether a member uses TLS, plaintext, or both, and the steps by which a running cluster changes between them. The
- * transport of a running member is read from its pod's command line.
+ * Describes a member's transport, which says whether the member uses TLS, plaintext, or both. Also computes the steps by which a
+ * running cluster changes its transport: a "switch" changes the pod template, and a "move" changes the scheme of the peer URLs in
+ * the member list.
+ *
+ * The transport of a running member is read from its pod's command line. Parameters named `current` are the transport of the pod
+ * template, which a member gets when it restarts.
  */
 import { findContainer } from "./containers.ts";
 import { withoutScheme } from "../../../src/base/urls.ts";
@@ -148,6 +152,7 @@ export function nextTransportStep(
   members: readonly RunningMember[],
 ): TransportStep {
   if (current !== wanted && maySwitch(wanted, members)) return { kind: "switch", to: wanted };
+  // The wanted transport is not safe yet, so the cluster first goes to a transport that serves both schemes.
   if (current !== wanted && !isMixed(current)) {
     const to = advertisedBy(current) === "http" ? "MixedHttp" : "MixedHttps";
     return maySwitch(to, members) ? { kind: "switch", to } : { kind: "roll" };
@@ -169,6 +174,7 @@ export function clientScheme(runs: Transport | null, current: Transport): Scheme
   const isFor = (scheme: Scheme): boolean =>
     servesClients(own, scheme) && servesClients(current, scheme);
   if (isFor("https")) return "https";
+  // If no scheme works both now and after the restart, the scheme that works now is used.
   return isFor("http") ? "http" : hasCertificates(own) ? "https" : "http";
 }
 

@@ -23,6 +23,7 @@ export class UnhealthyTimes {
         member === null || member.isLearner || isHealthy ? [] : [member.id],
       );
       const before = this.#ms;
+      // A member that was not unhealthy before starts at 0.
       this.#ms = new Map(ids.map((id) => [id, (before.get(id) ?? -passedMs) + passedMs]));
     }
     return { ...observed, unhealthyMs: this.#ms };

@@ -1,4 +1,8 @@
-/** Compares the members' volumes with the spec, and computes the database quota that fits those volumes. */
+/**
+ * Compares the members' volumes with the spec, and computes the database quota that fits those volumes.
+ *
+ * The newest spec is that of the QuorateCluster. The accepted spec is the one in the journal, which may be older.
+ */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { quantityOf } from "../../api/quantity.ts";
@@ -103,7 +107,9 @@ function changedSize(
   const [asked, wanted] = [quantityOf(request), quantityOf(size)];
   if (asked < wanted) return String(size);
   const before = quantityOf(template?.storage ?? 0);
+  // If the operator made the request for an earlier spec, it is above the wanted size, and at most the size in the template.
   if (asked === wanted || before <= wanted || asked > before) return null;
+  // The lowest request that Kubernetes accepts. If the current request is no higher, the volume has already grown.
   const least = capacityOf(claim) + LEAST_GROWTH_BYTES;
   if (least >= asked) return null;
   return least <= wanted ? String(size) : String(least);
@@ -130,9 +136,10 @@ export function quotaOf({ spec, pinned }: TemplateSource): number {
 }
 
 /**
- * Returns the pinned settings with the quota for this spec. The quota rises only when every volume has room for it, and falls
- * only when the spec lowers it. `smallest` is the size of the smallest volume in bytes, or null without volumes. `current` is the
- * members' quota, or 0 without members.
+ * Returns the journal's pinned settings with the quota for this spec. They have `quotaBytes` only while the volumes are too small
+ * for the spec's quota. The quota rises only when every volume has room for it, and falls only when the spec lowers it.
+ * `smallest` is the size of the smallest volume in bytes, or null without volumes. `current` is the members' quota, or 0 without
+ * members.
  */
 export function withQuota(
   { spec, pinned }: TemplateSource,
@@ -143,10 +150,12 @@ export function withQuota(
   const wanted = quotaBackendBytes(spec);
   if (smallest === null || wanted <= current) return rest;
   const size = Math.min(quantityOf(spec.storage.size), smallest);
+  // The default quota for a volume of this size, which is a fixed share of the volume.
   const share = quotaBackendBytes({ storage: { size } });
   if (spec.server.quotaBackend === undefined)
     return share >= wanted ? rest : { ...rest, quotaBytes: Math.max(share, current) };
-  // The CRD has the same rule. A defragmentation writes a second copy of the database.
+  // An explicit quota needs a volume of more than twice its size, because a defragmentation writes a second copy of the database.
+  // The CRD has the same rule.
   if (size > 2 * wanted) return rest;
   return { ...rest, quotaBytes: current === 0 ? share : current };
 }

@@ -105,8 +105,8 @@ function affinityOf(nodeSelectorTerms: readonly NodeTerm[]): JsonObject {
 
 function templateOf({ spec: cluster }: QuorateCluster, spec: JsonObject): JobTemplateSpec {
   const { inheritedMetadata, jobTemplate, image } = cluster;
-  // Jobs pull images in the members' namespace, so they get its pull secrets. A backup keeps them for Jobs that outlive the
-  // cluster.
+  // Jobs run in the members' namespace, so they get the members' pull secrets. A QuorateBackup stores this template, for Jobs
+  // that run after the cluster is deleted.
   const pullSecrets = image?.pullSecrets?.map(({ name }) => ({ name }));
   const labels = { ...inheritedMetadata?.labels, ...jobTemplate?.metadata?.labels };
   const annotations = { ...inheritedMetadata?.annotations, ...jobTemplate?.metadata?.annotations };

@@ -1,6 +1,7 @@
 /**
- * Builds the Services and routes for clients outside Kubernetes. Each listener gets one for all members, and also one per member
- * if it gives each member a host name.
+ * Builds the Services and routes for clients outside Kubernetes, from `spec.listeners`. Each listener has one entrance for all
+ * members, and also one per member if the listener gives each member a host name. An entrance is a Service, plus a TLSRoute if
+ * the listener has gateways.
  */
 import { isIP } from "node:net";
 import { SERVICE, TLS_ROUTE } from "../../kube/resources.ts";

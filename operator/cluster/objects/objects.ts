@@ -18,7 +18,7 @@ export function desiredObjects(view: ClusterView): AppliedObject[] {
   const { cluster, served, defaults } = observed;
   const wanted = spec.replicas === 0 ? 0 : Math.max(spec.replicas, journal.size);
   const kept = podsToKeep(view);
-  // Only `plan/evictions.ts` lowers the budget, since it knows whether a voter is about to stop.
+  // The disruption budget is only raised here. `plan/evictions.ts` lowers it, since it knows whether a voter is about to stop.
   const budget =
     kept === null ? null : buildBudget(cluster, Math.max(kept, podsKeptBy(liveBudget(view))));
   const has = (kind: string): boolean => served.has(kind);
@@ -41,6 +41,10 @@ export function desiredObjects(view: ClusterView): AppliedObject[] {
   ];
 }
 
+/**
+ * Builds the StatefulSet. If one exists, its replicas and its claim template are kept: scaling is a separate action, and
+ * Kubernetes rejects changes of the claim template.
+ */
 export function desiredStatefulSet({ observed, spec, journal }: ClusterView): AppliedObject {
   const { cluster, statefulSet } = observed;
   const { size, volumeAttributesClassName } = spec.storage;

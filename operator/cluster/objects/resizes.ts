@@ -1,4 +1,8 @@
-/** Finds the pods that can get the CPU and memory of the newest template without a restart, and builds the change for each. */
+/**
+ * Finds the pods that can get the CPU and memory of the newest template without a restart, and builds the change for each.
+ *
+ * Such a resize is part of a rollout. While a pod is being resized, `RESIZING_ANNOTATION` has the revision that the pod will get.
+ */
 import type { Actions } from "../model/action.ts";
 import {
   type ClusterView,
@@ -21,8 +25,9 @@ import { isAskedToRestart } from "../model/restart-request.ts";
 import { buildTemplate } from "./stateful-set.ts";
 
 /**
- * Returns the revision whose pods differ from the newest template only in CPU and memory, or null if there is none. A rollout
- * stores this revision, since the last good template changes during the rollout.
+ * Returns the revision whose pods differ from the newest template only in CPU and memory, or null if there is none. Only the last
+ * good template qualifies, which is the last one with which a majority was healthy. That template changes during a rollout, so
+ * the rollout stores the revision when it begins.
  */
 export function resizableRevision({ journal, observed }: ClusterView): string | null {
   const { operation, lastGood, failed } = journal;
@@ -45,6 +50,7 @@ export function resizableSlots(view: ClusterView): MemberSlot[] {
     (slot) =>
       slot.pod !== null &&
       revision !== null &&
+      // The pod has the resizable revision, or an earlier rollout was resizing the pod to that revision.
       [revisionOf(slot.pod), slot.pod.metadata.annotations?.[RESIZING_ANNOTATION]].includes(
         revision,
       ) &&

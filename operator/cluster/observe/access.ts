@@ -51,7 +51,8 @@ export function accessOf(
     !schemes.has("https") || ca == null || cert == null || key == null
       ? null
       : { ca, cert, key, serverNames: serverNamesOf(cluster.metadata, spec) };
-  // The operator's certificate names root, so it needs no password.
+  // The operator's certificate has the common name root. So no password is needed if all members use TLS and check client
+  // certificates, which they do not in the mode `Server`.
   const isNamed = tls !== null && !schemes.has("http") && spec?.tls?.client.mode !== "Server";
   return { members, tls, rootPasswords: isNamed ? [] : rootPasswords(secrets, name, spec) };
 }

@@ -10,7 +10,9 @@ import { type SpaceState, askSpace } from "./space.ts";
 type Lookout = NonNullable<Awaited<ReturnType<Reconcile>>["lookout"]>;
 
 const EVERY_MS = 2_000;
-/** The number of turns between two checks of all members' space. A check costs a member about as much as a scrape. */
+/**
+ * The number of polls between two checks of all members' space. A check costs a member about as much as a scrape of its metrics.
+ */
 const SPACE_TURNS = 8;
 
 /**
@@ -34,6 +36,7 @@ export function alarmLookout(
       const asked = seen[turn++ % seen.length];
       if (asked === undefined) return false;
       const state = await admin.status(asked.name).catch(() => null);
+      // Also true if the member did not answer.
       if (state?.errors.join() !== asked.before.errors.join()) return true;
       return (
         turn % SPACE_TURNS === 0 && (await Promise.all(seen.map(hasSpaceChanged))).includes(true)
@@ -42,6 +45,7 @@ export function alarmLookout(
   };
 }
 
+/** Returns the reasons why a member rejects writes, a full disk and prefixes at their limits, as a text that can be compared. */
 function rejectionsOf({ disk, reachedLimits = [] }: SpaceState): string {
   return JSON.stringify([disk?.isFull === true, reachedLimits]);
 }

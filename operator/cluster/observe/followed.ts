@@ -42,7 +42,9 @@ function addressOf(
   const { tls, auth } = withDefaults(spec);
   const scheme = endpoint.startsWith("https:") ? "https" : "http";
   const hasTls = scheme === "https";
+  // In the mode `Server`, members do not check client certificates, so root's password is needed.
   const isRoot = hasTls && tls?.client.mode !== "Server";
+  // With `ExtraNames`, the members' certificate lacks the Service's name. So the first extra name is expected instead.
   const [, added] = tls?.client.names === "ExtraNames" ? serverNamesOf(metadata, { tls }) : [];
   return {
     source: "quorate",
@@ -86,6 +88,7 @@ async function readAddress(
   });
 }
 
+/** Returns `maxStaleness`, or null if the duration is zero, which means that there is no limit. */
 function stalenessOf({ cluster }: FollowSpec): string | null {
   const { maxStaleness = "0s" } = cluster ?? {};
   return /[1-9]/.test(maxStaleness) ? maxStaleness : null;

@@ -87,6 +87,10 @@ export interface Observation {
 
 /**
  * Resolves to the observed state and a connection to the members. Rejects with a `KubeError` if the API server does not answer.
+ *
+ * The boot files are rendered from the journal, and are written only if they have not changed since they were read. They are read
+ * before the journal, so that they are never newer than it. Otherwise a write from an old journal could bring back a revoked boot
+ * ticket.
  */
 export async function observe(observer: Observer, cluster: QuorateCluster): Promise<Observation> {
   const { kube } = observer;
@@ -94,8 +98,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const names = clusterNames(name);
   const at = (object: string): { namespace: string; name: string } => ({ namespace, name: object });
   const labeled = { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` };
-  // The boot files are read before the journal, so they are never newer than the journal. That keeps a write from this journal
-  // from restoring a revoked ticket.
+  // The order of these two reads matters, as explained above.
   const bootMap = await kube.get<ConfigMap>(CONFIG_MAP, at(names.boot));
   const journalMap = await kube.get<ConfigMap>(CONFIG_MAP, at(names.journal));
   const stored = readJournal(journalMap, cluster);
@@ -111,7 +114,7 @@ export async function observe(observer: Observer, cluster: QuorateCluster): Prom
   const rejectedPods = await readRejectedPods(kube, statefulSet, ownPods);
   const access = accessOf(cluster, journal, statefulSet, ownPods, secrets);
   const admin = observer.admins.connect(`${namespace}/${name}`, access);
-  // Whether Kubernetes assigns the user and group IDs is decided only once, when the cluster is created.
+  // OpenShift has SecurityContextConstraints, and assigns the user IDs of pods. That is looked up only for a new cluster.
   const optional = journal === null ? [...OPTIONAL, SECURITY_CONTEXT_CONSTRAINTS] : OPTIONAL;
   const served = await servedKinds(kube, optional);
   const [members, owned, nodes, backups, tasks] = await Promise.all([
@@ -250,7 +253,8 @@ async function readOwned(
       items: await kube.list(resource, labeled).then(
         ({ items }) => items,
         (thrown: unknown) => {
-          // The webhook of another project may be down. If such an object is needed, the attempt to apply it reports that.
+          // Optional kinds belong to other projects, whose webhooks may be down. If such an object is needed, the attempt to
+          // apply it reports the error.
           if (thrown instanceof KubeError && OPTIONAL.includes(resource)) return [];
           throw thrown;
         },
@@ -312,6 +316,8 @@ async function readBackupHealth(
   const { history = [], operation = null, wakeSize = null } = journal?.document ?? {};
   const wake = [...history, operation].findLast((each) => each?.type === "Wake");
   const wokeAt = wake == null ? 0 : Date.parse(wake.startedAt);
+  // A hibernating cluster cannot be backed up, so backups are expected only from the time when it woke. 0 means that the journal
+  // has no wake-up.
   const awakeSince = spec.replicas === 0 || wakeSize !== null ? now() : wokeAt;
   return await restores(kube).health({ namespace, name }, backups, now(), awakeSince);
 }
@@ -369,8 +375,9 @@ async function askMembers(
 }
 
 /**
- * Resolves to a member's state. The state counts as unknown if the member has a wrong disk. The term and the indexes of such a
- * disk say nothing about the cluster, and would make healthy members seem behind.
+ * Resolves to a member's state. The state counts as unknown if the member is sidelined, which means that it stays out of the
+ * cluster because it has a wrong disk. The term and the indexes of such a disk say nothing about the cluster, and would make
+ * healthy members seem behind.
  */
 async function askState(
   admin: Admin,
@@ -420,8 +427,8 @@ function whyNone(members: ReadonlyMap<string, ObservedMember>): string {
 }
 
 /**
- * Resolves to the members' hashes during a comparison, and otherwise to an empty map. For a hash, a member has to read
- * its whole history.
+ * Resolves to the members' hashes while a repair of corruption compares them, and otherwise to an empty map. For a hash, a member
+ * has to read its whole history.
  */
 async function askHashes(
   admin: Admin,

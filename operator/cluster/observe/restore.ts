@@ -30,6 +30,7 @@ export async function readRestore(
   const none = { jobs: [], restore: null, check: null };
   if (journal === null) return none;
   const { operation, history } = journal.document;
+  // Jobs can outlive their restore, so they are also listed while the journal's history has a restore.
   if (![operation, ...history].some((each) => each?.type === "Restore")) return none;
   const { items } = await kube.list(JOB, { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` });
   const jobs = items.filter((job) => !isTerminating(job)).map(({ metadata }) => metadata.name);
@@ -41,6 +42,7 @@ export async function readRestore(
     ? { relay: await port.relayed(at(relayJobName(name, nonce)), now()) }
     : {};
   const read = { ...none, jobs, ...relay };
+  // While members still run, a check Job verifies the snapshot. After they stop, or in a new cluster, the restore Job runs.
   if (!isBeforeStop(journal.document, operation)) {
     const job = at(restoreJobName(name, nonce, stage));
     return { ...read, restore: await port.progress(job, source, origin, now()) };

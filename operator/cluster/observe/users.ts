@@ -1,4 +1,10 @@
-/** Finds the users that the operator made, and that have no QuorateUser. */
+/**
+ * Finds the orphaned users, which the operator has made but which have no QuorateUser. For example, a restore can bring back
+ * users that were deleted.
+ *
+ * The operator gives each user that it makes a role of its own, and recognizes the user by that role. It records the users that
+ * it has deleted in a ConfigMap.
+ */
 import type { QuorateBackup, QuorateCluster, QuorateUser } from "../../api/gen/types.ts";
 import type { KubeApi } from "../../kube/api.ts";
 import { CONFIG_MAP, QUORATE_BACKUP, QUORATE_USER } from "../../kube/resources.ts";

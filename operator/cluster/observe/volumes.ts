@@ -58,6 +58,7 @@ export async function readReach(
   }
 }
 
+/** Whether the volume's node affinity allows only certain hosts, and none of those hosts is a node any more. */
 async function isStranded(kube: KubeApi, volume: string): Promise<boolean> {
   const terms = (await readReach(kube, volume)) ?? [];
   const hosts = terms.map(({ matchExpressions }) =>

@@ -1,5 +1,6 @@
 /**
- * Finishes a replacement that was abandoned after it had removed its member (operator-7). A join cannot take over: it would wait
+ * Finishes a replacement that was abandoned after it had removed its member (operator-7). A replacement removes a member, and
+ * then deletes its claim and pod so that a new member can join. An ordinary join cannot finish that work. The join would wait
  * forever, because a pod that cannot start with the old disk never reports whose disk that is.
  *
  * Without a quorum, it is unknown whether the member was removed. So the journal records every abandoned replacement until the

@@ -1,6 +1,10 @@
 /**
- * Turns a waiting pod with an empty disk into a voter: announces it as a learner, gives it a ticket, and promotes it when it has
- * caught up. New members and replaced ones join in the same way.
+ * Turns a waiting pod with an empty disk into a voter. The operator announces the member, which means adding it to the member
+ * list as a learner. The operator then gives the learner a boot ticket, and promotes it when it has caught up. New members and
+ * replaced ones join in the same way.
+ *
+ * `slot.boot` is what the pod reports about its disk and its start. `journal.boot` has the boot files, which tell each pod
+ * whether it may join (the ticket), and as which member it may run (the fence).
  */
 import type { BootFile, BootReport } from "../../../src/api/boot.ts";
 import { assertDefined } from "../../../src/base/assert.ts";
@@ -49,6 +53,10 @@ export function planAddMemberStep(view: ClusterView, operation: Operation<"AddMe
     : planPromotion(view, operation, slot, slot.member.id);
 }
 
+/**
+ * Returns what may interrupt the join. While a learner is joining in time or is being removed, only an outage may. Otherwise, any
+ * other waiting work may interrupt the join too.
+ */
 export function exitOfJoin(view: ClusterView, operation: Operation<"AddMember">): Exit {
   if (operation.abandoned !== null) return { yieldsTo: "outage" };
   if (slotOf(view, operation.member)?.member == null) return { yieldsTo: "otherWork" };
@@ -78,6 +86,8 @@ function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): 
     return "the join of the additional member is taking too long";
   if (surge?.ordinal === ordinal && volumeMove !== undefined && !isMoveWanted(view))
     return "the move to new volumes was canceled";
+  // The cluster no longer needs this ordinal. The join continues anyway if the spec asks for hibernation (zero members), or if
+  // the member fills a gap below a voter with a higher ordinal.
   if (
     neededMembers(view, wanted) <= ordinal &&
     ordinal > 0 &&
@@ -114,6 +124,7 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   const file = bootFileOf(view, slot.name);
   if (file.ticket !== null || file.fence !== null)
     return write(view, { boot: withBootFile(view.journal, slot.name, null) });
+  // The disk is not empty: it has the data of an earlier member.
   if (boot !== null && boot.memberId !== null) {
     if (isOfRemovedMember(view, boot) && view.spec.storage.retention.onScaleIn === "Delete")
       return wipe(slot);
@@ -125,7 +136,8 @@ export function planAnnouncement(view: ClusterView, slot: MemberSlot): Action {
   }
   if (boot === null || boot.phase !== "AwaitingTicket")
     return wait("AwaitIdle", `${slot.name} is not ready to join: ${describePod(view, slot)}`);
-  // The pod still advertises the old scheme, and would look for its old URL in the member list.
+  // While the cluster moves to TLS or away from it, the pod may still advertise the old scheme. The pod would then look for its
+  // old URL in the member list, so it is recreated.
   const { transport } = slot;
   if (transport !== null && !slot.peerUrl.startsWith(`${advertisedBy(transport)}:`))
     return { kind: "deletePod", name: slot.name, uid: slot.pod?.metadata.uid ?? "" };
@@ -144,10 +156,13 @@ function planPromotion(
 ): Action {
   const { boot } = slot;
   const { ticket } = bootFileOf(view, slot.name);
+  // No ticket was issued for this learner yet.
   if (operation.memberId !== id) return issueTicket(view, operation, slot, id);
   if (boot === null || isTerminating(assertDefined(slot.pod, "the slot has a pod")))
     return wait("AwaitStart", `${slot.name} has not started: ${describePod(view, slot)}`);
   if (boot.phase === "AwaitingTicket") {
+    // The pod has an empty disk. If the ticket is already revoked, or the member list has the learner's name, then the learner
+    // has run before.
     return ticket === null || slot.member?.name !== ""
       ? proceed(view, operation, {
           step: "Abandon",
@@ -161,6 +176,7 @@ function planPromotion(
       `${slot.name} is not running as member ${id} yet: ${describePod(view, slot)}`,
     );
   }
+  // The learner has started, so its ticket is revoked.
   if (ticket !== null)
     return proceed(view, operation, { step: "CatchUp" }, { boot: revoked(view, slot.name) });
   if (slot.state === null || !isCaughtUp(view, slot)) {

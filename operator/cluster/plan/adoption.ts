@@ -16,9 +16,11 @@ import { specOf } from "../model/observed-state.ts";
 import { planCopyFencing } from "./namespace-copy.ts";
 
 /**
- * Adopts the journal. This comes before all other decisions, since any write would give the journal an owner and so hide that it
- * needs adoption. The generations and UIDs in the journal refer to the earlier objects. An operation that had to delete an object
- * takes one with another UID for its successor, and keeps it.
+ * Adopts the journal by writing it, which sets its owner. This comes before all other decisions, since any other write would also
+ * set the owner, and so hide that the journal needs adoption.
+ *
+ * The generations and UIDs in an orphaned journal refer to the earlier objects. So if an operation still has to delete an object,
+ * it finds another UID, regards the object as already recreated, and keeps it.
  */
 export function planJournalAdoption(view: ClusterView): Action | null {
   const { cluster, configMaps, claims } = view.observed;
@@ -26,21 +28,25 @@ export function planJournalAdoption(view: ClusterView): Action | null {
   const map = configMaps.find(({ metadata }) => metadata.name === clusterNames(name).journal);
   if (map === undefined) return null;
   if (!isOrphanOf(map, cluster)) {
+    // The journal has its owner. If it was copied from another namespace, the copied members are first kept from serving.
+    // Journals of earlier releases do not record their namespace yet.
     const isRecorded = view.journal.namespace === namespace;
     return planCopyFencing(view) ?? (isRecorded ? null : write(view, { namespace }));
   }
   const { accepted, operation } = view.journal;
+  // A bootstrap checks that the claims from before the cluster are empty. It knows them by their UIDs, which may have changed.
   const priorClaims = [...claims.values()].map(({ metadata }) => metadata.uid ?? "");
   return write(view, {
     accepted: {
       ...accepted,
+      // Generation 0 makes the cluster's spec count as newer than the accepted one.
       generation: isSameJson(specOf(cluster), accepted.spec) ? generation : 0,
     },
     operation: operation?.type === "Bootstrap" ? { ...operation, priorClaims } : operation,
   });
 }
 
-/** Adopts the objects that are only written when their content changes. For the CA and the passwords see kept-secrets.ts. */
+/** Adopts the objects that are only written when their content changes. `kept-secrets.ts` handles the CA and the passwords. */
 export function planAdoption({ observed }: ClusterView): Action | null {
   const { cluster, configMaps, secrets } = observed;
   const { serverTls, peerTls, clientTls, operatorTls } = clusterNames(cluster.metadata.name);
