@@ -1,8 +1,14 @@
 /**
- * Decides whether this member takes part in Raft: a pure function from a state and an input to the next state and its effects.
- * `admission.ts` collects the inputs and carries out the effects. `DESIGN.md` explains the rules.
+ * Decides whether this member may exchange Raft messages. The decision is a pure function from a state and an input to the next
+ * state and its effects. `admission.ts` collects the inputs and carries out the effects. `DESIGN.md` explains the rules.
  *
- * A suspension is not one of the states, because a member can be suspended in any of them.
+ * A member that starts on an empty disk or on an older copy has forgotten data. It may even have another history than its peers:
+ * other entries under the same terms and indexes. Members detect both cases from their handshakes. A handshake has the sender's
+ * standing, which describes its disk, and a sighting, which is what the sender has last seen of the receiver's disk. A sighting
+ * names a run, which is one lifetime of a member's process.
+ *
+ * A member that has forgotten data is suspended: until it has caught up, its vote counts only if all voters agree. A suspension
+ * is not one of the states, because a member can be suspended in any of them.
  */
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
 import type { Contradiction } from "../../src/raft/contradiction.ts";
@@ -40,6 +46,7 @@ interface Accusation {
   readonly own: Standing;
   readonly theirs: Handshake;
   readonly seen: Sighting;
+  /** Whether the two members have the same history. */
   readonly kinship: Kinship;
   readonly self: bigint;
   /** This process has been part of a quorum that commits. */
@@ -67,6 +74,7 @@ export type AdmissionInput =
   | { readonly kind: "contradiction"; readonly found: Exclude<Contradiction, "impossible"> };
 
 export type AdmissionEffect =
+  /** Sends a new handshake to each peer. */
   | { readonly kind: "announce" }
   | { readonly kind: "reportKeptOut" }
   /** `seen` is the peer's sighting that caused the suspension, or null if the cause was something else. */
@@ -113,29 +121,36 @@ function isFinal(state: AdmissionState): boolean {
 }
 
 /**
- * Returns the effect of an accusation: a suspension, unless that would gain nothing. Once the member has served, a suspension
- * would only cost the quorum, unless the peer has entries that can still be saved. A sole voter has no other voter to catch up
- * with.
+ * Returns the effect of an accusation. The member is suspended, except in two cases in which it settles (disregards) the
+ * sighting. A member that has already served would only cost the cluster its quorum, unless the peer has entries that a
+ * suspension can still save. A sole voter has no other voter to catch up with.
  */
 function answerAccusation(accusation: Accusation): AdmissionEffect {
   const { own, theirs, seen, kinship, self, hasServed, knowsThisRun } = accusation;
   const isSoleVoter = [...own.voters, ...votersOf(theirs, own)].every((id) => id === self);
   const canSave = kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
-  const isPast = hasServed && !canSave && !knowsThisRun;
-  return isPast || (isSoleVoter && own.suspension === 0n)
+  // The suspension comes too late only if the sighting is older than this run.
+  const isTooLate = hasServed && !canSave && !knowsThisRun;
+  return isTooLate || (isSoleVoter && own.suspension === 0n)
     ? { kind: "settle", runId: seen.runId }
     : { kind: "suspend", seen };
 }
 
+/**
+ * Keeps this member out if its side has no majority, or if it must yield to a peer. Otherwise lets the member back in. The
+ * member's side is those of its voters that are not known to have another history.
+ */
 function compareSides(state: AdmissionState, histories: Histories): AdmissionStep {
   const { own, apart } = histories;
   const side = own.voters.filter((id) => !apart.some(({ from }) => from === id));
-  const isUsurper = apart.some((theirs) => mustYield(histories, theirs, side));
+  const yields = apart.some((theirs) => mustYield(histories, theirs, side));
+  // A member that has just joined knows no voters until it receives a snapshot.
   const hasMajority = own.voters.length === 0 || side.length >= majority(own.voters.length);
-  // The member is suspended as well, because its side has a quorum and would otherwise keep serving, even after a restart.
-  const effects = isUsurper && hasMajority ? [SUSPEND] : [];
+  // If a member yields although its side has a quorum, it is suspended as well. Otherwise its side would keep serving, even after
+  // a restart.
+  const effects = yields && hasMajority ? [SUSPEND] : [];
   if (isFinal(state)) return { state, effects };
-  if (!isUsurper && hasMajority)
+  if (!yields && hasMajority)
     return { state: { kind: hasMetPeers(state) ? "admitted" : "meetingPeers" }, effects };
   if (state.kind === "keptOut") return { state, effects };
   return {
@@ -157,8 +172,8 @@ function mustYield(
   const { from, standing, sighting } = theirs;
   if (standing === null || sighting === null || isRemoved(from)) return false;
   if (!hasForgotten(own, sighting) && !hasReplaced(own, standing, sighting)) return false;
-  // The peer still lists the voters that this side has removed. They count for this side unless the peer has a leader, which it
-  // would have if they were running on its side.
+  // The peer still lists the voters that this side has removed. If those voters were running on the peer's side, the peer would
+  // have a leader. So they count for this side unless the peer has a leader.
   const isOnSide = (id: bigint): boolean =>
     side.includes(id) || (isRemoved(id) && !standing.hasLeader);
   const voters = votersOf(theirs, own);

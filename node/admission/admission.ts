@@ -1,7 +1,12 @@
 /**
- * Tracks which peers this member exchanges Raft messages with, and which members' votes are suspended. Each handshake carries the
- * sender's standing and what the sender has seen of the receiver, so both sides reach the same verdict. `admission-rules.ts`
- * decides what the verdict means for this member.
+ * Protects the cluster from members that have forgotten data, because they run on an empty disk or on an older copy. Tracks which
+ * peers this member exchanges Raft messages with ("hears"), and which members are suspended. The vote of a suspended member
+ * counts only if all voters agree, until the member has caught up and is reinstated.
+ *
+ * Each handshake carries the sender's standing, which describes its disk and its run (one lifetime of its process). It also
+ * carries a sighting, which is what the sender has last seen of the receiver. Both members thus reach the same verdict. A member
+ * is accused if its disk lacks something that a sighting shows. Two members stay apart if they may have different histories, that
+ * is, different entries under the same term and index. `admission-rules.ts` decides what the verdict means for this member.
  */
 import { OTHER_HISTORY, SUSPENDED } from "../../src/api/boot.ts";
 import type { Handshake, Sighting, Standing } from "../../src/api/gen/peer.ts";
@@ -23,9 +28,11 @@ import { OwnStanding, type StandingContext } from "./own-standing.ts";
 import { type Recalled, Recollection, type RecollectionContext } from "./recollection.ts";
 
 /**
- * A member exits if a peer hears another process with the member's ID for this long. Late packets of an earlier run stop sooner.
+ * A member's ID is contested while a peer hears another process with that ID. The member exits if that lasts this long. Late
+ * packets of the member's own earlier run stop sooner.
  */
 const CONTESTED_MS_MAX = 10_000;
+/** The time limit for asking a peer for its member list. */
 const DESCRIBE_MS = 2_000;
 
 export type AdmissionContext = StandingContext & RecollectionContext;
@@ -37,6 +44,7 @@ export class Admission {
   readonly #recollection: Recollection;
   readonly #own: OwnStanding;
   readonly #peers = new Map<bigint, KnownPeer>();
+  /** This member has never heard of a leader. It is either new, or has lost its whole disk. */
   #isBlank: boolean;
   #state: AdmissionState = { kind: "meetingPeers" };
   #startedAtMs: number | null = null;
@@ -65,6 +73,7 @@ export class Admission {
     return this.#own.isSuspended;
   }
 
+  /** Whether this member is excluded from Raft because its history conflicts with that of the cluster. */
   get isKeptOut(): boolean {
     return this.#state.kind === "keptOut";
   }
@@ -104,6 +113,7 @@ export class Admission {
     // Handling an accusation changes this member's standing, so the handshake is judged again.
     this.#setApart(theirs, verdict?.isAccused === true ? this.#judge(theirs) : verdict);
     if (verdict?.kinship === "different") return;
+    // A peer without a sighting may still know from its member list that this member has run before.
     if (sighting === null)
       this.#maybeAsk(peer, this.#context.machine.members.get(from)?.peerUrls ?? peerUrls);
     if (reinstatement !== null)
@@ -112,7 +122,8 @@ export class Admission {
   }
 
   /**
-   * Called with the answer to a handshake. An answer from another cluster is a rejection without a standing, and is not judged.
+   * Called with the answer to a handshake. A member of another cluster answers with a rejection that has no standing. Such an
+   * answer is not judged.
    */
   onAnswer(id: MemberId, answer: Handshake): void {
     if (answer.refusal === "" || answer.standing !== null) this.onHandshake(answer);
@@ -128,6 +139,7 @@ export class Admission {
   /** Returns why this member rejects the peer that sent `theirs` on `stream`, or an empty string if it accepts the peer. */
   meet(theirs: Handshake, stream: object): string {
     const refusal = this.#refusalOf(theirs);
+    // A peer that is not admitted yet is not recorded. A peer of an earlier release has no standing, and counts as admitted.
     if (refusal === "" && theirs.standing?.admitted !== false) this.#hear(theirs, stream);
     return refusal;
   }
@@ -145,8 +157,9 @@ export class Admission {
   /** Whether this member may take messages or a snapshot from that peer now. */
   accepts({ from, protocolMax }: Handshake): boolean {
     const { apart, asked } = this.#peer(from);
+    // A blank member waits for the peer's member list, which may show that the member must be suspended.
     if (!this.isAdmitted || apart !== null || (this.#isBlank && asked === "pending")) return false;
-    // An earlier release would count the replies of a suspended member in full.
+    // A peer of an earlier release knows nothing of suspensions, and would count a suspended member toward a majority.
     return !this.isSuspended || protocolMax >= SUSPENSION_PROTOCOL;
   }
 
@@ -168,7 +181,7 @@ export class Admission {
     this.#maybeAdmit();
   }
 
-  /** Called when the member learns of a leader, and so may publish its client URLs. */
+  /** Called when the member learns of a leader. From then on the member may publish its client URLs, so it is no longer blank. */
   onLeader(leader: MemberId): void {
     this.#isBlank = false;
     this.#updateOwn();
@@ -181,12 +194,13 @@ export class Admission {
     await this.#recollection.close();
   }
 
-  /** Called at each heartbeat. */
+  /** Rechecks the peers, and does the work that waits for time or for Raft's progress. Called at each heartbeat. */
   tick(nowMs: number): void {
     const { links, loop } = this.#context;
     for (const [id, peer] of this.#peers) {
       if (nowMs - (peer.contested?.lastMs ?? nowMs) > RUNNING_MS) peer.contested = null;
       if (peer.apart !== null) this.#setApart(peer.apart, this.#judge(peer.apart));
+      // If this member leads and a peer's suspension may end, a handshake tells the peer. That is done once for each suspension.
       if (peer.reinstated === peer.suspension || loop.reinstatementOf(id as MemberId) === null)
         continue;
       peer.reinstated = peer.suspension;
@@ -252,6 +266,7 @@ export class Admission {
     if (this.#own.suspend(seen)) this.#context.links.announce();
   }
 
+  /** Records whether the peer must stay apart. If it must, or had to until now, checks again whether this member is kept out. */
   #setApart(theirs: Handshake, verdict: Verdict | null): void {
     const peer = this.#peer(theirs.from);
     if (verdict?.areApart !== true && peer.apart === null) return;
@@ -264,6 +279,7 @@ export class Admission {
     });
   }
 
+  /** Notes whether the peer is connected to another run of this member, and ends this process if that lasts too long. */
   #checkContested(peer: KnownPeer, { sighting, running }: Handshake): void {
     const isThisRun = sighting?.runId === (this.#recollection.runs.ids.at(-1) ?? 0n);
     peer.knowsThisRun ||= isThisRun;
@@ -274,6 +290,7 @@ export class Admission {
       this.#onFatal(duplicate(this.#context.identity.memberId));
   }
 
+  /** Returns why this member rejects the handshake, or an empty string if it accepts the handshake. */
   #refusalOf({ from, standing }: Handshake): string {
     if (standing === null) return "";
     const peer = this.#peer(from);
@@ -283,6 +300,7 @@ export class Admission {
       return `${name} has another history than member ${this.#context.identity.memberId.toString(16)}`;
     const seen = this.#recollection.sightingOf(from);
     const mustBeSuspended = isAccused({ standing, seen }) || peer.isSuspendedSince(standing);
+    // A peer that has forgotten data is accepted only once it reports its suspension. 0 means that it reports none.
     return mustBeSuspended && standing.suspension === 0n
       ? `${name} has run with data that its disk lacks, or the network has delayed this connection`
       : "";
@@ -301,8 +319,8 @@ export class Admission {
     peer.stream = stream;
     peer.heardAtMs = performance.now();
     if (peer.suspension !== before.suspension) {
-      // A suspension makes the leader forget the peer's progress. A new run may have another disk, so the leader must forget the
-      // progress then too.
+      // Marking a peer as suspended makes the leader forget the peer's progress. If a suspension ends with a new run, that run
+      // may have another disk, so the progress must be forgotten then too. The peer is therefore marked and unmarked at once.
       if (peer.suspension !== 0n || peer.runId !== before.runId) loop.setSuspended(from, true);
       if (peer.suspension === 0n) loop.setSuspended(from, false);
     }
@@ -311,10 +329,15 @@ export class Admission {
     this.#own.learnFrom(standing.history);
     const { run, term, appliedIndex } = standing;
     const seen = this.#recollection.sightingOf(from);
+    // The sighting keeps the highest applied index, unless the earlier sighting shows data that the peer's disk no longer has.
     const index = Math.max(appliedIndex, hasForgotten(standing, seen) ? 0 : (seen?.index ?? 0));
     this.#recollection.note(from, { run, runId: runIdOf(standing), term, index });
   }
 
+  /**
+   * Ends the wait for the peers once each has been tried, or after an election timeout. The wait continues while this member's ID
+   * is contested.
+   */
   #maybeAdmit(): void {
     if (hasMetPeers(this.#state) || this.#startedAtMs === null) return;
     if ([...this.#peers.values()].some(({ contested }) => contested !== null)) return;

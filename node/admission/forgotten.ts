@@ -1,6 +1,9 @@
 /**
- * Decides whether one of two members has forgotten data, from what each reports about itself and remembers of the other. Both
- * members reach the same verdict. Pure.
+ * Decides whether one of two members has forgotten data, because it runs on an empty disk or on an older copy. Pure.
+ *
+ * Each member reports its standing, which describes its disk, and its sighting of the other member, which is what it has last
+ * seen of that member's disk. Both members therefore reach the same verdict. A standing lists the member's recent runs. A run is
+ * one lifetime of the process, and has a number and a random ID.
  */
 import type { Sighting, Standing } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -17,6 +20,7 @@ export function hasForgotten(disk: Disk, seen: Sighting | null): boolean {
 function lacksRun({ run, runIds }: Disk, seen: Sighting | null): boolean {
   if (seen === null) return false;
   if (seen.run > run) return true;
+  // The IDs end with the current run, so this index counts from the end. A run that is too old to be listed counts as present.
   const id = runIds.at(seen.run - run - 1);
   return id !== undefined && id !== seen.runId;
 }
@@ -32,12 +36,16 @@ export interface Party {
   readonly seen: Sighting | null;
 }
 
-/** Whether the sighting shows that the member has forgotten, and the cluster has not moved on since. */
+/**
+ * Whether the sighting shows that the member has forgotten data, and still counts. A sighting no longer counts once the member
+ * has settled that run, for example because it has caught up since.
+ */
 export function isAccused({ standing, seen }: Party): boolean {
   return seen !== null && hasForgotten(standing, seen) && !standing.settled.includes(seen.runId);
 }
 
 export interface Verdict {
+  /** Whether the two logs have the same history, so that a term and an index mean the same entry in both. */
   readonly kinship: Kinship;
   /** The two members must exchange no Raft messages, because the same term and index could mean different entries to them. */
   readonly areApart: boolean;
@@ -47,12 +55,14 @@ export interface Verdict {
 
 export function judge(own: Party, peer: Party): Verdict {
   const kinship = compareHistories(own.standing, peer.standing);
-  const mayBeForeign = (party: Party): boolean => kinship === "unknown" && mayHaveBranched(party);
-  const isForeign = kinship === "different" || mayBeForeign(peer);
+  // If the logs do not reveal whether the history is shared, a disk that may have branched is treated as having another history.
+  const mayHaveOtherHistory = (party: Party): boolean =>
+    kinship === "unknown" && mayHaveBranched(party);
+  const peerHasOtherHistory = kinship === "different" || mayHaveOtherHistory(peer);
   return {
     kinship,
-    areApart: isForeign || mayBeForeign(own),
-    isAccused: !isForeign && isAccused(own),
+    areApart: peerHasOtherHistory || mayHaveOtherHistory(own),
+    isAccused: !peerHasOtherHistory && isAccused(own),
   };
 }
 

@@ -1,11 +1,14 @@
 /**
  * Compares the histories of two members' logs. A term and an index identify an entry only as long as no majority has lost data,
- * because members on older disks use the same terms again. So each leadership gets a random ID, and a member's history lists the
- * leaderships that wrote its log. Pure.
+ * because members on older disks use the same terms again. So each leadership (one leader's term) gets a random ID, and a
+ * member's history lists the leaderships that wrote its log. The ID 0 means that the ID is unknown. Pure.
  */
 import type { Leadership, Sighting, Standing } from "../../src/api/gen/peer.ts";
 
-/** Oldest first and without a gap. The first leadership may have begun before its `start`. */
+/**
+ * Leaderships, oldest first and without a gap. `start` is the first index that is known to belong to a leadership, so the oldest
+ * leadership may have begun earlier.
+ */
 export type History = readonly Leadership[];
 
 /** Every handshake carries the history, so older leaderships are dropped. */
@@ -20,8 +23,9 @@ export interface LogTerms {
 }
 
 /**
- * Returns the history of a log. The log itself shows where each term begins. The IDs of the leaderships, and the terms of entries
- * that the log has released, come from `sources`. Those histories must agree with this log wherever they have the same term.
+ * Returns the history of a log, by walking back from its end one term at a time. The log itself shows where each term begins. The
+ * IDs of the leaderships, and the terms of entries that the log no longer has, come from `sources`. Those histories must agree
+ * with this log wherever they have the same term.
  */
 export function buildHistory(log: LogTerms, sources: readonly History[]): History {
   const known = sources.flat();
@@ -29,9 +33,9 @@ export function buildHistory(log: LogTerms, sources: readonly History[]): Histor
   let index = log.lastIndex;
   let term = log.termAt(index);
   while (index > 0 && term !== null && history.length < LEADERSHIPS_MAX) {
-    const told = known.filter((each) => each.term === term);
-    const start = Math.min(startOf(log, index, term), ...told.map((each) => each.start));
-    history.unshift({ term, start, id: told.find(({ id }) => id !== 0n)?.id ?? 0n });
+    const sameTerm = known.filter((each) => each.term === term);
+    const start = Math.min(startOf(log, index, term), ...sameTerm.map((each) => each.start));
+    history.unshift({ term, start, id: sameTerm.find(({ id }) => id !== 0n)?.id ?? 0n });
     index = start - 1;
     term = log.termAt(index) ?? termBefore(sources, term);
   }
@@ -61,12 +65,13 @@ function termBefore(sources: readonly History[], term: number): number | null {
 export function completeHistory(own: History, other: History): History {
   const idOf = (term: number): bigint => other.find((its) => its.term === term)?.id ?? 0n;
   const shared = own.findLastIndex(({ term, id }) => id !== 0n && id === idOf(term));
-  const isMissed = ({ term, id }: Leadership, at: number): boolean =>
+  const canFillIn = ({ term, id }: Leadership, at: number): boolean =>
     at < shared && id === 0n && idOf(term) !== 0n;
-  if (!own.some(isMissed)) return own;
-  return own.map((each, at) => (isMissed(each, at) ? { ...each, id: idOf(each.term) } : each));
+  if (!own.some(canFillIn)) return own;
+  return own.map((each, at) => (canFillIn(each, at) ? { ...each, id: idOf(each.term) } : each));
 }
 
+/** `history` describes the member's log. `followed` is the history of its last leader, which may reach further than that log. */
 type Described = Pick<Standing, "history" | "followed" | "lastIndex" | "commit">;
 
 /** "unknown" if the leaderships in question are too old, or if a release without IDs wrote them. */
@@ -83,6 +88,8 @@ export function compareHistories(one: Described, other: Described): Kinship {
     const id = leadershipAt(one, index)?.id ?? 0n;
     return id !== 0n && id === leadershipAt(other, index)?.id;
   };
+  // One leadership must have written both logs at the last index that both have, or at the last index that both have committed.
+  // If neither can be shown, the histories of the members' leaders decide.
   const last = Math.min(one.lastIndex, other.lastIndex);
   if (last <= FIRST_INDEX || isShared(last)) return "shared";
   if (isShared(Math.min(one.commit, other.commit))) return "shared";
@@ -90,8 +97,8 @@ export function compareHistories(one: Described, other: Described): Kinship {
 }
 
 /**
- * Whether `own` has replaced an entry that `witness` saw it apply. Only this check reveals an older copy whose log has since
- * grown past the sighting.
+ * Whether `own` has replaced an entry that the peer `witness` saw it apply. The sighting `seen` has the term and the applied
+ * index that the peer saw. Only this check reveals an older copy of a disk whose log has since grown past that index.
  */
 export function hasReplaced(own: Described, witness: Described, seen: Sighting): boolean {
   const index = Math.min(seen.index, witness.commit);
@@ -124,6 +131,7 @@ function haveSameLeaders(one: History, other: History): boolean {
 function overrules(other: Described, one: Described): boolean {
   const couldWin = lastTermOf(other) >= lastTermOf(one);
   const last = Math.min(one.commit, couldWin ? other.lastIndex : other.commit);
+  // Terms change only where a leadership starts, so it is enough to compare the logs at those indexes.
   return [...one.history, ...other.history].some(({ start }) => {
     const [own, its] = [leadershipAt(one, start), leadershipAt(other, start)];
     return start <= last && own !== undefined && its !== undefined && own.term !== its.term;

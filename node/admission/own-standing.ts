@@ -1,6 +1,10 @@
 /**
- * Builds what this member reports to its peers about itself: its past runs, the history of its log, and whether its vote is
- * suspended.
+ * Builds this member's standing, which is what it reports about itself in each handshake. Peers use the standing to detect that
+ * the member has forgotten data, because it runs on an empty disk or on an older copy.
+ *
+ * The standing has the member's runs (the lifetimes of its process) and the history of its log (the terms that wrote the log,
+ * each with a random ID that its leader chose). It also says whether the member is suspended. The vote of a suspended member
+ * counts only if all voters agree, until the member has caught up and is reinstated.
  */
 import { isDeepStrictEqual } from "node:util";
 import { SUSPENDED } from "../../src/api/boot.ts";
@@ -21,6 +25,7 @@ export interface StandingContext extends Replica {
 
 export class OwnStanding {
   readonly #context: StandingContext;
+  /** Saves the runs, the suspension, and the leader's history on disk. */
   readonly #recollection: Recollection;
   /** A process leads a term at most once, so one ID serves for all its terms. */
   readonly #leadershipId = randomId();
@@ -30,7 +35,10 @@ export class OwnStanding {
   #durableTerm: number;
   /** A random ID of the current suspension, or 0 without one. It lets the member ignore reports about an earlier suspension. */
   #suspension = 0n;
-  /** The runs in which peers have seen what this member has forgotten. */
+  /**
+   * The runs in which peers have seen data that this member has forgotten. These runs stop counting against the member when it is
+   * reinstated.
+   */
   readonly #forgottenRuns = new Set<bigint>();
   /** Once this entry is applied, the suspension ends. */
   #reinstatedAt: number | null = null;
@@ -54,8 +62,8 @@ export class OwnStanding {
   }
 
   /**
-   * Returns this member's standing. Without fsync, it has only the term at startup and no applied index. Otherwise all members
-   * would accuse each other after a power cut.
+   * Returns this member's standing. Without fsync, the standing has only the term at startup and no applied index. Otherwise, a
+   * power cut could erase what the members have reported, and all of them would seem to have forgotten data.
    */
   describe(admitted: boolean): Standing {
     const { config, identity, loop } = this.#context;
@@ -74,47 +82,56 @@ export class OwnStanding {
       suspension: this.#suspension,
       settled,
       followed,
-      // A learner never campaigns, so it keeps a leader that is gone.
+      // Only a voter reports a leader. A learner never campaigns, so it keeps a leader that is gone.
       hasLeader: leader !== NO_MEMBER && membership.voters.includes(identity.memberId),
     };
   }
 
-  /** Updates the standing from Raft's status. `told` returns the last history that a peer has sent. */
-  update(told: (peer: bigint) => History): void {
+  /**
+   * Updates the history from Raft's status, and saves the current leader's history. `historyOf` returns the last history that a
+   * peer has sent.
+   */
+  update(historyOf: (peer: bigint) => History): void {
     const status = this.#context.raftStatus();
     const { role, leader, term, commit, membership } = status;
-    this.#extendHistory(status, told);
+    this.#extendHistory(status, historyOf);
     if (leader === NO_MEMBER) return;
     const hasCommitted = this.#context.loop.termAt(commit) === term;
     this.#hasServed ||= hasCommitted && !this.isSuspended;
-    // A sole voter that loses its term in a crash leads that term again, so the ID must not be on disk before the term is.
+    // A sole voter that loses its term in a crash leads that term again with a new ID. So it saves the ID only once it has
+    // committed in the term, which shows that the term is on disk. Without learners it saves nothing, since it has no peers.
     const isSoleVoter = role === "leader" && membership.voters.length === 1;
     if (isSoleVoter && (!hasCommitted || membership.learners.length === 0)) return;
-    const current = [this.#history, told(leader)].find((history) => history.at(-1)?.term === term);
+    // The leader's history has the current term even before this member's log has an entry of that term.
+    const current = [this.#history, historyOf(leader)].find(
+      (history) => history.at(-1)?.term === term,
+    );
     this.#recollection.follow(current ?? this.#history);
   }
 
   /** Brings the history up to the end of the log. */
   #extendHistory(
     { role, leader, term, lastIndex }: RaftStatus,
-    told: (peer: bigint) => History,
+    historyOf: (peer: bigint) => History,
   ): void {
     const { loop } = this.#context;
     const before = this.#lastLeader;
     if (leader !== NO_MEMBER) this.#lastLeader = leader;
     const last = this.#history.at(-1);
     const isCurrent = last?.term === loop.termAt(lastIndex) && last.start <= lastIndex;
+    // An ID of 0 is unknown, and a peer may have sent the real ID by now.
     if (isCurrent && last.id !== 0n) return;
     const own = [{ term, start: lastIndex, id: this.#leadershipId }];
     const log = { lastIndex, termAt: (index: number) => loop.termAt(index as Index) };
     const history = buildHistory(log, [
       this.#history,
-      role === "leader" ? own : told(leader),
-      told(before),
+      role === "leader" ? own : historyOf(leader),
+      historyOf(before),
     ]);
     if (!isDeepStrictEqual(history, this.#history)) this.#history = history;
   }
 
+  /** Fills in the IDs that this member's history lacks from a peer's history. */
   learnFrom(history: History): void {
     this.#history = completeHistory(this.#history, history);
   }
@@ -144,8 +161,10 @@ export class OwnStanding {
     if (this.isSuspended) this.#maybeReinstate();
   }
 
+  /** Ends the suspension once the entry that the leader has named is applied and in the WAL. */
   #maybeReinstate(): void {
     const { identity, links, logger, loop } = this.#context;
+    // If this member is the leader itself, its own Raft state names the entry.
     const index = (this.#reinstatedAt ??= loop.reinstatementOf(identity.memberId));
     if (index === null || Math.min(loop.applied, this.#context.wal.lastIndex()) < index) return;
     if (!this.#recollection.reinstate()) return;

@@ -1,4 +1,11 @@
-/** Keeps what a member remembers about its own runs and those of its peers, in the files `RUNS` and `SEEN`. */
+/**
+ * Keeps what a member remembers across restarts in order to detect an empty or outdated disk. The file `RUNS` lists the member's
+ * own runs (the lifetimes of its process). The file `SEEN` has a sighting of each peer: the peer's newest run, term, and applied
+ * index.
+ *
+ * `SEEN` also records whether this member is suspended, which means that it has forgotten data and its vote does not count toward
+ * a majority. A suspension is stored as a sighting of the member itself that its disk does not match.
+ */
 import { isDeepStrictEqual } from "node:util";
 import type { Sighting } from "../../src/api/gen/peer.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -10,8 +17,12 @@ import type { History } from "./history.ts";
 
 /** How often the peers' applied indexes are saved, and a failed save is retried. All other changes are saved at once. */
 const SAVE_MS = 5_000;
-/** How many run numbers a suspension skips. No peer can have seen this many runs beyond those that the other peers report. */
+/**
+ * How many run numbers a suspension skips. The new number must exceed that of every sighting, including sightings that no peer
+ * has reported yet.
+ */
 const SKIPPED_RUNS = 2 ** 16;
+/** How many settled runs are kept. See `settle`. */
 const SETTLED_MAX = 16;
 
 /** What the disk knew when the member started. */
@@ -34,6 +45,7 @@ export class Recollection {
   #seen: Seen;
   #isSuspensionSaved: boolean;
   #savedAtMs = 0;
+  /** When `SEEN` must be written: not at all, at the next periodic save, or as soon as no other save is in progress. */
   #due: "never" | "later" | "now" = "never";
   #saving: Promise<void> | null = null;
 
@@ -42,6 +54,7 @@ export class Recollection {
     this.#runs = runs;
     this.#seen = seen;
     const disk = { run: runs.count, runIds: runs.ids, term, lastIndex };
+    // If the disk matches the suspension's sighting, the suspension has ended, and only `SEEN` was not saved afterward.
     if (!hasForgotten(disk, this.#suspension)) seen.sightings.delete(context.identity.memberId);
     this.#isSuspensionSaved = this.isSuspended;
   }
@@ -54,7 +67,7 @@ export class Recollection {
     return this.#seen.settled;
   }
 
-  /** The history of the last leader that this member has followed, or has been. */
+  /** The history (the terms of the log, with their random IDs) of the last leader that this member has followed, or has been. */
   get followed(): History {
     return this.#seen.history;
   }
@@ -64,8 +77,9 @@ export class Recollection {
   }
 
   /**
-   * While this is true, the member must not begin to catch up. After a crash, it would look like a member that has forgotten
-   * nothing, or it could not show where its new entries came from.
+   * Whether the member is suspended, and has yet to save the suspension or its leader's history. Until both are saved, the member
+   * must not catch up. Otherwise, after a crash, it would look like a member that has forgotten nothing, or it could not show
+   * where its new entries came from.
    */
   get isSuspensionUnsaved(): boolean {
     return this.isSuspended && !this.#isSuspensionSaved;
@@ -93,6 +107,7 @@ export class Recollection {
    */
   suspend(seenRun: number): void {
     const before = this.#suspension;
+    // Nothing changes if a suspension with a high enough number is recorded already. Its run ID is 0, since it names no real run.
     if (before?.runId === 0n && before.run > Math.max(seenRun, this.#runs.count)) return;
     const run = Math.max(seenRun, before?.run ?? 0, this.#runs.count) + SKIPPED_RUNS;
     this.#isSuspensionSaved = false;
@@ -113,13 +128,14 @@ export class Recollection {
     return true;
   }
 
-  /** From now on, a sighting of that run does not count against this member. */
+  /** Settles a run: from now on, a sighting of that run does not count against this member. The current run is never settled. */
   settle(runId: bigint): void {
     if (this.settled.includes(runId) || runId === this.#runs.ids.at(-1)) return;
     this.#seen = { ...this.#seen, settled: [...this.settled, runId].slice(-SETTLED_MAX) };
     this.#saveNow();
   }
 
+  /** Saves the history of the current leader. */
   follow(history: History): void {
     if (isDeepStrictEqual(history, this.#seen.history)) return;
     this.#seen = { ...this.#seen, history };
@@ -157,6 +173,7 @@ export class Recollection {
     this.#saving = saveSeen(dataDir, identity, this.#seen)
       .then(
         () => {
+          // If either has changed during the write, the file is already outdated.
           this.#isSuspensionSaved = suspension === this.#suspension && followed === this.followed;
         },
         (error: unknown) => {

@@ -23,14 +23,20 @@ export interface Runs {
 
 /** The content of `SEEN`. */
 export interface Seen {
-  /** By member ID. A sighting of the member itself marks a suspension, which lasts until the disk matches that sighting. */
+  /**
+   * What was last seen of each member, by member ID. A sighting of this member itself marks a suspension: the member has
+   * forgotten data, and its vote does not count toward a majority until its disk matches that sighting.
+   */
   readonly sightings: Map<bigint, Sighting>;
   /**
-   * See `Standing` in peer.proto. This field and `history` follow the cluster ID in the file's first line, where earlier releases
-   * ignore them.
+   * The IDs of this member's runs whose sightings no longer count against it. This field and `history` follow the cluster ID in
+   * the file's first line, where earlier releases ignore them.
    */
   readonly settled: readonly bigint[];
-  /** `followed` in `Standing`. */
+  /**
+   * The terms in the log of the last leader that this member has followed, each with a random ID. `Standing` in peer.proto calls
+   * this `followed`.
+   */
   readonly history: readonly Leadership[];
 }
 
@@ -50,8 +56,8 @@ export function beginRun(dataDir: DataDir, before: Runs): Runs {
 }
 
 /**
- * Gives the current run the number `count` durably, so that sightings of all lower numbers match. Returns the new runs, or
- * `before` if the disk is full.
+ * Gives the current run the number `count` durably, and drops the IDs of earlier runs. No sighting with a lower number can then
+ * show a missing run. Returns the new runs, or `before` if the disk is full.
  */
 export function skipRuns(dataDir: DataDir, before: Runs, count: number): Runs {
   return writeRuns(dataDir, before, { count, ids: before.ids.slice(-1) });
@@ -69,8 +75,8 @@ function writeRuns(dataDir: DataDir, before: Runs, runs: Runs): Runs {
 }
 
 /**
- * Returns the content of `SEEN`. The result is empty if the file is missing, is damaged, or was written before this member became
- * a new cluster.
+ * Returns the content of `SEEN`. The result is empty if the file is missing, is damaged, or has another cluster ID, as it does
+ * after a new cluster was forced from this member.
  */
 export function readSeen(dataDir: DataDir, { clusterId }: Identity): Seen {
   const [head, ...rows] = decode(dataDir.readText("SEEN") ?? "") ?? [];

@@ -12,6 +12,7 @@ import type { PasswordAnswer, PasswordTask } from "./password-worker.ts";
 const THREADS = 2;
 /** Further requests are rejected while this many are waiting. That is about 30 s of work. */
 const WAITING_MAX = 1_000;
+/** A thread ends after this long without a task. */
 const IDLE_MS = 10_000;
 /** bcrypt ignores the bytes of a password beyond this length. */
 const PASSWORD_BYTES_MAX = 72;
@@ -39,14 +40,15 @@ export class Passwords {
   }
 
   /**
-   * Returns a hash of the password. If `current` already is a hash of this password with the same cost, returns `current`,
-   * because a new hash would end the user's streams. Rejects with etcd's error if the password is too long, or if too many
-   * requests wait.
+   * Returns a hash of the password. If `current` already is a hash of this password with the same cost, returns `current`. A new
+   * hash would have a new salt, so it would count as a change of the password and end the user's streams. Rejects with etcd's
+   * error if the password is too long, or if too many requests wait.
    */
   async hash(password: string, current: string | null = null): Promise<string> {
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX) {
       throw new QuorateError("unknown", API_ERRORS.passwordTooLong.text);
     }
+    // A bcrypt hash has the form `$2a$COST$…`.
     const hasSameCost = current !== null && Number(current.split("$")[2]) === this.#cost;
     if (hasSameCost && (await this.matches(password, current))) return current;
     return await this.#run({ kind: "hash", password, cost: this.#cost });

@@ -5,10 +5,11 @@
  * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that the database lacks. Then create a log and the
  *    identity. etcd ignores these files and may serve again after an interruption, so each attempt starts over.
  *
- * 2. Raise the fence, and rename `snap` to the name in `ADOPTING`. From then on, each start completes step 3.
+ * 2. Raise the fence, a directory among etcd's WAL files that makes etcd fail to start. Rename `snap`, the directory with etcd's
+ *    database, to the name in `ADOPTING`, under which etcd's files are kept. From then on, each start completes step 3.
  *
- * 3. Put a file in the place of `snap`, exchange the files of the two logs, and delete the fence and `ADOPTING`. Each part can be
- *    repeated, and etcd fails to start after each part.
+ * 3. Put a note in the place of `snap`, which also makes etcd fail. Move etcd's WAL files aside, move the new log in, and delete
+ *    the fence and `ADOPTING`. Each part can be repeated, and etcd fails to start after each part.
  */
 import { createHash } from "node:crypto";
 import { existsSync, renameSync, rmSync, statSync } from "node:fs";
@@ -63,8 +64,9 @@ import { quietOptions } from "./quiet-options.ts";
  */
 const NEW_LOG = "adopting";
 /**
- * Pending entries are applied by the rules of this cluster version, which are etcd's own. An earlier cluster version would select
- * the rules of Quorate's first releases.
+ * The cluster version selects the rules by which entries are applied. This version selects etcd's own rules, which the pending
+ * entries need: those that etcd's WAL has and its database lacks. An earlier version would select the rules of Quorate's first
+ * releases.
  */
 const RULES_VERSION = "3.7.0";
 /** The values of --v2-deprecation with which etcd deletes the keys of the v2 API. */
@@ -88,12 +90,14 @@ export async function adopt<T>(
   if (!needsAdoption(dataDir)) return await check(); // another process was faster
   let kept = dataDir.readText("ADOPTING")?.trim() ?? null;
   let checked: T;
+  // If the directory named `kept` exists, an earlier attempt has completed step 2, and only step 3 is left.
   if (kept !== null && existsSync(join(dataDir.member, kept))) checked = await check();
   else {
     kept = freeName(dataDir, "kept-etcd");
     try {
       checked = await takeOver({ config, logger, dataDir }, kept, check);
     } catch (error) {
+      // Once `snap` is renamed, the attempt is not undone. The next start completes it.
       if (existsSync(join(dataDir.member, kept))) throw error;
       dropAttempt(dataDir);
       rmSync(dataDir.lockPath, { recursive: true, force: true });
@@ -114,7 +118,7 @@ interface Adoption {
   readonly dataDir: DataDir;
 }
 
-/** Steps 1 and 2. */
+/** Steps 1 and 2: builds the member's data beside etcd's, and then locks etcd out. */
 async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promise<T>): Promise<T> {
   const { config, logger, dataDir } = adoption;
   const { root, member, wal } = dataDir;
@@ -124,6 +128,7 @@ async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promis
   await using held = new AsyncDisposableStack();
   const paths = { database: databaseOf(dataDir), wal, lock: join(member, ETCD_LOCK) };
   const etcd = await openStoppedEtcd(paths, held).catch(explain);
+  // The data is complete only if no other etcd member can have entries that this member lacks.
   if (!etcd.isComplete && !config.forceNewCluster) throw oneOfSeveral(root, etcd);
   if (etcd.v2Keys.length > 0 && !DROPPING_V2.includes(config.v2Deprecation))
     throw hasV2Keys(root, etcd);
@@ -143,7 +148,7 @@ async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promis
   return checked;
 }
 
-/** Step 1. */
+/** Step 1: creates the store, the log, and the identity. */
 async function build(
   options: OpenOptions,
   dataDir: DataDir,
@@ -162,15 +167,16 @@ async function build(
   if (etcd.pending.length > 0)
     await applyPending(options, dataDir.storePath(), etcd, clusterVersion);
   savePeers(dataDir, etcd.members.list(), memberId);
-  const apart = new DataDir(dataDir.root, join(dataDir.wal, NEW_LOG));
-  makeDirectoryNow(apart.wal);
-  await createMember(options, apart, identity);
+  const withNewLog = new DataDir(dataDir.root, join(dataDir.wal, NEW_LOG));
+  makeDirectoryNow(withNewLog.wal);
+  await createMember(options, withNewLog, identity);
 }
 
 /**
- * Copies etcd's database into the store at `path`, and returns the incarnation and the cluster version. The incarnation is a hash
- * of the data, so all members that were restored from one snapshot share it. Members with other data never connect to them, even
- * though etcd gives members with the same URLs the same IDs.
+ * Copies etcd's database into the store at `path`, and returns the incarnation and the cluster version. Here, the incarnation is
+ * an ID that must be equal for two members to connect. It is a hash of the data, so all members that were restored from one
+ * snapshot share it. Members with other data never connect to them, even though etcd gives members with the same URLs the same
+ * IDs.
  */
 async function copyDatabase(
   etcd: StoppedEtcd,
@@ -197,6 +203,7 @@ async function copyDatabase(
     }
     await store.finish(appliedIndex, termOf(etcd));
     const { clusterVersion } = reading.facts();
+    // Setting a bit rules out 1, which is the incarnation of a cluster that was not restored.
     return { incarnation: hash.digest().readBigUInt64BE() | 2n, clusterVersion };
   } finally {
     await backend.close();
@@ -241,7 +248,7 @@ async function applyPending(
   }
 }
 
-/** Step 3. */
+/** Step 3: replaces etcd's remaining files with the note and the new log. */
 async function finish(dataDir: DataDir, kept: string): Promise<void> {
   const { member, wal } = dataDir;
   if (!dataDir.hasLog && !existsSync(join(wal, NEW_LOG)))
@@ -251,6 +258,8 @@ async function finish(dataDir: DataDir, kept: string): Promise<void> {
     );
   syncDirectoryNow(member);
   const database = databaseOf(dataDir);
+  // `snap` was renamed in step 2, so a database there comes from an etcd that has started since. If that etcd has used the
+  // database, or if that cannot be determined, the user must choose which data to keep.
   if (existsSync(database) && (await isUsedDatabase(database).catch(() => true)))
     throw twoStores(dataDir);
   // An etcd that failed at the fence has left an empty database, which is deleted. An existing note is never deleted, because the

@@ -14,7 +14,7 @@ import { parseInitialCluster } from "../config/initial-cluster.ts";
 export const EMPTY_BOOT_FILE: BootFile = { ticket: null, fence: null };
 
 const MODES: readonly BootMode[] = ["bootstrap", "join", "forceNew"];
-/** The allowed characters are few, because the nonce becomes part of a directory name. */
+/** The nonce is the unique ID of a ticket. The allowed characters are few, because it becomes part of a directory name. */
 const NONCE = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const ID = /^[0-9a-f]{1,16}$/;
 

@@ -2,6 +2,10 @@
  * Starts and stops a member as the operator's boot file says. The file has a ticket, which permits the member to create or join a
  * cluster, and a fence, which says with which data the member may run. The file is read once a second, before and while the
  * member runs. Its rules are in `operator/DESIGN.md`.
+ *
+ * The process reports one of these phases: AwaitingTicket (the disk is empty, and no ticket can be used), Starting, Running, or
+ * Fenced (the disk has data, but the member must not serve it). A ticket can also force a new cluster, in which this member is
+ * the only one and keeps its data.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -56,7 +60,7 @@ export class Boot {
   #stop: ((graceful: boolean) => Promise<void>) | null = null;
   /** The state of the disk. It is cached once a member has run, so that a disk that may be slow is not read every second. */
   #disk: BootDisk | null = null;
-  /** Nonce of the ticket by which this process forces a new cluster. */
+  /** The nonce (the unique ID) of the ticket by which this process forces a new cluster. */
   #forcing: string | null = null;
   /** What was wrong with the boot file when it was last read; null if it was valid. */
   #fault: string | null = null;
@@ -70,7 +74,7 @@ export class Boot {
 
   /**
    * Waits, without a time limit, until the boot file allows a member on this disk, and then calls `open`. Tries again after
-   * errors that may pass, and rejects with any other error of `open`.
+   * errors that may be temporary, and rejects with any other error of `open`.
    */
   async open<T>(open: (start: BootStart) => Promise<T>): Promise<T> {
     for (;;) {
@@ -176,6 +180,7 @@ export class Boot {
     }
     this.#fault = fault;
     const decision = decideBoot(file, disk);
+    // A removed member reports its removal even if the file is invalid.
     if (fault === null || disk.removed) return decision;
     return { kind: disk.identity === null ? "await" : "fenced", reason: fault };
   }
@@ -186,7 +191,7 @@ export class Boot {
     this.#polling = true;
     try {
       const decision = await this.#decide();
-      // An invalid file does not stop a running member.
+      // An invalid file does not stop a running member, unless the cluster has removed the member.
       if (this.#fault === null || this.#disk?.removed === true) await this.#apply(decision);
     } catch (error) {
       this.#options.logger.warn(
@@ -198,6 +203,7 @@ export class Boot {
     }
   }
 
+  /** Stops the member or restarts the process if the current phase no longer fits the decision. */
   async #apply(decision: BootDecision): Promise<void> {
     const { status } = this.#options;
     switch (status.phase) {
@@ -214,8 +220,9 @@ export class Boot {
         else this.#restart();
         break;
       default: {
+        // The member is being opened, which cannot be canceled. If the file now asks for something else, the process restarts,
+        // and then follows the new file at once. The ticket that is already being carried out is no reason to restart.
         const isUnderWay = decision.kind === "forceNew" && decision.ticket.nonce === this.#forcing;
-        // The member is being opened, which cannot be canceled. So the process restarts, and then follows the new file at once.
         const ends = decision.kind === "fenced" || decision.kind === "forceNew";
         if (ends && !isUnderWay) this.#restart();
       }
@@ -225,6 +232,7 @@ export class Boot {
   async #stopMember(phase: "Fenced" | "Starting", reason: string, graceful = false): Promise<void> {
     const { status, probes, logger } = this.#options;
     logger.warn({ phase, reason }, "member is no longer serving");
+    // The status keeps showing the member's last state after the member has stopped.
     status.freeze("");
     status.set(phase, reason);
     probes.use(null);
@@ -234,6 +242,7 @@ export class Boot {
   #restart(): void {
     const { logger, onEnd } = this.#options;
     logger.info({}, "restarting because the boot file has changed");
+    // Record an orderly end, so that the next start does not take this restart for a crash.
     if (this.#dataDir.hasMember) this.#dataDir.writeLastRun(null);
     restartInPlace(logger);
     onEnd("the boot file has changed");
@@ -251,6 +260,7 @@ export class Boot {
       this.#dataDir.markRemoved(known.message);
       return;
     }
+    // While the disk is still empty, a new ticket may correct a configuration error.
     if (known.code !== "configuration" || this.#dataDir.hasMember) throw error;
     this.#report("AwaitingTicket", known.message);
   }

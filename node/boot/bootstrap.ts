@@ -31,7 +31,10 @@ const JOIN_ATTEMPTS = 30;
 const RETRY_MS = 1_000;
 /** How long to wait for a name to resolve, as in etcd. A container or a pod may appear in DNS only after it has started. */
 const RESOLVE_MS_MAX = 30_000;
-/** The incarnation of a cluster that was never restored from a backup. */
+/**
+ * In this file, an incarnation is an ID that distinguishes clusters that were created with the same flags. It is not the
+ * operator's count of recoveries. This is the incarnation of a cluster that was never restored from a backup.
+ */
 const FIRST_INCARNATION = 1n;
 
 export async function bootstrap(
@@ -116,11 +119,15 @@ export async function checkAdvertised(config: Config, logger: Logger | null): Pr
 
 /** How the running cluster describes the member that wants to join. */
 export type MembershipLookup =
+  /** `started` is true if the listed member has run before. A member with an empty disk must not take its place then. */
   | { readonly kind: "found"; readonly bootstrap: Bootstrap; readonly started: boolean }
   /** No member lists this member. `answered` is false if no member has answered at all. `reason` has the result for each URL. */
   | { readonly kind: "missing"; readonly answered: boolean; readonly reason: string };
 
-/** Finds the entry of this member, by its peer URLs, in the member list of the running cluster. */
+/**
+ * Finds the entry of this member, by its peer URLs, in the member list of the running cluster. Rejects if that member has run
+ * before, because this empty disk lacks its votes and entries.
+ */
 export async function bootstrapExisting(
   config: Config,
   dial: PeerDialer,

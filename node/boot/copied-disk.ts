@@ -18,6 +18,7 @@ export interface Surroundings {
 export function findOriginal({ advertised, peers, hosts }: Surroundings): string | null {
   const own = parsePodUrl(advertised);
   if (own === null) return null;
+  // Returns the namespaces of those URLs that name this member's Service and the pod `pod`. Null matches any pod.
   const namespacesOf = (urls: readonly string[], pod: string | null): string[] =>
     urls.flatMap((url) => {
       const found = parsePodUrl(url);
@@ -25,9 +26,11 @@ export function findOriginal({ advertised, peers, hosts }: Surroundings): string
         ? [found.namespace]
         : [];
     });
+  // The pod is a copy if /etc/hosts places it in another namespace than its command line does.
   const names = hosts.split(/\s+/).map((name) => `http://${name}`);
   const here = namespacesOf(names, own.pod);
   if (here.length > 0 && !here.includes(own.namespace)) return own.namespace;
+  // The volume is a copy if all peers that it records are in another namespace.
   const theirs = namespacesOf(peers, null);
   return theirs.includes(own.namespace) ? null : (theirs[0] ?? null);
 }

@@ -9,7 +9,10 @@ import { syncDirectory } from "../../src/process/sync-directory.ts";
 
 /** Files that never change once the process that created them has ended. For these, a hard link is as good as a copy. */
 const WRITTEN_ONCE = /\.(?:ldb|sst|values)$/;
-/** LevelDB files that a copy does not need: the lock belongs to one directory, and the `.log` files are never read. */
+/**
+ * LevelDB files that a copy does not need. The lock belongs to one directory, and `LOG` has only diagnostics. LevelDB's own
+ * write-ahead log, the `.log` files, is deleted before each open, because the member's WAL takes its place.
+ */
 const NOT_COPIED = /^(?:LOCK|LOG(?:\.old)?|\d+\.log)$/;
 /** Files of the member's directory that are copied. */
 const COPIED = /^(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR)$/;

@@ -1,7 +1,10 @@
 /**
- * Decides from the boot file and the disk what a member may do. The file's ticket permits the member to create, join, or force a
- * cluster. The file's fence says with which data the member may run. A member with other data is fenced, and serves nothing. An
- * incarnation is a number that the operator raises each time that it recovers the cluster. Pure.
+ * Decides from the operator's boot file and the disk what a member may do. Pure.
+ *
+ * The file's ticket permits the member to create a cluster, to join one, or to force a new one from its data alone. Each ticket
+ * has a unique nonce. The file's fence says with which data the member may run. A member with other data is fenced, and serves
+ * nothing. An incarnation is a number that the operator raises each time that it recovers the cluster. The disk stores that
+ * number as `fenceIncarnation`.
  */
 import type { BootFence, BootFile, BootTicket } from "../../src/api/boot.ts";
 import { unreachable } from "../../src/base/assert.ts";
@@ -44,15 +47,17 @@ export function decideBoot(file: BootFile, disk: BootDisk): BootDecision {
       : `it is a copy from namespace ${disk.copyOf}, and must not join the cluster there`;
   if (disk.identity === null) return decideEmpty(file, disk.foreign ?? copied);
   const decision = decideWithData(file, disk.identity);
+  // A copy may force a new cluster, because that cluster gets a new ID and cannot disturb the original.
   if (copied !== null && decision.kind !== "forceNew") return { kind: "fenced", reason: copied };
   return file.fencedByUser === true && decision.kind === "start"
     ? { kind: "fenced", reason: BY_USER, byUser: true }
     : decision;
 }
 
-function decideEmpty({ ticket, fence }: BootFile, foreign: string | null): BootDecision {
+/** Decides for an empty disk. `obstacle` is a reason why no member may be created on the disk, or null. */
+function decideEmpty({ ticket, fence }: BootFile, obstacle: string | null): BootDecision {
   const wait = (reason: string): BootDecision => ({ kind: "await", reason });
-  if (foreign !== null) return wait(foreign);
+  if (obstacle !== null) return wait(obstacle);
   if (ticket === null) return wait("the disk is empty and there is no ticket");
   if (fence !== null && ticket.incarnation < fence.incarnation) {
     return wait(
@@ -82,6 +87,7 @@ function decideEmpty({ ticket, fence }: BootFile, foreign: string | null): BootD
 function decideWithData({ ticket, fence }: BootFile, own: Identity): BootDecision {
   const unused = ticket !== null && ticket.nonce !== own.usedNonce ? ticket : null;
   if (unused?.mode === "forceNew" && unused.incarnation > own.fenceIncarnation) {
+    // The ticket must be meant for this disk, and must not be older than the fence. Incarnations start at 1.
     const reason =
       clusterError(unused.clusterId, own) ??
       memberError(fence?.memberId, own) ??
@@ -91,6 +97,7 @@ function decideWithData({ ticket, fence }: BootFile, own: Identity): BootDecisio
   // If this disk has used the file's `forceNew` ticket, it has a new cluster id. The fence in the same file cannot have that id
   // yet, so its cluster id is not checked.
   const forced = ticket !== null && unused === null && ticket.mode === "forceNew";
+  // An unused ticket also names an incarnation and a cluster, so it is checked like a fence.
   const reasons = [
     unused === null ? null : fenceError({ ...unused, memberId: null }, own),
     fence === null ? null : fenceError(forced ? { ...fence, clusterId: null } : fence, own),

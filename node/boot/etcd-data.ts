@@ -16,7 +16,10 @@ import type { Config } from "../config/config.ts";
 import { walFilesOf } from "../etcd-database/wal.ts";
 import { DataDir } from "../storage/data-dir.ts";
 
-/** Release 743dfa22 told users to restore etcd's data into a directory of this name, inside etcd's. */
+/**
+ * Before adoption existed, release 743dfa22 told users to migrate by restoring etcd's data into a directory of this name, inside
+ * etcd's data directory.
+ */
 const MIGRATED = "quorate";
 /**
  * The fence is a directory in etcd's WAL directory that is named like the last possible WAL file. etcd opens every WAL file, so
@@ -41,6 +44,7 @@ export function databaseOf(dataDir: DataDir): string {
 export function needsAdoption(dataDir: DataDir): boolean {
   const { root, member, wal } = dataDir;
   const [hasDatabase, hasWal] = [existsSync(databaseOf(dataDir)), hasEtcdWal(wal)];
+  // `ADOPTING` exists during an adoption, and names the directory in which etcd's files are kept.
   const kept = dataDir.readText("ADOPTING")?.trim();
   if (kept !== undefined) {
     if (hasWal || existsSync(join(member, kept))) return true;
@@ -49,7 +53,9 @@ export function needsAdoption(dataDir: DataDir): boolean {
       `the adoption of ${root} was interrupted, and ${wal} has no WAL: set --wal-dir as it was for etcd`,
     );
   }
-  if (dataDir.readText("REVERTING") !== null) return false; // opening the member reports what to do
+  // A conversion back to etcd was interrupted. Opening the member reports what to do.
+  if (dataDir.readText("REVERTING") !== null) return false;
+  // Each of these shows that Quorate has data here. It writes `RUNS` at every start.
   if (dataDir.hasMember || dataDir.readText("RUNS") !== null || dataDir.hasLog) {
     refuseTwoStores(dataDir);
     return false;
@@ -115,7 +121,10 @@ export function removeFence(wal: string): void {
   syncDirectoryNow(wal);
 }
 
-/** If the member serves from DIR/quorate, keeps etcd from serving the older data in DIR. Never throws. */
+/**
+ * If the member serves migrated data from DIR/quorate, raises the fence, so that etcd cannot serve its older data in DIR. Never
+ * throws.
+ */
 export async function fenceMigrated(
   { dataDir, walDir, follow }: Config,
   logger: Logger,

@@ -21,8 +21,8 @@ export class FirstStart {
   readonly #parents: readonly string[];
 
   /**
-   * Notes which directories do not exist yet, so call it before anything is created. Returns null if this is no such first start,
-   * because the member has data or runs under an operator.
+   * Notes which directories do not exist yet, so call it before anything is created. Returns null if the member already has data,
+   * or runs under an operator.
    */
   static of(config: Config): FirstStart | null {
     const dataDir = new DataDir(config.dataDir, config.walDir);
@@ -32,6 +32,7 @@ export class FirstStart {
   private constructor(config: Config, dataDir: DataDir) {
     this.#config = config;
     this.#dataDir = dataDir;
+    // `fixtures` holds the self-signed certificates.
     const own = [dataDir.member, join(dataDir.root, "fixtures")];
     this.#own = own.filter((path) => !existsSync(path));
     const parents = [dataDir.root, dataDir.wal].flatMap((path) => absentPaths(resolve(path)));

@@ -37,10 +37,10 @@ import { type ForceRequest, readForceRequest, writeForceRequest } from "./force-
 
 export interface ForceOptions {
   /**
-   * The nonce of the boot ticket. Null if the flag --force-new-cluster asks for the new cluster; later starts may still have it.
+   * The nonce (the unique ID) of the boot ticket that asks for the new cluster. Null if the flag --force-new-cluster asks for it.
    */
   readonly nonce: string | null;
-  /** The recovery epoch of the new cluster. Null means one more than the current epoch. */
+  /** The incarnation of the new cluster. Null means one more than the current incarnation. */
   readonly fenceIncarnation: number | null;
 }
 
@@ -85,6 +85,7 @@ export async function forceNew(parts: ForceParts, options: ForceOptions | null):
  * a healthy cluster at the next restart.
  */
 export function noteFlag(dataDir: DataDir, options: ForceOptions | null): void {
+  // Options without a nonce come from the flag.
   const isSet = options?.nonce === null;
   if (isSet === (dataDir.readText("FORCED") !== null)) return;
   try {
@@ -94,9 +95,15 @@ export function noteFlag(dataDir: DataDir, options: ForceOptions | null): void {
   }
 }
 
+/**
+ * Returns whether --force-new-cluster is left over from an earlier start and must be ignored, and warns if so. A boot ticket is
+ * never ignored here.
+ */
 function isLeftOver({ dataDir, logger }: ForceParts, options: ForceOptions): boolean {
   if (options.nonce !== null) return false;
   const identity = dataDir.readIdentity();
+  // A member whose vote is suspended, because it has forgotten data, records a sighting of itself. Such a member cannot elect
+  // itself, so it needs a new cluster even if it has no peers.
   const isSuspended = readSeen(dataDir, identity).sightings.has(identity.memberId);
   if (dataDir.readText("PEERS")?.trim() === "" && !isSuspended) {
     logger.warn({}, "this member is already the only one: remove --force-new-cluster");
@@ -116,6 +123,7 @@ function isLeftOver({ dataDir, logger }: ForceParts, options: ForceOptions): boo
  * data after the old cluster id, and derived the present cluster id from the old one.
  */
 function wasForcedByEarlierRelease(dataDir: DataDir, { clusterId }: Identity): boolean {
+  // Those releases wrote no `RUNS` file either, so a newer release has started here since.
   if (dataDir.readText("RUNS") !== null) return false;
   return readdirSync(dataDir.root).some((name) => {
     const label = /^member\.before-([0-9a-f]{1,16})$/.exec(name)?.[1];
@@ -169,14 +177,15 @@ async function fill(
       if (machine.members.list().length === 0) {
         throw new QuorateError("storage", "it has joined the cluster, but never received its data");
       }
+      // The member's own record is read now, because the remaining entries may remove the member.
       const known = machine.members.get(memberId);
       const { appliedIndex: from } = machine;
       const hasOtherVoters = (): boolean =>
         machine.membership().voters.some((id) => id !== memberId);
       const hadOtherVoters = hasOtherVoters();
       await replayWholeLog(machine, wal, null);
-      // A standby does not raise its revision. It uses the revisions of the cluster that it follows, and fetches missing ones
-      // again.
+      // Only other voters can have used further revisions. A standby does not raise its revision either. It uses the revisions of
+      // the cluster that it follows, and fetches missing ones again.
       if ((hadOtherVoters || hasOtherVoters()) && !machine.following.isActive)
         machine.store.raise(BUMP_REVISION);
       const index = (machine.appliedIndex + 1) as Index;
@@ -212,6 +221,7 @@ async function fill(
 async function finish(parts: ForceParts, request: ForceRequest): Promise<void> {
   const { dataDir, logger, onStage } = parts;
   const { identity, index, term } = request;
+  // The identity is written last. If it is already the new one, an earlier attempt has done everything but delete `FORCE`.
   if (dataDir.readIdentity().clusterId !== identity.clusterId) {
     onStage("switching to the new store");
     const path = join(dataDir.member, request.store);

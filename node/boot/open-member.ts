@@ -1,4 +1,10 @@
-/** Opens the directory, log and store of a member, or creates them for a new one, so that Raft can start. */
+/**
+ * Opens the directory, log and store of a member, or creates them for a new one, so that Raft can start. A `machine` is the state
+ * machine that applies log entries to a store.
+ *
+ * Two recoveries run here, before the data is opened: forcing a new cluster from this member alone, and rebuilding damaged data
+ * from a peer's snapshot.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Backend } from "../../src/backend/backend.ts";
@@ -44,7 +50,7 @@ import { FileLogDevice } from "../storage/log-device.ts";
 import { WriteThreadChoice } from "../storage/write-thread-choice.ts";
 import { TimedBackend } from "../storage/timed-backend.ts";
 
-/** The last entry that the first members of a cluster count as applied. Their logs start after it. */
+/** The index and the term of the entry that the first members of a cluster count as applied. Their logs start after it. */
 export const BOOTSTRAP_INDEX = 1;
 export const BOOTSTRAP_TERM = 1;
 /**
@@ -69,6 +75,7 @@ export interface Opened {
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
   /** The data was damaged, and was replaced by a snapshot of a peer. */
   readonly rebuilt: boolean;
+  /** What the disk records about earlier starts and about the peers. It is used to detect an empty or outdated disk. */
   readonly recollection: Recalled;
   readonly logTimes: LogTimes;
   readonly authors: Authors;
@@ -88,7 +95,10 @@ export interface OpenOptions {
   readonly force: ForceOptions | null;
   /** Called before steps that take long. */
   readonly onStage: (stage: string) => void;
-  /** Set if a command opens the data. That must not be recorded as a start of the member without --force-new-cluster. */
+  /**
+   * Set if a command opens the data. Each start of a member records whether it had --force-new-cluster, and a command must not
+   * change that record.
+   */
   readonly isCommand?: true;
   /** Called when the log has no disk space. Commands set this, because they cannot wait for space as a running member does. */
   readonly onLogFull?: () => void;
@@ -177,8 +187,8 @@ interface Attempt {
   readonly dataDir: DataDir;
   readonly lastRun: LastRun;
   /**
-   * Closes everything after a failure. An open log would keep the process alive with its thread, and would fail the next attempt
-   * with its lock.
+   * Closes everything after a failure, while `undo.move()` keeps everything open after a success. A log that stayed open would
+   * keep the process alive with its thread, and would fail the next attempt with its lock.
    */
   readonly undo: AsyncDisposableStack;
 }
@@ -219,8 +229,9 @@ async function openNew(attempt: Attempt): Promise<Data> {
     options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
   if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
   dataDir.dropUnfinished();
-  // Only a new cluster starts with store format 2, which older releases cannot read. A member that joins may do so in the middle
-  // of an upgrade, and must be able to go back to the previous release.
+  // Store format 2 keeps large values in value files, and older releases cannot read it. Only a new cluster (`members` is not
+  // null) starts with that format. A member that joins may do so in the middle of an upgrade, and must be able to go back to the
+  // previous release.
   if (members !== null && options.config.storeFormat !== "1") dataDir.writeStoreFormat(2);
   const data = await openLogAndStore(attempt, identity);
   if (members !== null) {
@@ -241,6 +252,7 @@ async function openExisting(attempt: Attempt): Promise<Data> {
   const identity = dataDir.readIdentity();
   const request = readRebuildRequest(dataDir);
   if (request === null) assertLogExists(dataDir);
+  // A rebuild may replace the log. The member's last vote is restored below, so that it cannot vote twice in a term.
   const savedVote = request === null ? null : await rebuild(options, dataDir, identity, request);
   dataDir.dropUnusedStores();
   const data = await openLogAndStore(attempt, identity);
@@ -296,6 +308,7 @@ async function openLogAndStore(
 function recall(dataDir: DataDir, { identity, hardState: { term }, wal }: Data): Recalled {
   const runs = beginRun(dataDir, readRuns(dataDir));
   const seen = readSeen(dataDir, identity);
+  // Blank means that the member has never heard of a leader. The term shows that, because every election raises it.
   return { runs, seen, term, lastIndex: wal.lastIndex(), isBlank: term <= BOOTSTRAP_TERM };
 }
 
@@ -406,6 +419,7 @@ async function rebuild(
   if (!config.corruptionRepair) {
     throw new QuorateError("configuration", `${request.reason}: ${RECOVERY_HINT}`);
   }
+  // Checks that the log opens, and returns the index of the entry before its first one.
   const probeLog = async (): Promise<number> => {
     const { wal } = await openWal(options, dataDir, identity);
     const before = wal.firstIndex() - 1;

@@ -54,6 +54,7 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
   await using held = new AsyncDisposableStack();
   held.defer(() => giveToOwner(dataDir));
   let kept = dataDir.readText("REVERTING")?.trim() ?? null;
+  // If `REVERTING` exists, an earlier attempt has completed step 2, and only step 3 is left.
   if (kept !== null) held.adopt(await takeLock(dataDir), (lock) => lock.close());
   else {
     refuseUnfinishedRestore(dataDir);
@@ -91,12 +92,12 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
   await replayLog(machine, wal, wal.lastIndex(), signal);
   const self = soleMember(opened);
   dropNewFiles(dataDir);
-  const [snap, log] = [join(dataDir.member, NEW_FILES), join(dataDir.wal, NEW_FILES)];
-  for (const directory of [snap, log]) makeDirectoryNow(directory);
+  const [newSnap, newWal] = [join(dataDir.member, NEW_FILES), join(dataDir.wal, NEW_FILES)];
+  for (const directory of [newSnap, newWal]) makeDirectoryNow(directory);
   const sealed = await machine.buffer.sealedView();
   try {
     const database = await EtcdDatabase.open(await EtcdExport.open(sealed, null));
-    await replaceFile(join(snap, "db"), async (file) => {
+    await replaceFile(join(newSnap, "db"), async (file) => {
       for await (const piece of database.pieces()) {
         signal.throwIfAborted();
         await file.writeFile(piece);
@@ -107,30 +108,33 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
   }
   const position = { ...identity, index: sealed.appliedIndex, term: sealed.term };
   const [name, bytes] = buildSnapFile(position, self);
-  await replaceFile(join(snap, name), (file) => file.writeFile(bytes));
-  await replaceFile(join(log, FIRST_WAL_FILE), (file) => file.writeFile(buildWalFile(position)));
+  await replaceFile(join(newSnap, name), (file) => file.writeFile(bytes));
+  await replaceFile(join(newWal, FIRST_WAL_FILE), (file) => file.writeFile(buildWalFile(position)));
   giveToOwner(dataDir);
 }
 
 /** Step 3: puts etcd's files in place, and moves Quorate's files into directories named `kept`. */
 function finish(dataDir: DataDir, kept: string): void {
   const { member, wal } = dataDir;
-  const [snap, log] = [join(member, NEW_FILES), join(wal, NEW_FILES)];
-  if (!existsSync(log) && walFilesOf(wal).length === 0)
+  const [newSnap, newWal] = [join(member, NEW_FILES), join(wal, NEW_FILES)];
+  if (!existsSync(newWal) && walFilesOf(wal).length === 0)
     throw new QuorateError(
       "configuration",
       `${wal} holds no log: use the same --wal-dir as before`,
     );
-  if (existsSync(snap)) {
+  // If `newSnap` is gone, an earlier attempt has already put it in place.
+  if (existsSync(newSnap)) {
     raiseFence(wal);
-    // `snap` is either the file that Quorate left when it took over etcd's data, or what an etcd left that failed to start.
+    // etcd keeps its database in `member/snap`. Whatever has that name now is either the file that Quorate left when it took over
+    // etcd's data, or the remains of an etcd that failed to start.
     rmSync(snapOf(dataDir), { recursive: true, force: true });
     moveFiles(wal, join(wal, kept), (name) => ETCD_WAL_ENTRY.test(name));
-    renameSync(snap, snapOf(dataDir));
+    renameSync(newSnap, snapOf(dataDir));
     syncDirectoryNow(member);
   }
-  moveFiles(log, wal, () => true);
+  moveFiles(newWal, wal, () => true);
   moveFiles(wal, join(wal, kept), (name) => LOG_FILE.test(name));
+  // etcd uses `wal` too, and this process still holds `LOCK`.
   const isMoved = (name: string): boolean =>
     MEMBER_ENTRY.test(name) && !["wal", "LOCK"].includes(name);
   moveFiles(member, join(member, kept), isMoved);
@@ -165,6 +169,7 @@ function giveToOwner({ member, wal }: DataDir): void {
   give(wal, (name) => isNew(name) || LOG_FILE.test(name));
 }
 
+/** Returns this member's record. Throws "configuration" unless it is the only member of the cluster. */
 function soleMember({ dataDir, identity, machine }: Opened): Member {
   const [self, other] = machine.members.list();
   if (self?.id === identity.memberId && other === undefined) return self;

@@ -1,7 +1,7 @@
 /**
- * An esbuild plugin that turns the private members of classes into plain properties with unique names. V8's middle tier runs a
- * member's code for its first thousands of requests, and compiles each write to a `#field` as a generic call. That costs about 4%
- * of the processor time. To build without this plugin, set QUORATE_KEEP_PRIVATE=1.
+ * An esbuild plugin that turns private class members (`#name`) into plain properties with unique names. After a start, V8's
+ * mid-tier compiler handles the first thousands of requests, and it compiles each write to a `#field` as a generic call. That
+ * costs about 4% of the processor time. To build without this plugin, set QUORATE_KEEP_PRIVATE=1.
  */
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
@@ -10,7 +10,10 @@ import { type AnyNode, parse } from "acorn";
 import { fullAncestor } from "acorn-walk";
 import { type Plugin, transform } from "esbuild";
 
-/** Plain properties can be listed, and therefore logged. Classes that keep secrets in fields must be outside these folders. */
+/**
+ * The folders whose code serves requests. Only these are rewritten. Plain properties can be listed, and therefore logged, so
+ * classes that keep secrets in fields must be outside these folders.
+ */
 const REQUEST_PATH =
   /^(?:dist\/)?(?:src\/(?:api|backend|base|grpc|lease|mvcc|raft|state-machine|wal)|node\/(?:consensus|member|peer|recorder|rpc|stats|storage))\//;
 
@@ -43,6 +46,7 @@ export function withPlainMembers(file: string, source: string): string {
     const owner = ancestors.findLast((outer) => declares(outer, member.name));
     const suffix = createHash("sha256").update(`${file}:${owner?.start}`).digest("hex");
     const name = `${member.name}$${suffix.slice(0, 6)}`;
+    // `#b in a` becomes `"b$…" in a`, which needs quotes.
     const text = node.type === "BinaryExpression" ? `"${name}"` : name;
     edits.push({ start: member.start, end: member.end, text });
   });

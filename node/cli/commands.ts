@@ -95,8 +95,9 @@ export const COMMANDS: readonly Listed[] = [
 ];
 
 /**
- * Loads the commands' modules, and returns all commands with their declarations. A command that reads its arguments itself has no
- * `about`. With `first`, only the commands that begin with that word are loaded, and the others have only their words and help.
+ * Loads the commands' modules, and returns all commands with their declarations. `about` is the description in a command's
+ * --help, and is absent if the command reads its arguments itself. With `first`, only the commands that begin with that word are
+ * loaded, and the others have only their words and help.
  */
 export async function loadCommands(
   first?: string,
@@ -165,6 +166,7 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
   return 0;
 }
 
+/** Returns advice for an unknown command. If the user probably means a command that only `ctl` has, suggests it with `ctl`. */
 async function hintFor(name: string): Promise<string> {
   const { absence, hint, meantBy, similar } = await import("./base/hints.ts");
   const own = nextWords(COMMANDS, "");

@@ -1,6 +1,7 @@
 /**
- * Turns Node's executable into a single executable application. Node's own procedure is not used, because it must run the target
- * version of Node on this machine, and its tool postject cannot add an entry point.
+ * Turns Node's executable into a single executable application. It also adds a prologue, which is machine code that runs before
+ * Node's own entry point. Node's procedure for such applications is not used, because it must run the target version of Node on
+ * this machine, and its tool postject cannot add an entry point.
  */
 import { type Processor, buildPrologue } from "./prologue.ts";
 
@@ -14,7 +15,8 @@ export interface Application {
 /** Node looks for an application only if the character after this text is 1. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2:";
 /**
- * The magic number, then the flags (no warning, has assets, has Node flags), then the setting that NODE_OPTIONS may add flags.
+ * The start of the blob in which Node expects the application: the magic number, then the flags (no warning, has assets, has Node
+ * flags), then the setting that NODE_OPTIONS may add flags.
  */
 const BLOB_HEADER = Buffer.from("20da4301" + "19000000" + "01", "hex");
 
@@ -65,13 +67,15 @@ export function buildExecutable(node: Buffer, cpu: Processor, application: Appli
   const endOf = (start: number, size: number): number =>
     Math.max(...loaded.map((each) => read64(each, start) + read64(each, size)));
   const base = Math.min(...loaded.map((each) => read64(each, SEGMENT.address)));
-  // Before 5.18, Linux expects the table at the same distance from the start in memory as in the file.
+  // Encodes a segment's header. Its address is `base` plus its offset, because Linux before 5.18 expects the segment table at the
+  // same distance from the start in memory as in the file.
   const segment = (type: number, flags: number, offset: number, size: number): Buffer =>
     Buffer.concat([
       words32(type, flags),
       words64(offset, base + offset, base + offset, size, size, type === PT_LOAD ? PAGE : 4),
     ]);
 
+  // The new parts begin after all memory that Node's segments use. The table gets the three headers that are appended below.
   const tableAt = roundUp(endOf(SEGMENT.address, SEGMENT.memorySize), PAGE) - base;
   const count = old.length + 3;
   const tableBytes = count * SEGMENT.bytes;
@@ -96,6 +100,7 @@ export function buildExecutable(node: Buffer, cpu: Processor, application: Appli
   words64(prologue.entry).copy(file, FILE.entry);
   words64(tableAt).copy(file, FILE.segments);
   file.writeUInt16LE(count, FILE.count);
+  // The section headers were not copied, so their offset and their count are cleared.
   words64(0).copy(file, FILE.sections);
   words32(0).copy(file, FILE.sectionCount);
   return file;

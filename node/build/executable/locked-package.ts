@@ -32,8 +32,8 @@ export function readLocked<Key extends string>(
       throw new Error(
         `the registry's ${wanted} has the checksum ${actual}, but package-lock.json has ${locked.integrity}`,
       );
-    const members = Object.values<string>(paths).map((path) => `package/${path}`);
-    execFileSync("tar", ["-xzf", archive, "-C", work, "--no-same-owner", ...members]);
+    const archivePaths = Object.values<string>(paths).map((path) => `package/${path}`);
+    execFileSync("tar", ["-xzf", archive, "-C", work, "--no-same-owner", ...archivePaths]);
     const files = Object.entries<string>(paths).map(([key, path]) => [
       key,
       readFileSync(join(work, "package", path)),

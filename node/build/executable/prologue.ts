@@ -98,6 +98,8 @@ export function buildPrologue(
   const data = Buffer.alloc(Math.ceil(strings.length / 4) * 4);
   data.write(strings);
   const at = (text: string): number => address + strings.indexOf(text);
+  // `saved` preserves the dynamic linker's argument for Node's entry point. `kept` holds the result of a system call, which a
+  // later call passes on with the argument "kept".
   const [saved, kept] = cpu.spare;
   const keepResult = cpu.copy(kept, cpu.result);
   const call = (name: Call, ...args: readonly (number | "kept")[]): Code => [

@@ -112,10 +112,15 @@ function warningOf({ space }: UsageReport): string {
   return `WARNING: The database reaches its quota in ${age(space.fullInMs ?? 0)} at the current rate. The cluster then rejects writes.`;
 }
 
+/**
+ * Whether recent growth would fill the quota soon. `growthMs` is the period over which the growth was measured. A forecast from a
+ * long or unknown period gets no warning, and appears in `sentences` instead.
+ */
 function isNearlyFull({ fullInMs, growthMs }: UsageSpace): boolean {
   return (fullInMs ?? Infinity) < NEAR_FULL_MS && (growthMs ?? Infinity) < TREND_MS_MIN;
 }
 
+/** Returns the summary below the tables: when the keys were counted, what has grown, and how much of the quota is used. */
 function sentences(report: UsageReport): string[] {
   const { revision, ageMs, sinceUnixMs, space } = report;
   const ago = ageMs === null ? "" : ageMs < 2_000 ? " just now" : ` ${age(ageMs)} ago`;
@@ -133,6 +138,7 @@ function sentences(report: UsageReport): string[] {
   return [...said, `${takes} of its quota of ${size(quotaBytes)}${due}.`];
 }
 
+/** Returns a clause that names the row that grew the most, with its share of the growth. It is empty if nothing grew. */
 function growerOf({ rows, total }: UsageReport): string {
   const [top] = rows.toSorted((a, b) => (b.grewBytes ?? 0) - (a.grewBytes ?? 0));
   const [own, all] = [top?.grewBytes ?? 0, total.grewBytes ?? 0];

@@ -27,6 +27,8 @@ export const CONSOLE_COMMAND = command({
     const { ConsoleServer } = await import("../../console/server.ts");
     const client = await ctl.client();
     const tls = tlsOf(ctl.flags, client.endpoints);
+    // The console changes nothing, but shows the command that would undo a change. If the kubectl plugin has started this
+    // process, the variable has the plugin's command line as JSON, and the shown command begins with that.
     const pluginCall = ctl.io.environment[PLUGIN_CALL_VARIABLE];
     const undoCommand = (key: string, revision: number, overwrites: boolean): string => {
       const undo = ["undo", `--revision=${revision}`, ...(overwrites ? ["--overwrite"] : [])];

@@ -57,6 +57,7 @@ export function command<
   declaration: Declaration<
     Own,
     Usage,
+    // With `misuse`, the arguments are a tuple that matches `usage`. Without it, they are a list of any length.
     [Misuse] extends [never] ? readonly string[] : Operands<Usage>
   > & { readonly misuse?: Misuse },
 ): CtlCommand {
@@ -160,6 +161,9 @@ export class Context<Own extends FlagTable = NoFlags> {
     this.io.stderr.write(`${line}\n`);
   }
 
+  /**
+   * Prints a result in the format that the user has chosen. The result must have exactly the formats that the command declares.
+   */
   show(shown: Shown): void {
     const formats = FORMATS.filter((format) => this.#printer(shown, format) !== undefined);
     const declared = FORMATS.filter((format) => this.#formats?.includes(format));

@@ -61,6 +61,7 @@ export async function runTool(
     const { command, rest } = found;
     ({ atSignal } = command);
     const table = { ...HELP_FLAG, ...command.flags, ...GLOBAL_FLAGS, ...globals };
+    // The line is parsed twice, because its flags determine which environment variables apply.
     const { isOnLine } = parseLine(table, rest);
     const overruled: readonly string[] = OVERRULING.flatMap(([flag, variable]) =>
       isOnLine(flag) ? variable : [],

@@ -57,6 +57,7 @@ export const DOCTOR_COMMAND: CtlCommand = command({
 
 interface Examined {
   readonly diagnosis: Findings;
+  /** The version that --report writes, which has no keys or values. */
   readonly shareable: Findings;
 }
 

@@ -65,6 +65,7 @@ async function healthOf(ctl: Context, endpoint: string): Promise<Health> {
       await client.call(KV.range, toRangeRequest("health"), "read");
     } catch (thrown) {
       error = messageOf(thrown);
+      // As in etcdctl, a member that denies the read is healthy, because it has processed the request.
       if (thrown instanceof ClientError && thrown.is("permissionDenied")) error = "";
     }
     took = durationText(performance.now() - from);

@@ -24,6 +24,7 @@ export const EVENTS_COMMAND: CtlCommand = command({
     const { since: sinceUnixMs, limit } = ctl.flags;
     const report = await readEvents(await ctl.client(), { sinceUnixMs, limit });
     showReport(ctl, report, (width) => table(report, width));
+    // `vitals` has one item for each member that has answered.
     if (report.vitals.length === 0)
       throw new CtlError(Exit.error, "could not get events from any member");
     if (report.more && ctl.format === "simple")

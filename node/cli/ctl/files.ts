@@ -95,6 +95,8 @@ export async function defragDirectory(
   try {
     await withStoppedMember(dataDir, walDir, async ({ machine }) => {
       await machine.buffer.drain();
+      // Defragmenting means having LevelDB rewrite its whole key range. LevelDB calls that a compaction, but no revision is
+      // deleted.
       await machine.backend.compact(new Uint8Array(0), null);
     });
   } catch (cause) {

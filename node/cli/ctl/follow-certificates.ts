@@ -46,6 +46,7 @@ export async function checkCertificates(
     .map(async (source) => ({ source, ...(await checkPeer(source, context, trusted)) }));
   const peers = await Promise.all(checks);
   if (cert === undefined) return peers;
+  // A handshake in memory shows whether a member would accept --cert. `client` is the reason for a rejection, or null.
   const own = await tryHandshake({ ca, cert, key }, context, trusted).then(
     ({ client }): Outcome => {
       if (client === null) return ACCEPTED;

@@ -1,4 +1,7 @@
-/** Implements `follow check`, which tests whether the cluster at --endpoints can be followed. The check changes nothing there. */
+/**
+ * Implements `follow check`, which tests whether a new Quorate cluster can follow the cluster at --endpoints, as a standby or for
+ * a live migration. The new cluster would start from a snapshot, and then copy all later changes. The check changes nothing.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { durationText } from "../../../src/base/time-text.ts";
 import { AlarmType, type Client, ClientError, CompactedError } from "../../../src/client/client.ts";
@@ -10,10 +13,11 @@ import { Exit } from "./exit.ts";
 import { checkCertificates } from "./follow-certificates.ts";
 import { tlsOf } from "./globals.ts";
 
+/** The oldest etcd version that can be followed. */
 const OLDEST = { major: 3, minor: 4 } as const;
 /** The database size up to which a member takes writes by default. */
 const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
-/** How much of a snapshot is read to estimate its duration. */
+/** To estimate the duration of a snapshot, it is read until either this size or this time is reached. */
 const SAMPLE_BYTES = 256 * 1024 * 1024;
 const SAMPLE_MS = 3_000;
 /**
@@ -24,8 +28,9 @@ const SNAPSHOT_STEPS = 3;
 const START_MS = 30_000;
 /** The cluster's rate of writes is measured for at least this long. */
 const RATE_MS = 2_000;
-/** A kube-apiserver records its compactions under this key. By default, it compacts everything older than five minutes. */
+/** A kube-apiserver records its compactions under this key. */
 const KUBERNETES_KEY = "compact_rev_key";
+/** By default, a kube-apiserver compacts everything older than this. */
 const KUBERNETES_MS = 300_000;
 
 interface Finding {
@@ -163,10 +168,13 @@ async function historyOf(client: Client, endpoint: string): Promise<Finding> {
   await sleep(Math.max(0, began + RATE_MS - performance.now()));
   const { revision } = await client.kv.range(KUBERNETES_KEY, { countOnly: true });
   const oldest = await oldestRevision(client, revision);
-  const perMs = (revision - before.revision) / (performance.now() - began);
-  const reachMs = oldest === 1 || perMs === 0 ? Infinity : (revision - oldest) / perMs;
+  const revisionsPerMs = (revision - before.revision) / (performance.now() - began);
+  // Estimates how far back the history reaches, from its length and the current rate of writes. No limit is known if the cluster
+  // has never compacted, or if nothing is written.
+  const historyMs =
+    oldest === 1 || revisionsPerMs === 0 ? Infinity : (revision - oldest) / revisionsPerMs;
   const isKubernetes = before.count > 0;
-  const keptMs = isKubernetes ? Math.min(reachMs, KUBERNETES_MS) : reachMs;
+  const keptMs = isKubernetes ? Math.min(historyMs, KUBERNETES_MS) : historyMs;
   const kept = Number.isFinite(keptMs) ? `the last ${rounded(keptMs)}` : "everything so far";
   const needed = START_MS + copyMs * SNAPSHOT_STEPS;
   return {

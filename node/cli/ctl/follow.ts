@@ -29,6 +29,7 @@ function describe(answer: FollowStatusResponse): string {
   const remarks = answer.warning === "" ? problem : `${problem}Warning: ${answer.warning}\n`;
   if (follow.state === FollowState.off) {
     const role = answer.isFrozen ? "is frozen" : "takes writes";
+    // `endedIndex` is the log entry at which this cluster stopped following, or 0 if there is none.
     if (follow.endedIndex === 0)
       return `This cluster ${role}, and has never followed another one.\n${remarks}`;
     return `This cluster ${role}. It has followed the cluster ${follow.clusterId.toString(16)}.\n${remarks}`;
@@ -37,6 +38,7 @@ function describe(answer: FollowStatusResponse): string {
   const id = follow.clusterId === 0n ? "that was not reached yet" : follow.clusterId.toString(16);
   const lines = [`Follows the ${kind} cluster ${id}`];
   const revision = answer.header?.revision ?? 0;
+  // A negative lag means that the lag is unknown.
   if (answer.lagMs >= 0) {
     const behind = Math.max(0, answer.sourceRevision - revision);
     lines.push(`behind by ${behind} revisions, ${durationText(answer.lagMs)}`);
@@ -58,6 +60,8 @@ async function outcomeOf(client: Client): Promise<string> {
       const answer = await statusOf(client);
       const { state, freezeId, thaws } = assertDefined(answer.follow, "a status tells how");
       if (state === FollowState.off) return describe(answer);
+      // This cluster still follows. The switch is canceled if it never froze the other cluster (`freezeId` is 0), or if the
+      // leader is lifting that freeze (`thaws`). While the status reports a problem, the other cluster may still be frozen.
       if ((freezeId === 0n || thaws) && answer.problem === "")
         throw new CtlError(
           Exit.error,
@@ -156,6 +160,7 @@ export const FOLLOW_COMMANDS = [
       }
       const answer = await (await ctl.client()).call(Follow.promote, {}, "write");
       const { revision, raisedRevision, warnings } = answer;
+      // A promotion may raise the revision past those that the other cluster may have used. `raisedRevision` is 0 if it did not.
       const next = Math.max(revision, raisedRevision) + 1;
       const raised =
         raisedRevision === 0 ? "" : " Earlier revisions are compacted, so watches start again.";

@@ -13,6 +13,10 @@ import { badArgs, CtlError, Exit } from "./exit.ts";
 import { keyOf, LITERAL_FLAG, pointOf } from "./past.ts";
 import { momentFlag, REPORT_FORMATS, showReport } from "./report.ts";
 
+/**
+ * Versions from before the last compaction can come from an archive. These flags say where the archive is. In these flags,
+ * "store" means the directory or object store that holds the archive.
+ */
 const ARCHIVE_FLAGS = {
   ...PLACE,
   cluster: {
@@ -76,8 +80,8 @@ export const HISTORY_COMMAND = command({
       throw badArgs(`--${raw ? "raw" : "manifest"} needs --at or --revision`);
     using archive = await openArchive(ctl);
     const { key, isObject } = await keyOf(ctl, name);
-    // The flags and the form of KEY decide this, never the value's content. Otherwise, a user who pipes the output to `put` could
-    // unexpectedly write a manifest in place of the value.
+    // Only the flags and the form of KEY decide whether a manifest is printed, never the value's content. Otherwise, a user who
+    // pipes the output to `put` could unexpectedly write a manifest in place of the value.
     const asManifest = manifest || (isObject && !raw);
     if (point === null) await list(ctl, key, archive);
     else await printVersion(ctl, key, point, archive, asManifest);
@@ -113,6 +117,7 @@ async function list(ctl: Ctl, key: Uint8Array, archive: KeyArchive | undefined):
     ctl.warn(`Older versions: --before-revision=${report.nextBeforeRevision}`);
   if (flags["before-revision"] !== null) return;
   const [latest] = report.versions;
+  // For a deleted key, undo is suggested only if the previous version is still in the cluster, and not just in an archive.
   if (latest === undefined)
     ctl.warn("history takes one whole key. For deletions under a prefix, use undo with --prefix.");
   else if (latest.kind === "deleted" && report.versions[1]?.source === "store")
@@ -139,6 +144,10 @@ async function printVersion(
   ctl.print(output);
 }
 
+/**
+ * Returns what to print for one version: a manifest for kubectl apply, or the stored value. Throws if the value is hidden, as a
+ * Secret is without --show-secrets, or if the manifest cannot be built.
+ */
 async function outputOf(
   ctl: Ctl,
   { kv }: Change,

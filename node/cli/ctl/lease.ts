@@ -26,7 +26,7 @@ function idField(id: bigint, isHex: boolean): string {
  * Returns the json and protobuf printers of a lease response. As in etcdctl, the JSON has the header's fields next to `fields`,
  * and the protobuf output has only the header.
  */
-function headed(
+function printersWithHeader(
   header: LeaseKeepAliveResponse["header"],
   fields: string,
 ): {
@@ -43,10 +43,11 @@ function showRenewal(ctl: Context, { header, id, ttl }: LeaseKeepAliveResponse):
   ctl.show({
     simple: () => `lease ${hex16(id)} keepalived with TTL(${ttl})\n`,
     fields: () => `${headerFields(header, ctl.isHex)}${idField(id, ctl.isHex)}"TTL" : ${ttl}\n`,
-    ...headed(header, `"ID":${id},"TTL":${ttl}`),
+    ...printersWithHeader(header, `"ID":${id},"TTL":${ttl}`),
   });
 }
 
+/** Awaits `answer`, and gives any failure the exit code of a connection error, as etcdctl does for these commands. */
 async function connectionErrors<T>(answer: Promise<T>): Promise<T> {
   try {
     return await answer;
@@ -80,7 +81,10 @@ export const LEASE_COMMANDS = [
         simple: () => `lease ${hex16(id)} granted with TTL(${answer.ttl}s)\n`,
         fields: () =>
           `${headerFields(header, ctl.isHex)}${idField(id, ctl.isHex)}"TTL" : ${answer.ttl}\n`,
-        ...headed(header, `"ID":${id},"TTL":${answer.ttl},"Error":${stringJson(error)}`),
+        ...printersWithHeader(
+          header,
+          `"ID":${id},"TTL":${answer.ttl},"Error":${stringJson(error)}`,
+        ),
       });
     },
   }),
@@ -123,6 +127,7 @@ export const LEASE_COMMANDS = [
       ctl.show({
         simple: () => {
           if (grantedTtl === 0 && ttl === -1) return `lease ${hex16(answer.id)} already expired\n`;
+          // Keys may be any bytes, so the line is built as latin1, with one character for each byte.
           const texts = keys.map((key) => Buffer.from(key).toString("latin1")).join(" ");
           const attached = wantsKeys ? `, attached keys([${texts}])` : "";
           return bytesOf(
@@ -136,7 +141,7 @@ export const LEASE_COMMANDS = [
           const times = `"TTL" : ${ttl}\n"GrantedTTL" : ${grantedTtl}\n`;
           return `${headerFields(header, ctl.isHex)}${idField(answer.id, ctl.isHex)}${times}${lines}`;
         },
-        ...headed(
+        ...printersWithHeader(
           header,
           `"id":${answer.id},"ttl":${ttl},"granted-ttl":${grantedTtl},"keys":${keysJson}`,
         ),
@@ -160,7 +165,10 @@ export const LEASE_COMMANDS = [
           `found ${leases.length} leases\n${leases.map(({ id }) => `${hex16(id)}\n`).join("")}`,
         fields: () =>
           headerFields(header, ctl.isHex) + leases.map(({ id }) => idField(id, ctl.isHex)).join(""),
-        ...headed(header, `"leases":[${leases.map(({ id }) => `{"id":${id}}`).join(",")}]`),
+        ...printersWithHeader(
+          header,
+          `"leases":[${leases.map(({ id }) => `{"id":${id}}`).join(",")}]`,
+        ),
       });
     },
   }),

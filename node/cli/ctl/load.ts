@@ -57,6 +57,7 @@ async function* keysOf(
       if (text.trim() !== "") yield { ...parseKeyLine(text, where, number), number };
     }
   } catch (thrown) {
+    // An error with a cause comes from reading the file. An invalid line gives an error without a cause.
     const isUnreadable = thrown instanceof QuorateError && thrown.cause !== undefined;
     throw isUnreadable ? badArgs(thrown.message) : thrown;
   }
@@ -84,6 +85,7 @@ function failureText(
   total: number,
   failures: readonly Failure[],
 ): string {
+  // A put that was too large is certain to have failed, even if the client reports its outcome as unknown.
   const unknown = failures.filter(
     ({ thrown }) => thrown instanceof ClientError && thrown.outcomeUnknown && !isTooLarge(thrown),
   ).length;
