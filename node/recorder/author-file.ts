@@ -1,7 +1,11 @@
 /**
- * The file `authors`. It is advisory: most appends are not synced, and it is read up to the first damage. Releases that do not
- * know it leave it alone, so it may be older than the store, or even belong to another history. Each frame therefore names the
- * last entry that was applied, and the file counts only up to the last frame that the log confirms.
+ * The file `authors`, which stores the user who made each revision. It holds the runs of author-runs.ts: ranges of revisions with
+ * the same author. Each save appends a frame with the new runs.
+ *
+ * The file is advisory: most appends are not synced, and it is read up to the first damage. Older releases neither update nor
+ * delete it, so it may be older than the store, or even belong to another history. Each frame therefore names the last entry that
+ * was applied. The log confirms a frame if it has the same term at that entry, and the frames after the last confirmed one are
+ * ignored.
  *
  * ```
  * 8 bytes   "QAUTHOR1": a file that begins otherwise, or with another cluster, counts as empty
@@ -81,8 +85,8 @@ export class AuthorFile {
       return { runs: new AuthorRuns(), isWhole: false };
     runs.cutAfter(revision);
     const used = frames.reduce((sum, { length }) => sum + length, isOurs ? this.#header.length : 0);
-    // Unconfirmed frames are cut off. The log of an older copy could later reach their terms with other entries, and confirm
-    // them.
+    // Cut off the unconfirmed frames. Otherwise a log that was restored from an older copy could later reach their terms with
+    // other entries, and confirm them by mistake.
     if (used < bytes.length) await this.#truncate(used).catch(() => {});
     else if (isOurs)
       this.#saved = { runs: runs.count, names: runs.names.length, frames: frames.length };
@@ -94,14 +98,14 @@ export class AuthorFile {
     this.#saved = null;
   }
 
-  /** Calls must not overlap. */
+  /** Appends a frame with the new runs, or rewrites the file with all runs. Calls must not overlap. */
   async save(runs: AuthorRuns, applied: Applied, syncs: boolean): Promise<void> {
     const before = this.#saved !== null && this.#saved.frames < FRAMES_MAX ? this.#saved : null;
     // Only a rewrite needs free space, because a second copy could take the room that the store needs. Appends are small, and
     // keep the file confirmed on a full disk.
     if (before === null && !this.#space.fits(runs.count * RUN_BYTES))
       throw new Error("the disk is nearly full");
-    // The last run that was saved may have become longer.
+    // The frame repeats the last run that was saved, because that run may have become longer.
     const frame = encodeFrame(runs, applied, Math.max(0, (before?.runs ?? 0) - 1), before?.names);
     const frames = (before?.frames ?? 0) + 1;
     this.#saved = { runs: runs.count, names: runs.names.length, frames };

@@ -2,6 +2,9 @@
  * Records who made each version in the store. The member notes the author when it applies an entry, and saves the record once a
  * second in the background. The record is not replicated, so a member has no authors for revisions that it got in a snapshot.
  *
+ * The record consists of runs, which are ranges of revisions with the same author, and of a bounded list of the authors' names.
+ * From time to time, the member drops the runs of which the store has no version left, and the names that only those runs used.
+ *
  * After a crash, replaying the log notes the missing authors again, except for revisions that the store had already made durable.
  * So the file is synced whenever the store is flushed. A crash may still lose the last authors, because nothing waits for that
  * sync, and because LevelDB also writes tables by itself under heavy load.
@@ -21,7 +24,7 @@ import { findKept, type KeptLimits, type VersionIndex } from "./kept-stretches.t
 const KEPT: KeptLimits = { recentMin: 1, recentMax: 512 * 1024, oldMax: 512 * 1024 };
 /** Runs are dropped only after this many new ones, because dropping them walks the whole key index. */
 const GROWTH_RUNS = 256 * 1024;
-/** Seconds between two attempts to save, or to get room for names. */
+/** The pause in seconds after a failed save, and between two drops whose purpose is to make room for names. */
 const RETRY_TICKS = 30;
 
 export interface AuthorsOptions extends AuthorFileOptions {
@@ -43,6 +46,7 @@ export class Authors {
   #failedAtTick: number | null = null;
   #ticks = 0;
   #dropping: Promise<void> | null = null;
+  /** How many runs the last drop left, when it ended, and the store's compact revision when it began. */
   #lastDrop = { runs: 0, tick: 0, compactRevision: 0 };
 
   /** Loads the record. If the file is missing, damaged, or unreadable, the member only loses authors. */
@@ -135,6 +139,7 @@ export class Authors {
     }
   }
 
+  /** Whether there are many new runs, or the list of names is filling up and a compaction may have made some names unused. */
   #isDropDue({ compactRevision }: VersionIndex): boolean {
     const last = this.#lastDrop;
     if (this.#runs.count >= last.runs + GROWTH_RUNS) return true;
@@ -149,7 +154,8 @@ export class Authors {
     const { count } = runs;
     const kept = await findKept(store, runs, KEPT);
     const left = kept === null ? count : kept.old.length + count - kept.recentFrom;
-    // A walk that was cut short, or left more than the limits allow, must not raise the threshold out of reach.
+    // The next drop is due `GROWTH_RUNS` above the count that is noted here. Cap that count, because the threshold could
+    // otherwise exceed `RUNS_MAX` and never be reached.
     const limit = KEPT.recentMax + KEPT.oldMax;
     this.#lastDrop = { runs: Math.min(left, limit), tick: this.#ticks, compactRevision };
     if (kept === null) return;

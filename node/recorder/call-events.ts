@@ -1,4 +1,9 @@
-/** Records failed and slow calls, rejected connections, and heavy callers. A call that succeeds in time costs nothing here. */
+/**
+ * Records failed and slow calls, rejected connections, and heavy callers. A call that succeeds in time costs nothing here.
+ *
+ * Calls are counted in memory, and the counts are added to episodes once a second. An episode is one event for something that
+ * lasts or repeats. Calls with the same subject share an episode. The subject is the cause, or the cause and the caller.
+ */
 import { API_ERRORS, codeOfStatus, isServerError, STATUS_NAMES } from "../../src/api/api-errors.ts";
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { TrafficVitals } from "../../src/api/gen/events.ts";
@@ -35,7 +40,8 @@ const STATUS_CAUSES = STATUS_NAMES.map((_, status) => codeOfStatus(status) ?? "u
 /** These calls wait for other clients, so the cluster is not at fault if they take long, or if their client gives up. */
 const WAITING = new Set(["/v3lockpb.Lock/Lock", "/v3electionpb.Election/Campaign"]);
 const GAVE_UP = "gaveUpWaiting";
-const NOBODY = { address: "", user: "" };
+/** Stands for all callers beyond `FAILING_CALLERS_MAX`, which share one episode. */
+const OTHER_CALLERS = { address: "", user: "" };
 
 export interface Listeners {
   readonly clients: Pick<
@@ -49,6 +55,7 @@ export interface Listeners {
   readonly userOf: (caller: Pick<ServerCall, "header" | "certificate">) => string;
 }
 
+/** The calls with one subject since the last `flush`. `first` and `firstMs` describe the first of them. */
 interface Counted {
   readonly cause: string;
   readonly first: { readonly method: string; readonly address: string; readonly user: string };
@@ -75,9 +82,11 @@ export class CallEvents {
   readonly #failed = new Map<string, Counted>();
   readonly #slow = new Map<string, Counted>();
   #failedCalls = 0;
-  /** How many calls had ended at the last `flush`, and before each episode of slow calls. */
+  /** How many calls of any kind had ended at the last `flush`. */
   #endedCalls = 0;
+  /** How many calls had ended before each episode of slow calls. An episode reports how many calls there were in all. */
   readonly #endedBefore = new WeakMap<Episode, number>();
+  /** How many rejected connections have been recorded since the start, by cause. */
   readonly #rejected = { limit: 0, clientTls: 0, peerTls: 0 };
   #lookedMs = performance.now();
 
@@ -86,9 +95,11 @@ export class CallEvents {
     this.#listeners = listeners;
     listeners.calls.onFailed = ({ kind }, call, status, text, elapsedMs) => {
       if (text === REDIRECTED) return; // The client repeats the call.
+      // A survey is a diagnostic call, such as HashKV, whose time grows with the store. A diagnosis must not cause warnings.
       if (isSurvey(call.path) && status === Status.deadlineExceeded) return;
       const isUnary = kind === "unary";
       const hasGivenUp = status === Status.cancelled || status === Status.deadlineExceeded;
+      // A cancellation or a deadline is the normal end of a stream.
       if (hasGivenUp && !isUnary) return;
       if (hasGivenUp && WAITING.has(call.path)) return this.#countFailure(call, GAVE_UP, elapsedMs);
       const cause = ERROR_NAMES.get(text) ?? STATUS_CAUSES[status] ?? "unknown";
@@ -178,7 +189,10 @@ export class CallEvents {
     const caller = this.#callerOf(call);
     const subject = JSON.stringify([cause, caller]);
     if (!callers.has(subject) && callers.size >= FAILING_CALLERS_MAX)
-      return this.#count(this.#failed, cause, cause, elapsedMs, () => ({ ...caller, ...NOBODY }));
+      return this.#count(this.#failed, cause, cause, elapsedMs, () => ({
+        ...caller,
+        ...OTHER_CALLERS,
+      }));
     callers.set(subject, performance.now());
     this.#count(this.#failed, subject, cause, elapsedMs, () => caller);
   }
@@ -224,6 +238,7 @@ export class CallEvents {
       this.#context.events.episode({ kind: "rejectedConnections", cause }).count += count;
   }
 
+  /** Records the callers with the most traffic. A weight of 1 is the rate of `HEAVY_CALLS` or of `HEAVY_BYTES`. */
   #noteHeavy(traffic: readonly ConnectionTraffic[], elapsedMs: number): void {
     const weightOf = ({ calls, bytes }: Pick<Load, "calls" | "bytes">): number =>
       (Math.max(calls / HEAVY_CALLS, bytes / HEAVY_BYTES) * 1000) / elapsedMs;
@@ -257,8 +272,8 @@ export class CallEvents {
   ): Load[] {
     const busiestFirst = connections.toSorted((a, b) => weightOf(b) - weightOf(a));
     const named = busiestFirst.slice(0, NAMED_CONNECTIONS_MAX).map(this.#listeners.userOf);
-    const usual = new Set(named).size === 1 ? (named[0] ?? "") : "";
-    return [...Map.groupBy(busiestFirst, (_, at) => named[at] ?? usual)].map(([user, own]) => {
+    const userOfRest = new Set(named).size === 1 ? (named[0] ?? "") : "";
+    return [...Map.groupBy(busiestFirst, (_, at) => named[at] ?? userOfRest)].map(([user, own]) => {
       return { address, user, ...sums(own), method: methodOf(own[0]?.path ?? "") };
     });
   }

@@ -21,8 +21,8 @@ export function authorOf({ user, own, kind }: Command): ChangeAuthor | null {
 }
 
 /**
- * Returns the author of one change, given the author of its revision. The cause of a put is always a plain request, whatever else
- * the transaction has deleted.
+ * Returns the author of one change, given the author of its revision. A deletion, which has version 0, keeps the revision's
+ * cause. The cause of a put is always a plain request, whatever else the transaction has deleted.
  */
 export function authorOfChange(author: ChangeAuthor | null, kv: KeyValue): ChangeAuthor | null {
   return author === null || kv.version === 0 ? author : { ...author, cause: ChangeCause.request };
@@ -30,6 +30,7 @@ export function authorOfChange(author: ChangeAuthor | null, kv: KeyValue): Chang
 
 function causeOf(deletions: number): ChangeAuthor["cause"] {
   if (deletions === OF_RANGE) return ChangeCause.rangeDelete;
+  // If a transaction has both kinds of deletions, the request does not show which kind removed a given key.
   return deletions === (OF_KEY | OF_RANGE) ? ChangeCause.unknown : ChangeCause.request;
 }
 

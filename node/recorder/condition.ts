@@ -1,5 +1,6 @@
 import type { Episode, EventRecord, NewEvent } from "./event-record.ts";
 
+/** A change in one of these fields begins a new episode. */
 const SUBJECT = ["cause", "address", "user"] as const;
 
 /**
@@ -28,6 +29,7 @@ export class Condition {
 
   end(): void {
     if (this.#fields === null) return;
+    // Extend the episode to the present before ending it.
     this.#record.episode(this.#fields);
     this.#record.end(this.#fields);
     this.#fields = null;

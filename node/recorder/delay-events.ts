@@ -1,6 +1,9 @@
 /**
- * Records stalls of the event loop and slow writes. They are judged together, because each looks like the other: the event loop
- * does small writes itself, and a write seems slow if the whole process stood still.
+ * Records stalls of the event loop and slow disk writes. They are judged together, because each looks like the other: the event
+ * loop does small disk writes itself, and a disk write seems slow if the whole process stood still.
+ *
+ * A stall is noticed when the heartbeat timer fires late. Unless the member's own work or its disk caused the stall, the stall's
+ * time is excused: it is subtracted from the time of the disk writes.
  */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";
@@ -18,16 +21,16 @@ export interface StallEvidence {
   readonly wasContinued: boolean;
   readonly cpuMs: number;
   readonly writeMs: number;
-  /**
-   * The time that the CPU quota or other processes kept the thread from running. Both also cover up to a second before the stall.
-   */
+  /** The time that the CPU quota kept the thread from running. It also covers up to a second before the stall. */
   readonly throttledMs: number;
+  /** The time that other processes kept the thread from running. It also covers up to a second before the stall. */
   readonly runQueueMs: number;
 }
 
 export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
   const { stallMs, cpuMs, writeMs, throttledMs, runQueueMs } = evidence;
-  // A cause needs to explain only half of `stallMs`. That is a heartbeat's delay, which is never longer than the real stall.
+  // A cause needs to explain only half of `stallMs`. `stallMs` is how late a heartbeat was, so the real stall was at least that
+  // long.
   const half = stallMs / 2;
   if (evidence.wasContinued) return "paused";
   if (throttledMs >= half && cpuMs < stallMs) return "throttled";
@@ -40,6 +43,7 @@ export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
 export class DelayEvents {
   readonly #context: RecorderContext;
   readonly #group: ControlGroup;
+  /** The last reading of Linux's counters of the time for which the thread was ready, but was not allowed to run. */
   #withheld = { throttledMs: 0, runQueueMs: 0 };
   /**
    * Whether the counters in `#withheld` are due to be read again. That waits for a heartbeat that is on time, because at any
@@ -52,6 +56,7 @@ export class DelayEvents {
    * write that the stall delayed may end only after that heartbeat.
    */
   #excusedMs = 0;
+  /** When the WAL write began that was in progress at the last heartbeat; null if none was. */
   #writeBeganMs: number | null = null;
   #hangingMs = 0;
   #second = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
@@ -93,7 +98,9 @@ export class DelayEvents {
     setImmediate(() => this.#onStall({ stallMs: lateMs, cpuMs, ...withheld }));
   }
 
-  /** Called once a second. */
+  /**
+   * Called once a second. Stores that second's figures. `looksAtGroup` asks for a new reading of the control group's counters.
+   */
   tick(looksAtGroup: boolean): void {
     this.#isWithheldOld ||= looksAtGroup;
     const { delayMs, writes, writesMs, worstMs } = this.#second;
@@ -136,6 +143,10 @@ export class DelayEvents {
     stats.slowCommits.take();
   }
 
+  /**
+   * Adds the WAL writes since the last heartbeat to this second's figures, and records slow writes of the WAL and the store.
+   * `stoodMs` is how long the process has just stood still for a reason outside the member, or 0.
+   */
   #judgeWrites(writes: TakenWrites, stoodMs: number): void {
     const { stats } = this.#context;
     const excusedMs = Math.min(writes.worstMs, Math.max(stoodMs, this.#excusedMs));
@@ -172,6 +183,7 @@ export class DelayEvents {
     events.tally(episode, 0, 0, this.#hangingMs);
   }
 
+  /** Reads the counters of `#withheld` again, and returns how much they have grown. */
   #takeWithheld(): Pick<StallEvidence, "throttledMs" | "runQueueMs"> {
     const before = this.#withheld;
     const throttledMs = this.#group.cpuQuota()?.throttledMs ?? 0;

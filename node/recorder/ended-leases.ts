@@ -1,6 +1,7 @@
 /**
- * Keeps the leases that have ended recently. One member determines why a lease ended. That member counts the end, logs it, and
- * records an event, which survives a restart. Its peers keep a copy in memory, in case that member is down when a client asks.
+ * Keeps the leases that have ended recently. One member explains each end, which means that it determines the reason. That member
+ * counts the end, logs it, and stores it as an event, which survives a restart. Its peers keep a copy in memory, in case that
+ * member is down when a client asks.
  */
 import { hash } from "node:crypto";
 import {
@@ -22,6 +23,7 @@ import type { EventRecord } from "./event-record.ts";
 
 /** How many ends are kept in memory. Each reason has its own limit, so that frequent reasons do not displace the others. */
 const KEPT_PER_REASON = 500;
+/** The most ends a second that get their own log line. One more line counts the others. */
 const LINES_PER_SECOND = 10;
 /** The most revocations a second that are stored as events. A busy lock causes thousands. */
 const STORED_PER_SECOND = 10;
@@ -75,6 +77,7 @@ export class EndedLeases {
       if (lease.keyCount > 0 && this.#stored++ < STORED_PER_SECOND) this.#store(end);
       return true;
     }
+    // These are the routine expiries: no client tried to renew the lease, or no client is known.
     if (reason === "neverRenewed" || lease.holder === null) return false;
     this.#store(end);
     if (this.#lines++ < LINES_PER_SECOND) this.#log(end);
@@ -88,6 +91,7 @@ export class EndedLeases {
     this.#keep({ ...end, reason: toEndReason(end.reason), lease });
   }
 
+  /** Resets the limits on log lines and stored events once a second. */
   tick(nowMs: number): void {
     if (nowMs - this.#secondMs < SECOND_MS) return;
     if (this.#lines > LINES_PER_SECOND)
@@ -102,14 +106,14 @@ export class EndedLeases {
     const recent = new Set<string>();
     for (const end of [...this.#rings.values()].flatMap(({ ends }) => ends)) {
       if (end.unixMs < sinceUnixMs) continue;
-      recent.add(nameOf(end));
+      recent.add(idOf(end));
       yield { end, digests: null };
     }
     for (const { detail } of this.#context.events.list({ sinceUnixMs, kinds: ["leaseEnded"] })) {
       const { lease, ...stored } = decodeLeaseEnd(detail);
       if (lease === null) continue; // an event that only counts ends that were left out
       const end = { ...stored, reason: toEndReason(stored.reason), lease: { ...lease, keys: [] } };
-      if (!recent.has(nameOf(end))) yield { end, digests: lease.keys };
+      if (!recent.has(idOf(end))) yield { end, digests: lease.keys };
     }
   }
 
@@ -187,6 +191,7 @@ function digestOf(name: Uint8Array): Uint8Array {
   return hash("sha256", name, "buffer").subarray(0, DIGEST_BYTES);
 }
 
-function nameOf({ lease, unixMs, revision }: ExplainedEnd): string {
+/** Identifies an end, so that one that is both in memory and in a stored event is listed once. */
+function idOf({ lease, unixMs, revision }: ExplainedEnd): string {
   return `${lease.id} ${unixMs} ${revision}`;
 }

@@ -57,8 +57,10 @@ interface OpenEpisode {
   readonly event: Episode;
   /** False if the budget was used up. The episode is then only counted in a summary. */
   readonly isKept: boolean;
+  /** When the condition began, which may be before the episode was opened. */
   readonly beganMs: number;
   readonly openedMs: number;
+  /** When the condition last occurred. */
   lastMs: number;
 }
 
@@ -106,6 +108,7 @@ export class EventRecord {
     const nowMs = this.#clock.now();
     let open = this.#open.get(key);
     if (open === undefined || nowMs - open.openedMs >= EPISODE_MS_MAX) {
+      // An episode that continues one of the maximum length must not overlap it.
       const beganMs = Math.max(nowMs - sinceMs, open?.lastMs ?? -Infinity);
       this.#end(key);
       const unixMs = this.#clock.unixMs() - (nowMs - beganMs);
@@ -148,7 +151,7 @@ export class EventRecord {
     return this.#events[0]?.unixMs ?? 0;
   }
 
-  /** Called once a second. */
+  /** Called once a second. Ends the episodes whose condition has stopped occurring, and saves the changes. */
   tick(): void {
     const nowMs = this.#clock.now();
     for (const [key, { lastMs }] of this.#open) if (nowMs - lastMs >= QUIET_MS) this.#end(key);
@@ -181,6 +184,7 @@ export class EventRecord {
       earlier.push(jump);
       this.#unsaved.add(jump);
     }
+    // The events that were added while the file was read are renumbered to follow the stored ones.
     for (const event of this.#events) event.sequence += last;
     this.#sequence += last;
     this.#events = [...earlier, ...this.#events];
@@ -197,6 +201,8 @@ export class EventRecord {
   #spend({ kind, cause }: NewEvent): boolean {
     const key = `${kind} ${cause}`;
     const nowMs = this.#clock.now();
+    // Each event delays the time at which the budget is full again by `REFILL_MS`. The budget is used up when that time is more
+    // than `BURST_EVENTS` such delays away.
     const refilledAtMs = Math.max(nowMs, this.#refilledAtMs.get(key) ?? nowMs) + REFILL_MS;
     if (refilledAtMs - nowMs > BURST_EVENTS * REFILL_MS) {
       this.episode({ kind, cause, isSummary: true } as NewEvent).count++;
@@ -257,6 +263,7 @@ function keyOf({ kind, cause, peer, address, user, isSummary }: NewEvent): strin
   return [kind, cause, peer, isSummary, address, user].join(" ");
 }
 
+/** Returns a field's value in a form that the file can hold: texts and bytes of limited length, and numbers that are integers. */
 function storable(value: unknown): unknown {
   if (typeof value === "string") return value.slice(0, TEXT_LENGTH_MAX);
   // A copy, since encoders share one buffer.

@@ -1,6 +1,6 @@
 /**
- * Finds the place of a key: the prefixes under which its writes are counted. This runs for each write, so it parses and allocates
- * only if it has not seen the key's folder recently.
+ * Finds the place of a key: the prefixes under which its writes are counted. The place depends only on the key's folder, which is
+ * the key up to its last slash. This runs for each write, so it parses and allocates only if it has not seen the folder recently.
  */
 import { keyIn } from "../../src/base/bytes.ts";
 import { rowPrefix } from "../../src/reports/usage-tally.ts";
@@ -29,6 +29,7 @@ export class Places {
     const limit = Math.min(key.length, FOLDER_BYTES_MAX);
     let end = 0;
     let slot = 0;
+    // Find the end of the folder. The hash of the bytes up to that end chooses the slot in the cache.
     for (let at = 0, hash = 0, slashes = 0; at < limit; at++) {
       const byte = key[at] as number;
       hash = ((hash << 5) - hash + byte) | 0;

@@ -27,6 +27,7 @@ export class LeaderEvents {
   /** Null while there is a leader. */
   #loss: Loss | null;
   #leaderMessages = 0;
+  /** When this member last got a message from a leader, to within a heartbeat. */
   #heardMs = 0;
 
   constructor(context: RecorderContext) {
@@ -63,7 +64,7 @@ export class LeaderEvents {
     if (next.leader !== NO_MEMBER && this.#loss !== null) this.#onLeader(next, this.#loss);
   }
 
-  /** Called at each heartbeat. */
+  /** Called at each heartbeat. Records that there is no leader, once that has lasted for an election timeout. */
   tick(): void {
     const { config, loop } = this.#context;
     if (loop.leaderMessages !== this.#leaderMessages) this.#heardMs = performance.now();
@@ -77,8 +78,10 @@ export class LeaderEvents {
 
   #causeOfLoss(next: SoftState, before: SoftState): Loss["cause"] {
     const { health, links, loop } = this.#context;
+    // A leadership transfer began the new term. If this member led and was too slow, its slowness is the cause.
     if (loop.transferTerm === next.term && next.term > before.term)
       return before.role === "leader" && health.isSick ? "impaired" : "transfer";
+    // A leader steps down within its own term when it no longer hears from a quorum. A higher term means that it was deposed.
     if (before.role === "leader") return next.term === before.term ? "quorumLost" : "deposed";
     if (links.all().some(({ peer, isGone }) => peer === before.leader && isGone))
       return "leaderGone";
@@ -96,6 +99,7 @@ export class LeaderEvents {
     this.#noLeader.end();
     this.#loss = null;
     this.#heardMs = performance.now();
+    // A starting member that has not voted has found an existing leader, and has not seen an election.
     const hasVoted = term > loss.term && this.#context.raftStatus().vote !== NO_MEMBER;
     if (loss.cause === "start" && !hasVoted)
       events.add({ kind: "leaderFound", cause: "start", ...fields });

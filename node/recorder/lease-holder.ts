@@ -52,7 +52,10 @@ export class Holder {
   connection: ClientConnection;
   user: string;
   readonly grantedMs: number | null;
-  /** Whether a client has tried to renew the lease. Until then, several leases may share the holder, and it must not change. */
+  /**
+   * Whether a client keeps the lease alive, or has tried to. Until then, several leases may share the holder, so the holder must
+   * not change.
+   */
   readonly isKept: boolean;
   renewedMs: number | null = null;
   /** When a renewal was rejected for lack of permission; null if there was a successful one since. */
@@ -82,6 +85,7 @@ export class Holder {
     return this.renewedMs ?? this.grantedMs ?? Number.NEGATIVE_INFINITY;
   }
 
+  /** Notes a renewal. A renewal that comes too late sets `lapse`, and one that comes clearly after that clears it again. */
   renew(connection: ClientConnection, user: string, ttlMs: number, nowMs: number): void {
     if (this.isOverdue(ttlMs, nowMs)) this.lapse = { fromMs: this.lastMs, toMs: nowMs };
     else if (this.lapse !== null && nowMs > this.lapse.toMs + QUEUED_FOR * ttlMs) this.lapse = null;

@@ -1,6 +1,9 @@
 /**
- * Tracks which client uses each lease, and explains why a lease has ended. Only the member that proposed the revocation explains
- * it, because that member is the leader or knows the client that asked. A replayed entry is not explained again.
+ * Tracks the holder of each lease, which is the client that uses it, and explains why a lease has ended. Members tell each other
+ * about their own clients with `LeaseNewsExchange`.
+ *
+ * Every lease ends with a log entry that revokes it, even if it has expired. Only the member that proposed the entry explains the
+ * end, because that member is the leader or knows the client that asked. A replayed entry is not explained again.
  */
 import type { ClientInfo, LeaseInfo, LeaseNews } from "../../src/api/gen/holders.ts";
 import { lockNameOf } from "../../src/api/lease-ends.ts";
@@ -27,7 +30,8 @@ const KEY_BYTES_MAX = 2_048;
 const REVOKERS_MAX = 10_000;
 /** All clients of a Unix socket have this address, so the end of one such connection does not show which client has left. */
 const NO_ADDRESS = ":0";
-const OF_OLDER_MEMBER = new ClientConnection(0n, "", "");
+/** Stands for a client that is not known, such as a client of a peer with an older release, which does not report its clients. */
+const UNKNOWN_CLIENT = new ClientConnection(0n, "", "");
 
 export interface HoldersContext extends Replica {
   readonly events: EventRecord;
@@ -86,6 +90,7 @@ export class LeaseHolders {
   /** Called when a renewal has to wait. Notes that the client wants to keep the lease, even if the renewal then fails. */
   onAttempt(id: bigint, connection: ClientConnection, user: string): void {
     const lease = this.#context.machine.lessor.find(id);
+    // Only a lease whose holder is known, and has not tried to renew it before, needs the note.
     if (lease === undefined || holderOf(lease)?.isKept !== false) return;
     keptHolderOf(lease, connection, user);
     this.#news.tell(lease);
@@ -102,7 +107,7 @@ export class LeaseHolders {
   }
 
   onRenewedByOlderMember(id: bigint): void {
-    this.onRenewed(id, OF_OLDER_MEMBER, "");
+    this.onRenewed(id, UNKNOWN_CLIENT, "");
   }
 
   /** Called when a renewal was rejected for lack of permission. This is noted only if the renewal came from the holder's host. */
@@ -120,7 +125,7 @@ export class LeaseHolders {
     this.#revokers.set(`${id} ${user}`, connection);
   }
 
-  /** Called before an entry revokes the lease, if it exists. */
+  /** Explains and records the end of a lease, if this member proposed the entry. Called before the entry revokes the lease. */
   onRevoking(id: bigint, origin: Origin, request: RequestId): void {
     const { machine, requestIds } = this.#context;
     if (!requestIds.hasIssued(request) || machine.following.isActive) return;
@@ -144,10 +149,11 @@ export class LeaseHolders {
       lease: info,
       unixMs: Date.now(),
       reason,
+      // The revision after the entry, which makes a new revision only if it deletes keys.
       revision: machine.store.revision + Math.min(1, lease.keyCount),
       revoker: origin.own
         ? null
-        : clientInfoOf(revoker ?? OF_OLDER_MEMBER, origin.user || (revoker?.name ?? "")),
+        : clientInfoOf(revoker ?? UNKNOWN_CLIENT, origin.user || (revoker?.name ?? "")),
       faultyMember: blame?.member ?? 0n,
       outageMs: Math.round(blame?.outageMs ?? 0),
     };
@@ -171,6 +177,7 @@ export class LeaseHolders {
   }
 }
 
+/** Describes the lease. `remainingSeconds` is -1 if the lease has ended, or if this member does not know the remaining time. */
 export function leaseInfoOf(lease: LeaseView, remainingSeconds: number): LeaseInfo {
   const keys: Uint8Array[] = [];
   let bytes = 0;

@@ -1,7 +1,10 @@
 /**
  * Exchanges news with the peers about the holder of each lease: the client that uses it. So the leader can explain an expiry even
- * if the client used another member, which may be down by then. The news travels with the Raft messages, and older members ignore
- * it. Lost news is not sent again, because the next renewal repeats it.
+ * if the client used another member, which may be down by then.
+ *
+ * Changes are queued, and sent in rounds of one message to each peer. A message has ages instead of times, so the members' clocks
+ * need not agree. The news travels with the Raft messages, and older members ignore it. Lost news is not sent again, because the
+ * next renewal repeats it.
  */
 import type { ConnectionNews, HolderNews, LeaseEnd, LeaseNews } from "../../src/api/gen/holders.ts";
 import { encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
@@ -63,6 +66,8 @@ export class LeaseNewsExchange {
   tell(lease: LeaseView): void {
     const holder = holderOf(lease);
     if (holder === null || this.#changed.length >= LEASES_MAX) return;
+    // Skip a lease that is already queued for this round. That is known only if `isKept`, because other holders may be shared by
+    // several leases.
     if (holder.isKept && holder.round === this.#round) return;
     holder.round = this.#round;
     this.#changed.push(lease);
@@ -112,8 +117,8 @@ export class LeaseNewsExchange {
     if (endedMs !== null) this.#closeAll(peer, endedMs);
     for (const told of news.connections) {
       const connection = this.#connectionOf(told, nowMs);
-      // News about another member's client has been delayed twice, which makes a renewal look later than it was. The slack keeps
-      // it from replacing a direct report of the same renewal.
+      // A recap also covers the clients of other members. Such news has been delayed twice, which makes a renewal look later than
+      // it was. The slack keeps it from replacing a direct report of the same renewal.
       const slackMs = told.member === peer ? 0 : this.#context.config.electionMs;
       for (const holder of told.holders) this.#hearHolder(connection, holder, slackMs, nowMs);
     }
@@ -131,6 +136,7 @@ export class LeaseNewsExchange {
     const grantedMs = timeOf(told.grantedAgeMs, nowMs);
     if (lease.holder === null && grantedMs !== null)
       lease.holder = connection.holderOfGrant(told.user, ttlMs, grantedMs);
+    // No client has tried to renew the lease, so the news has nothing but the grant.
     if (!told.isKept) return;
     const holder = keptHolderOf(lease, connection, told.user);
     const renewedMs = timeOf(told.renewedAgeMs, nowMs);
@@ -160,6 +166,9 @@ export class LeaseNewsExchange {
     }
   }
 
+  /**
+   * Queues the next leases of the recap for a new leader. Returns false if no recap is due, or if the leader is not connected.
+   */
   #continueRecap(): boolean {
     const { links, machine } = this.#context;
     const leader = this.#context.leader();

@@ -23,18 +23,20 @@ export interface Blame {
   readonly outageMs: number;
 }
 
-/** The time in which a client had to renew its lease. */
+/** The client's chance to renew its lease: the period of one TTL after its last renewal. */
 export interface Chance extends Span {
   /** The member that the client has used last; 0 if unknown. */
   readonly member: bigint;
-  /** When the client left; Infinity if it has not. An outage that began after that did the client no harm. */
+  /** When the client's connection closed; Infinity if it is open. An outage that began after that did the client no harm. */
   readonly leftMs: number;
 }
 
 interface PeerState {
   readonly startedUnixMs: number;
   readonly heardMs: number;
+  /** The periods of more than an election timeout in which the peer sent no news about leases (lease-news.ts). */
   readonly silences: Span[];
+  /** The outages that the peer has reported about itself. */
   readonly reported: readonly Outage[];
 }
 
@@ -46,6 +48,7 @@ export class LeaseOutages {
   readonly #startedMs: number;
   readonly #peers = new Map<bigint, PeerState>();
   #tickedMs: number;
+  /** The number of renewals that are waiting for their answer. */
   #waiting = 0;
   /** When a renewal that had to wait was last answered, or the first one began to wait. */
   #advancedMs = 0;
@@ -57,7 +60,10 @@ export class LeaseOutages {
     this.#tickedMs = nowMs;
   }
 
-  /** Called in each heartbeat interval. */
+  /**
+   * Called in each heartbeat interval. Records an outage if the process stood still, if there is no leader, or if waiting
+   * renewals have had no answer for a long time.
+   */
   tick(nowMs: number, heartbeatMs: number, hasLeader: boolean): void {
     const sinceMs = this.#tickedMs;
     this.#tickedMs = nowMs;
@@ -110,6 +116,7 @@ export class LeaseOutages {
     const peer = this.#peers.get(member);
     const reported = blameReported(member, peer?.reported ?? [], chance);
     if (reported !== null) return reported;
+    // This member counts as silent before its own start. A peer has been silent since it was last heard.
     const current = isOwn
       ? { fromMs: Number.NEGATIVE_INFINITY, toMs: this.#startedMs }
       : { fromMs: peer?.heardMs ?? Number.NEGATIVE_INFINITY, toMs: this.#tickedMs };

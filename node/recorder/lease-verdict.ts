@@ -20,16 +20,19 @@ export interface Verdict {
 
 export function judgeEnding(ending: Ending, outages: LeaseOutages): Verdict {
   const { holder, isExpired, isQueued } = ending;
+  // If the cluster is not to blame, a lease that a client has revoked always has the reason "revoked".
   const plain = (reason: EndReason): Verdict => ({
     reason: isExpired ? reason : "revoked",
     blame: null,
   });
   if (holder === null) return plain("unknown");
+  // `isKept` says that a client has tried to renew the lease.
   if (!holder.isKept && !isQueued) return plain("neverRenewed");
   if (holder.rejectedMs !== null) return plain("rejected");
   const blame = blameCluster(ending, holder, outages);
   if (blame !== null) return { reason: blame.fault, blame };
   const { member, closedMs } = holder.connection;
+  // The client used a member with an older release, which does not report whether the client is still connected.
   if (member === 0n) return plain("unknown");
   return plain(closedMs === null ? "clientSilent" : "disconnected");
 }
@@ -48,6 +51,7 @@ function blameCluster(
   const leftMs = closedMs ?? Number.POSITIVE_INFINITY;
   const after = (fromMs: number): Blame | null =>
     outages.blame({ fromMs, toMs: fromMs + ttlMs, member, leftMs }, isExpired);
+  // A lapse is an earlier gap between two renewals that was long enough for the client to give up. Examine that gap first.
   const lapsed = holder.lapse === null ? null : after(holder.lapse.fromMs);
   return lapsed ?? (holder.isOverdue(ttlMs, nowMs) ? after(holder.lastMs) : null);
 }

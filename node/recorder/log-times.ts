@@ -1,7 +1,10 @@
 /**
- * When the member had applied which entry of the log: a restore to a point in time needs it. The member notes one mark a second
- * at most, in memory and in the file `times`. It keeps those of a day, and older ones as long as they tell the time of a version
- * that the store has. The limits below allow about 16 MiB.
+ * Records when the member applied the entries of the log, which a restore to a point in time needs. A mark says that the member
+ * had applied the log up to an index by a certain time. A mark is late if the entries since the previous mark may be more than a
+ * few seconds older than that time, for example because the member was down.
+ *
+ * The member adds at most one mark a second, in memory and in the file `times`. It keeps the marks of a day, and older ones as
+ * long as they tell the time of a version that the store has. The limits below allow about 16 MiB.
  *
  * The file is not synced, so a power cut may damage its end. Damage costs only marks: the file is read up to it.
  *
@@ -25,10 +28,11 @@ import { findKept, type Kept, type KeptLimits, type VersionIndex } from "./kept-
 
 const MARK_BYTES = 32;
 const CHECKED_BYTES = 28;
-/** An old mark is kept together with the previous mark, which tells where its stretch begins. */
+/** How many marks are kept. An old mark is kept together with the previous mark, which tells where its revisions begin. */
 const KEPT: KeptLimits = { recentMin: 86_400, recentMax: 256 * 1024, oldMax: 128 * 1024 };
 /** Unneeded marks are dropped, and the file is rewritten, after this many new marks. */
-const THINNED_EVERY_MARKS = 3_600;
+const DROP_EVERY_MARKS = 3_600;
+/** A full buffer grows by this many marks. */
 const GROWTH_MARKS = 1_024;
 
 type Space = Pick<DiskSpace, "fits">;
@@ -42,13 +46,13 @@ export class LogTimes {
   #count: number;
   /** How many of the marks the file has, if it need not be rewritten. */
   #saved: number;
-  #isStale: boolean;
+  #needsRewrite: boolean;
   #saving: Promise<void> | null = null;
   #isFailing = false;
   /** When `note` was last called, whether or not it added a mark. */
   #notedUnixMs = 0;
-  #thinAtCount = KEPT.recentMin + THINNED_EVERY_MARKS;
-  #isThinning = false;
+  #dropAtCount = KEPT.recentMin + DROP_EVERY_MARKS;
+  #isDropping = false;
   /** How often all marks were discarded. */
   #resets = 0;
 
@@ -65,8 +69,8 @@ export class LogTimes {
     this.#bytes = bytes;
     this.#count = validMarks(bytes);
     this.#saved = this.#count;
-    this.#isStale = this.#count * MARK_BYTES !== bytes.length;
-    if (this.#isStale)
+    this.#needsRewrite = this.#count * MARK_BYTES !== bytes.length;
+    if (this.#needsRewrite)
       logger.warn({ path, marks: this.#count }, "discarded the damaged end of the log's times");
   }
 
@@ -75,7 +79,7 @@ export class LogTimes {
     return this.#count === 0 ? null : this.#mark(this.#count - 1);
   }
 
-  /** Whether the log had named readers at the newest mark. */
+  /** Whether the log had named readers at the newest mark. Those are archives and standbys for which the log keeps entries. */
   get hadReaders(): boolean {
     return this.#count > 0 && this.#bytes.readUIntBE((this.#count - 1) * MARK_BYTES + 25, 3) > 0;
   }
@@ -91,7 +95,7 @@ export class LogTimes {
     revision: number,
     now: Omit<LogMark, "isLate">,
   ): { readonly previous: LogMark | null; readonly next: LogMark } {
-    // The marks may be those of another log: see `note`.
+    // A mark beyond the applied index belongs to a log that was replaced by an older copy. `note` will discard all marks.
     if ((this.last?.index ?? 0) > now.index)
       return { previous: null, next: { ...now, isLate: true } };
     const position = this.#search((at) => this.#revisionOf(at) < revision);
@@ -102,7 +106,10 @@ export class LogTimes {
     };
   }
 
-  /** Called once a second. Returns false, and notes nothing, if no entry was applied since the last mark. */
+  /**
+   * Adds the mark and starts to save it. Called once a second. Returns false, and adds nothing, if no entry was applied since the
+   * last mark.
+   */
   note(mark: LogMark, readers: number): boolean {
     this.#notedUnixMs = mark.unixMs;
     const last = this.#count === 0 ? 0 : this.#indexOf(this.#count - 1);
@@ -111,7 +118,7 @@ export class LogTimes {
       // The data directory was replaced by an older copy, whose log continues with other entries.
       this.#count = 0;
       this.#resets++;
-      this.#isStale = true;
+      this.#needsRewrite = true;
     }
     this.#append(mark, readers);
     this.#saving ??= this.#save().finally(() => {
@@ -122,14 +129,14 @@ export class LogTimes {
 
   /** Drops the marks that are no longer needed, if enough were added since the last time. */
   async maybeThin(store: VersionIndex): Promise<void> {
-    if (this.#isThinning || this.#count < this.#thinAtCount) return;
+    if (this.#isDropping || this.#count < this.#dropAtCount) return;
     const resets = this.#resets;
     const stretches = { count: this.#count, endOf: (at: number) => this.#revisionOf(at) };
-    this.#isThinning = true;
+    this.#isDropping = true;
     const kept = await findKept(store, stretches, KEPT);
-    this.#isThinning = false;
+    this.#isDropping = false;
     if (kept !== null && resets === this.#resets) this.#keep(kept);
-    this.#thinAtCount = Math.max(this.#count, KEPT.recentMin) + THINNED_EVERY_MARKS;
+    this.#dropAtCount = Math.max(this.#count, KEPT.recentMin) + DROP_EVERY_MARKS;
   }
 
   /** Waits for the write in progress. */
@@ -157,11 +164,11 @@ export class LogTimes {
 
   /** Never rejects: the member works without the file, and the next call tries again. */
   async #save(): Promise<void> {
-    const isWhole = this.#isStale;
+    const isWhole = this.#needsRewrite;
     const count = this.#count;
     const from = isWhole ? 0 : this.#saved;
     const bytes = this.#bytes.subarray(from * MARK_BYTES, count * MARK_BYTES);
-    this.#isStale = false;
+    this.#needsRewrite = false;
     try {
       // A second copy could take the room that the store needs.
       if (isWhole && !this.#space.fits(bytes.length)) throw new Error("the disk is nearly full");
@@ -172,13 +179,14 @@ export class LogTimes {
       this.#isFailing = false;
     } catch (error) {
       // The file's content is unknown after a failed write.
-      this.#isStale = true;
+      this.#needsRewrite = true;
       if (!this.#isFailing)
         this.#logger.warn({ reason: String(error) }, "cannot save the times of the log");
       this.#isFailing = true;
     }
   }
 
+  /** Keeps only the given marks, and the mark before each of them. */
   #keep({ recentFrom, old }: Kept): void {
     // A write in progress still reads the old bytes.
     const kept = Buffer.alloc((2 * old.length + 1 + this.#count - recentFrom) * MARK_BYTES);
@@ -188,7 +196,7 @@ export class LogTimes {
       const from = Math.max(copiedEnd, position - 1);
       const at = bytes;
       bytes += this.#bytes.copy(kept, at, from * MARK_BYTES, end * MARK_BYTES);
-      // After a hole, a mark no longer tells the time of the entries before it.
+      // The marks before this one were dropped, so it now also covers much older entries. Flag it as late.
       if (from > copiedEnd && kept.readUInt8(at + 24) !== 1) {
         kept.writeUInt8(1, at + 24);
         seal(kept, at);
@@ -199,7 +207,7 @@ export class LogTimes {
     copy(recentFrom, this.#count);
     this.#bytes = kept;
     this.#count = bytes / MARK_BYTES;
-    this.#isStale = true;
+    this.#needsRewrite = true;
   }
 
   async #appendToFile(bytes: Uint8Array): Promise<void> {
@@ -244,6 +252,7 @@ export class LogTimes {
   }
 }
 
+/** Writes the checksum of the mark at the offset `at`. */
 function seal(bytes: Buffer, at: number): void {
   bytes.writeUInt32BE(crc32c(bytes.subarray(at, at + CHECKED_BYTES)), at + CHECKED_BYTES);
 }

@@ -17,8 +17,9 @@ const PROBES_IN_A_ROW = 3;
 /** A peer that has never answered is recorded only after this many probes, because members do not start at the same moment. */
 const FIRST_PROBES = 5;
 /**
- * An episode keeps its reason until this many probes in a row have failed without one. A single attempt can lack the reason
- * because it timed out, or went to another URL of the peer.
+ * An unreachable peer is recorded as an episode: one event with a duration. Its `reason` is the text with which one side rejects
+ * the other. An episode keeps its reason until this many probes in a row have failed without one. A single attempt can lack the
+ * reason because it timed out, or went to another URL of the peer.
  */
 const REASON_PROBES = 10;
 
@@ -115,6 +116,8 @@ class Peer {
 
   #onMissed(peerUrls: readonly string[]): void {
     const { peer, isGone, refusal, protocolMax, connectError } = this.#link;
+    // `isGone` means that nothing listens at the peer's address, so one probe is proof enough. `protocolMax` is 0 if the peer has
+    // never been connected.
     const needed = isGone ? 1 : PROBES_IN_A_ROW;
     if (++this.#missed < (protocolMax === 0 ? FIRST_PROBES : needed)) return;
     this.#roundTrips.clear();
@@ -124,8 +127,8 @@ class Peer {
     const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
     const fields = { kind: "peerUnreachable", cause, peer, reason } as const;
     let episode = this.unreachable.holds(fields, performance.now() - this.#answeredMs);
-    // An episode (one recorded event) has one reason for its whole duration. So a long time without a reason gets its own
-    // episode.
+    // An episode has one reason for its whole duration. So a long time without a reason gets its own episode, which begins when
+    // the reason has been missing for long enough, and ends when there is a reason again.
     if (this.#missedWithoutReason >= REASON_PROBES && (reason === "") !== (episode.reason === "")) {
       this.unreachable.end();
       episode = this.unreachable.holds(fields);

@@ -25,7 +25,7 @@ export class ProcessEvents {
     this.#group = group;
   }
 
-  /** Called once a second. */
+  /** Called once a second. Reads the files of the process's control group only if `looksAtGroup`, because that is costly. */
   tick(looksAtGroup: boolean = true): void {
     const elapsedMs = performance.now() - this.#lookedMs;
     const jumpMs = Date.now() - this.#lookedUnixMs - elapsedMs;
@@ -58,6 +58,7 @@ export class ProcessEvents {
     const before = this.#quota;
     const now = this.#group.cpuQuota();
     this.#quota = now;
+    // Two readings can be compared only if the quota belongs to the same control group.
     const isSame = now !== null && before !== null && now.directory === before.directory;
     const periods = isSame ? now.periods - before.periods : 0;
     const throttled = isSame ? now.throttledPeriods - before.throttledPeriods : 0;

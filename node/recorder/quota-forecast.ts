@@ -16,8 +16,12 @@ const SAMPLES_MAX = SLICES * Math.max(...SLICE_SECONDS) + 1;
  * rollout would cause a warning.
  */
 const REACH = 60;
-/** The interval of kube-apiserver's compactions, and of automatic ones by revision. */
-const USUAL_INTERVAL_MS = 300_000;
+/**
+ * The interval of kube-apiserver's compactions, and of automatic ones by revision. It is assumed until the real interval is
+ * known.
+ */
+const ASSUMED_INTERVAL_MS = 300_000;
+/** Periodic compactions run at least this often, even if they keep a longer history. */
 const AUTOMATIC_INTERVAL_MS_MAX = 3_600_000;
 const COMPACTIONS_KEPT = 4;
 
@@ -68,6 +72,7 @@ export class QuotaForecast {
     return soonest(SLICE_SECONDS.map((seconds) => this.#over(seconds, Math.max(0, roomBytes))));
   }
 
+  /** Returns the forecast from the slices of one length, or null if they give none. */
   #over(sliceSeconds: number, roomBytes: number): Forecast | null {
     const now = this.#samples.at(-1);
     if (now === undefined) return null;
@@ -84,14 +89,14 @@ export class QuotaForecast {
       to = from;
     }
     const timeAt = (rate: number): number => (rate > 0 ? Math.round(roomBytes / rate) : Infinity);
-    const isBeforeRelief = timeAt(all) < this.#reliefInMs(now.atMs);
-    const fullInMs = timeAt(isBeforeRelief ? all : lasting);
+    const isFullBeforeCompaction = timeAt(all) < this.#nextCompactionInMs(now.atMs);
+    const fullInMs = timeAt(isFullBeforeCompaction ? all : lasting);
     const growthMs = Math.round(now.atMs - to.atMs);
     return fullInMs <= REACH * growthMs ? { fullInMs, growthMs } : null;
   }
 
   /** Returns the time within which the next compaction can be expected, with a margin. */
-  #reliefInMs(atMs: number): number {
+  #nextCompactionInMs(atMs: number): number {
     const automatic = this.#automatic;
     const beganMs = this.#beganMs ?? atMs;
     const times = this.#compactionsMs;
@@ -100,7 +105,7 @@ export class QuotaForecast {
     const assumedMs =
       automatic.mode === "periodic"
         ? Math.min(automatic.periodMs, AUTOMATIC_INTERVAL_MS_MAX)
-        : Math.max(USUAL_INTERVAL_MS, lastMs - beganMs);
+        : Math.max(ASSUMED_INTERVAL_MS, lastMs - beganMs);
     const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedMs;
     const dueInMs = lastMs + intervalMs - atMs;
     // One compaction may be skipped, as after a change of the leader or the start of kube-apiserver. If the delay is longer, the

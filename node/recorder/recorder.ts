@@ -1,6 +1,6 @@
 /**
- * Observes a running member, records its events, and reports its vitals. The recorder only reads counters that the member keeps
- * anyway.
+ * Observes a running member, records its events, and reports its vitals: the current figures about its health. The recorder only
+ * reads counters that the member keeps anyway.
  */
 import type { MemberVitals } from "../../src/api/gen/events.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
@@ -19,10 +19,12 @@ import { ProcessEvents } from "./process-events.ts";
 import { SpaceEvents } from "./space-events.ts";
 import { StandingEvents } from "./standing-events.ts";
 
+/** How the member's previous run ended. */
 export interface LastEnd {
   readonly wasShutDown: boolean;
   /** The member has never seen an election. */
   readonly isBlank: boolean;
+  /** The member's data was damaged, and was replaced by that of a peer. */
   readonly rebuilt: boolean;
 }
 
@@ -34,10 +36,12 @@ export interface Serving extends Listeners {
 }
 
 /**
- * A member whose heartbeats are cheap and on time reads its control group only once in this many seconds. That takes a dozen
- * files, and such a member lacks neither CPU time nor memory. The files' counters are totals, so nothing is lost.
+ * A member is at rest while its heartbeats are cheap and on time. It then reads its Linux control group only once in this many
+ * seconds, because that takes a dozen files, and the member lacks neither CPU time nor memory. The files' counters are totals, so
+ * nothing is lost.
  */
 const REST_SECONDS = 10;
+/** A heartbeat is cheap if the event loop has used at most this share of its interval. */
 const REST_CPU_SHARE = 1 / 20;
 const REST_LATE_MS = 10;
 
@@ -53,7 +57,7 @@ export class Recorder {
   /** Both are null until `attach`. */
   #serving: Serving | null = null;
   #calls: CallEvents | null = null;
-  #secondsToLook = 0;
+  #secondsUntilGroupRead = 0;
 
   constructor(context: RecorderContext) {
     const group = new ControlGroup();
@@ -87,16 +91,16 @@ export class Recorder {
   onHeartbeat(lateMs: number, cpuMs: number): void {
     this.#delays.onHeartbeat(lateMs, cpuMs);
     const isBusy = cpuMs > REST_CPU_SHARE * this.#context.config.heartbeatMs;
-    if (isBusy || lateMs > REST_LATE_MS) this.#secondsToLook = 0;
+    if (isBusy || lateMs > REST_LATE_MS) this.#secondsUntilGroupRead = 0;
     this.#leader.tick();
   }
 
   onSecond(): void {
-    const looks = --this.#secondsToLook <= 0;
-    if (looks) this.#secondsToLook = REST_SECONDS;
-    this.#delays.tick(looks);
+    const readsGroup = --this.#secondsUntilGroupRead <= 0;
+    if (readsGroup) this.#secondsUntilGroupRead = REST_SECONDS;
+    this.#delays.tick(readsGroup);
     this.#peers.tick();
-    this.#process.tick(looks);
+    this.#process.tick(readsGroup);
     this.#space.tick();
     this.#standing.tick(this.#serving);
     this.#calls?.tick();
@@ -156,6 +160,7 @@ export class Recorder {
     const unixMs = this.#startedUnixMs;
     const markUnixMs = logTimes.last?.unixMs ?? 0;
     await events.load();
+    // The last sign of life of the previous run: the latest time before this start at which it applied an entry or had an event.
     const lastSeenUnixMs = [markUnixMs, ...events.list().map(endOf)].reduce(
       (last, end) => (end < unixMs ? Math.max(last, end) : last),
       0,

@@ -40,10 +40,11 @@ export class SpaceEvents {
   vitals(): Pick<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
     const { dataDir, space, wal } = this.#context;
     const { free, total } = dataDir.space.size;
-    const isTold = Number.isSafeInteger(total);
+    // The size is infinite if the file system does not report it.
+    const isKnown = Number.isSafeInteger(total);
     return {
-      freeBytes: isTold ? free : 0,
-      totalBytes: isTold ? total : 0,
+      freeBytes: isKnown ? free : 0,
+      totalBytes: isKnown ? total : 0,
       isFull: wal.full || dataDir.space.isFull,
       quotaUsedBytes: space.quotaUsedBytes,
     };

@@ -1,4 +1,7 @@
-/** Records states that need an administrator if they last, such as backlogs, stuck clients, invalid certificates, and damage. */
+/**
+ * Records states that need an administrator if they last, such as backlogs, stuck clients, invalid certificates, and damage. Each
+ * state is recorded as an episode: one event with a duration.
+ */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import { withoutPort } from "../../src/base/urls.ts";
 import type { Listeners } from "./call-events.ts";
@@ -8,8 +11,8 @@ import type { RecorderContext } from "./context.ts";
 import type { NewEvent } from "./event-record.ts";
 
 /**
- * A shorter state is not recorded, because it is normal: a burst fills a budget, or a restart of the source cluster breaks the
- * connection.
+ * A shorter state is not recorded, because it is normal. For example, a burst fills a memory budget, or a standby loses its
+ * connection while the cluster that it follows restarts.
  */
 const SECONDS_MIN = 3;
 /** These three are the thresholds of the alerts. */
@@ -42,6 +45,8 @@ export class StandingEvents {
     const { integrity, sourceReader, successor } = this.#context;
     const { trouble } = sourceReader;
     const { doubt } = successor;
+    // `trouble` is why this cluster fails to keep up with the one that it follows. `doubt` is why another cluster may be taking
+    // writes, too.
     this.#note("following", trouble && { kind: "following", cause: trouble });
     this.#note("secondWriter", doubt && { kind: "secondWriter", cause: doubt.kind });
     this.#note("damage", integrity.scrub.hasDamage ? { kind: "damageFound", cause: "" } : null);
@@ -60,9 +65,11 @@ export class StandingEvents {
       const fields = client && { ...client, address: withoutPort(client.address) };
       this.#note(cause, fields && { kind: "stuckClient", cause, ...fields });
     };
+    // A connection that has as many streams as it may have, so that its further calls wait.
     const full = clients.fullConnection();
     stuck("streams", full && { address: full.remoteAddress, user: "", count: full.streams });
-    // A member that is not up to date lacks revisions that its clients may know from other members.
+    // A watcher that starts at a future revision gets nothing until then. That counts only if this member is up to date, because
+    // its clients may otherwise know the revision from other members.
     const ahead = states.own === "serving" ? watch.furthestAhead() : null;
     const count = Math.min(ahead?.revisions ?? 0, Number.MAX_SAFE_INTEGER);
     stuck("futureRevision", ahead && { ...clientOfWatcher(ahead.watcher), count });
@@ -85,6 +92,7 @@ export class StandingEvents {
     queue("unstored", buffer.appliedIndex - buffer.durableIndex, UNSTORED_ENTRIES);
     const before = this.#watcherRevisions;
     this.#watcherRevisions = watch.slowWatcherCount === 0 ? 0 : watch.backlog().revisions;
+    // With `before - 1` as the limit, a watcher is recorded only if its lag has not shrunk since the last second.
     queue("watcher", this.#watcherRevisions, Math.max(WATCHER_REVISIONS, before - 1));
   }
 

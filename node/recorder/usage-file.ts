@@ -1,6 +1,7 @@
 /**
- * Stores the last count of all keys, and samples of the counts of the last 30 days, which show the growth. Older samples are kept
- * further apart, so there are at most 45, except for a day after the clock was set.
+ * Stores the last count of all keys and their sizes (usage.ts), and samples of the counts of the last 30 days, which show the
+ * growth. Older samples are kept further apart, so there are at most 45. For a day after the clock seems to have been set, there
+ * may be more.
  *
  * ```
  * member/usage = version, 1 byte: 1 | StoredUsage of usage.proto | CRC-32C of the bytes before, 4 bytes big-endian
@@ -36,11 +37,13 @@ const KEPT_MS = 30 * DAY_MS;
  * apart.
  */
 const COUNT_GAP_MS_MAX = 7_200_000;
+/** The most samples from before a step of the clock that are kept while the new time is in doubt. */
 const DOUBTED_SAMPLES_MAX = 90;
 
 export class UsageFile {
   readonly #path: string;
   readonly #stored: StoredUsage;
+  /** The time of the last step: a gap between two counts that suggests that the clock was set. */
   #stepUnixMs = -Infinity;
 
   /** Reads the file, or starts empty if the file is missing or unusable. Never rejects. */
@@ -78,8 +81,7 @@ export class UsageFile {
     const gapMs = unixMs - (stored.last?.unixMs ?? unixMs);
     if (gapMs < 0 || gapMs > COUNT_GAP_MS_MAX) this.#stepUnixMs = unixMs;
     stored.last = count;
-    // A step is a gap between counts that suggests that the clock was set. The new time may be wrong, so for a day the samples
-    // from before the step are neither thinned nor dropped.
+    // After a step, the new time may be wrong. So for a day, the samples from before the step are neither thinned nor dropped.
     const isInDoubt = unixMs - this.#stepUnixMs < DAY_MS;
     const fromUnixMs = isInDoubt ? this.#stepUnixMs : 0;
     const current = stored.samples

@@ -49,7 +49,7 @@ const PAUSE_MS_MAX = 1_800_000;
  * applies if the last count is misleading, and the store is idle or nearly full.
  */
 const HURRIED_FACTOR = 20;
-/** The store is idle if it had no writes, and fewer than `IDLE_READS_MAX` reads, in this many seconds. */
+/** The store is idle if it had no new revision, and fewer than `IDLE_READS_MAX` reads, in this many seconds. */
 const IDLE_SECONDS = 3;
 const IDLE_READS_MAX = 1_000;
 const NEARLY_FULL = 0.8;
@@ -88,8 +88,9 @@ export class Usage {
   #saving: Promise<void> = Promise.resolve();
   #isUnsaved = false;
   #isStopped = false;
-  /** The number of client calls that need a count of their own, and the number of those whose count has begun. */
+  /** The number of client calls that need a count of their own, whether they are waiting or counting. */
   calls = 0;
+  /** The number of those calls whose count has begun. */
   counts = 0;
 
   constructor(context: UsageContext) {
@@ -113,7 +114,7 @@ export class Usage {
     return (this.#file = await this.#opening);
   }
 
-  /** Called once a second. */
+  /** Called once a second. Takes samples for the forecast and the write rates, and starts the periodic count when it is due. */
   tick(nowMs: number): void {
     const { machine, config } = this.#context;
     const { store } = machine;
@@ -172,7 +173,8 @@ export class Usage {
     const { store } = this.#context.machine;
     const { revision } = store;
     const unixMs = Date.now();
-    // Changes before the last compaction cannot be counted any more.
+    // A count also has the number of recent writes of each group. They are counted from the versions in the index, so the period
+    // can begin no earlier than the last compaction. `writesMs` is the length of that period, or 0 if it is too short or unknown.
     const since = this.#revisions.find((then) => then.revision >= store.compactRevision);
     const sinceMs = since === undefined ? 0 : Math.round(performance.now() - since.atMs);
     const writesMs = sinceMs < 1_000 || store !== this.#store ? 0 : sinceMs;
@@ -190,6 +192,7 @@ export class Usage {
     if (last === null || total === null) return null;
     const rows = last.rows.filter((row) => isRowOf(wanted, row)).slice(0, wanted.limit);
     const bytes = rows.reduce((sum, row) => sum + bytesOf(row), 0);
+    // The rows will do if there are as many as wanted, or 20, or if they cover 90% of the bytes.
     if (rows.length < Math.min(wanted.limit, 20) && bytes < 0.9 * bytesOf(total)) return null;
     const largest = last.largest.filter(({ name }) => toKey(name).startsWith(wanted.prefix));
     return { ...last, total, rows, largest };
@@ -242,8 +245,11 @@ export class Usage {
     return rows.find((row) => idOf(row) === id) ?? null;
   }
 
-  /** Runs the periodic count. Never rejects, because the member works without the count. */
-  async #countAll(isNews: boolean): Promise<void> {
+  /**
+   * Runs the periodic count. Saves the result if it became a sample of the growth, or if the previous count was misleading. Never
+   * rejects, because the member works without the count.
+   */
+  async #countAll(wasMisleading: boolean): Promise<void> {
     const { machine, logger } = this.#context;
     const recordBytes = machine.buffer.totals(Bucket.keys).bytes;
     const { createdBytes } = machine.store.counts;
@@ -261,7 +267,7 @@ export class Usage {
       const count = await this.count(PERIODIC, [{ from: ALL, end: null }], pause);
       const isSample = file.add(count);
       this.#isUnsaved = true;
-      if ((isSample || isNews) && !this.#isStopped) this.#save();
+      if ((isSample || wasMisleading) && !this.#isStopped) this.#save();
     } catch (error) {
       const reason = QuorateError.from(error).message;
       if (!this.#isStopped && machine === this.#context.machine)

@@ -29,6 +29,7 @@ interface Caller {
   readonly program: string;
 }
 
+/** Stands for all clients that are not among those with the most writes. */
 const OTHERS: Caller = { id: "", host: "", user: "", program: "" };
 
 /**
@@ -59,6 +60,7 @@ class ClientWrites {
   readonly prefixes = new Heaviest(
     PREFIXES_KEPT,
     () => new WriteLoad(),
+    // `inner` and `lead` name the subfolder with most of a prefix's writes, which has no meaning for the remainder.
     ({ writes, bytes, rejected }) => this.rest.add({ writes, bytes, rejected, inner: "", lead: 0 }),
   );
 
@@ -148,6 +150,7 @@ export class Writers {
   /** Returns the counts of both periods. The same client and prefix may appear several times. */
   counts(): WriterCount[] {
     return [this.#before, this.#current].flatMap((period) =>
+      // The remainders of the clients and of each client's prefixes are listed with an empty name.
       [...period.clients, ["", period.rest] as const].flatMap(([, { caller, prefixes, rest }]) =>
         [...prefixes, ["", rest] as const]
           .filter(([, { writes }]) => writes > 0)
@@ -172,7 +175,7 @@ export class Writers {
       case "put":
       case "requestPut": {
         const { key, value, ignoreValue } = op.value;
-        // The store copies the old value.
+        // With `ignoreValue`, the store writes a copy of the old value.
         const copiedBytes = ignoreValue ? this.#sizeOf(toKey(key)) : null;
         return new Intent(caller, this.#places.of(key), copiedBytes ?? key.length + value.length);
       }

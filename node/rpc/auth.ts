@@ -235,6 +235,7 @@ async function grantToken(
   }
   const prefix = newTokenPrefix();
   const body = Buffer.from(encodeTokenGrant({ name: user, digest: digestOf(prefix) }));
+  // The member proposes the entry as its own. The entry fails if users or roles have changed since `revision`.
   const origin = { user: "", authRevision: revision, own: true };
   const { authenticate: field } = CommandField;
   const reply = await proposeInternal(context, field, body, EntryKind.normal, origin);

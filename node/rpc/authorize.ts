@@ -1,4 +1,9 @@
-/** Checks the permission of a call before the service handles it. */
+/**
+ * Checks the permission of a call before the service handles it. A principal is the authenticated user of a call.
+ *
+ * Each method declares a `check`. With "none", any call passes. With "token", a call needs no user, but a token that it sends
+ * must be valid. "user" needs any user, and "root" needs the role root. A function checks the permissions for a given request.
+ */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
 import type { ServerCall, StreamReceiver } from "../../src/grpc/service.ts";
@@ -23,7 +28,8 @@ type AccessResult =
   | { readonly kind: "allowed"; readonly principal: Principal | null }
   | { readonly kind: "denied" | "invalid"; readonly error: ApiError };
 
-const UNKNOWN: AccessResult = { kind: "denied", error: API_ERRORS.userEmpty };
+/** The result while authentication is off here, although the call's token shows that it is on in the cluster. */
+const AUTH_NOT_APPLIED: AccessResult = { kind: "denied", error: API_ERRORS.userEmpty };
 
 /** The receiver of a stream that was denied. */
 export const IGNORE_ALL: StreamReceiver = { onMessage() {}, onHalfClose() {}, onClose() {} };
@@ -88,7 +94,9 @@ export class Guard<Request> {
     run: Unary<Call>,
   ): void {
     const context = this.#context;
-    const found = context.machine.auth.enabled ? this.#checkAccess(call, message) : UNKNOWN;
+    const found = context.machine.auth.enabled
+      ? this.#checkAccess(call, message)
+      : AUTH_NOT_APPLIED;
     if (found.kind === "allowed") run(context, call, message, found.principal);
     else if (found.kind === "invalid") fail(call, found.error);
     else if (context.leader() === NO_MEMBER && !isTokenAhead(context, call)) {
@@ -120,6 +128,7 @@ export class Guard<Request> {
       if (error !== null) return { kind: "invalid", error };
     }
     const found = identify(this.#context, call);
+    // A public call may lack a user. It is still denied if it has an invalid token.
     const isPublic =
       this.#check === "token" || needsNoUser?.((request ??= this.#decode(message))) === true;
     if (found.kind === "denied")
@@ -188,9 +197,12 @@ class GuardedStream implements StreamReceiver, RecheckedStream {
     this.#receiver.onClose();
   }
 
+  /** Ends the stream if its user is no longer valid or has lost the permission. Called when users or roles may have changed. */
   recheck(): void {
     if (!this.#context.machine.auth.enabled) return;
+    // A stream that was opened while authentication was off has no principal yet.
     this.#principal ??= identityOf(this.#context, this.#call);
+    // Check the identity, and then the permission. `renewed` gives the principal the current revision of users and roles.
     const lost = lostIdentity(this.#context, this.#principal);
     const error =
       lost !== null || this.#principal === null

@@ -3,8 +3,9 @@ import { REDIRECT_HEADER, type RedirectConsent } from "../../src/api/impairments
 import type { ServerCall } from "../../src/grpc/service.ts";
 
 /**
- * Whether the call comes directly from a client. A call inside the process has its caller's headers too, but the caller's earlier
- * steps may already have been executed.
+ * Whether the call comes directly from a client, in which case it has an HTTP/2 stream to refuse. A call that a service such as
+ * Lock makes for a client has that client's headers too. But the client must not repeat its request, because the service's
+ * earlier steps may already have been executed.
  */
 function isDirect(call: ServerCall): boolean {
   return call.refuse !== undefined;
@@ -23,8 +24,8 @@ export function isGoClient(call: ServerCall): boolean {
 }
 
 /**
- * Returns when Quorate's client library lets the call go to another member. Returns null for other libraries, and for a call that
- * must stay at this member.
+ * Returns the consent of Quorate's client library to being sent to another member: "now" if the client is connected to another
+ * member, and "later" if it only knows one. Returns null for other libraries, and for a call that must stay at this member.
  */
 export function consentOf(call: ServerCall): Exclude<RedirectConsent, "never"> | null {
   const value = isDirect(call) ? call.header(REDIRECT_HEADER) : undefined;

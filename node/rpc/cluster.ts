@@ -45,6 +45,7 @@ export const memberList: Unary = (context, call, message, principal) => {
     if (error !== null) fail(call, error);
     else call.reply(encodeMemberListResponse({ header, members: apiMembers(context) }));
   };
+  // A member whose data cannot be trusted, such as one with another history, gives no linearizable answer.
   const problem = withheld(context);
   if (!linearizable) answer();
   else if (problem !== null) failWith(call, problem);

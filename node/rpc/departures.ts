@@ -25,6 +25,12 @@ const SETTLING_HEARTBEATS = 1.5;
 /** After this many election timeouts without service, a watch is ended even if its client may lose its place, as at a restart. */
 const HOPELESS_ELECTIONS = 10;
 
+/**
+ * The member asks while `states.calls` is one of these:
+ * - "steer": it still serves calls, but slowly.
+ * - "reject": it rejects the calls that need a quorum.
+ * - "withhold": it rejects all calls.
+ */
 export class Departures {
   endedCount = 0;
   readonly #context: Replica;
@@ -34,6 +40,7 @@ export class Departures {
   /** When the member began to ask clients to reconnect; null while it is not asking. */
   #sinceMs: number | null = null;
   #ledAtMs = Number.NEGATIVE_INFINITY;
+  /** How many more connections may get a GOAWAY before the next heartbeat. */
   #goawaysLeft = 0;
 
   constructor(context: Replica, repeats: Repeats) {
@@ -47,6 +54,7 @@ export class Departures {
     return states.calls !== "steer" || states.own === "behind" || health.isStalled;
   }
 
+  /** Tracks the stream, unless it has no connection to close, or its application wants this member and no other. */
   onOpen(stream: MovingStream): void {
     if (stream.call.reconnect !== undefined && !namesMember(stream.call))
       this.#streams.set(stream, performance.now());
@@ -61,7 +69,7 @@ export class Departures {
       this.#askToReconnect(call, this.#stayMs(performance.now(), this.#sinceMs));
   }
 
-  /** Called at each heartbeat. */
+  /** Called at each heartbeat. Starts or stops asking clients to reconnect, and ends the streams that are due. */
   tick(nowMs: number): void {
     const { config, states } = this.#context;
     if (this.#context.isLeader()) this.#ledAtMs = nowMs;
@@ -94,6 +102,8 @@ export class Departures {
       const { call } = stream;
       this.#streams.delete(stream);
       if (call.ended) continue;
+      // A stream that must stay moves to the end of the queue, and is tried again later. `prepareToResume` returns false if the
+      // client could lose its place in the stream.
       if (!this.#mayEnd(call, openedMs < sinceMs) || !(stream.prepareToResume() || isHopeless)) {
         this.#streams.set(stream, nowMs);
         continue;
@@ -101,7 +111,8 @@ export class Departures {
       this.endedCount++;
       // The GOAWAY comes first, so that the client opens the next stream on a new connection.
       this.#askToReconnect(call, 0);
-      // After an error, grpc-js drops the messages that it has not delivered yet, such as the progress notification.
+      // Quorate's client library gets the status OK, and opens the stream again. It uses grpc-js, which after an error would drop
+      // the messages that it has not delivered yet, such as the progress notification that tells a watch where to resume.
       if (consentOf(call) !== null) call.end(Status.ok, "");
       else call.end(Status.unavailable, states.reason);
     }
@@ -109,16 +120,19 @@ export class Departures {
 
   /**
    * Whether the stream may be ended. A member that still serves, however slowly, ends a stream only if its client would lose
-   * nothing by having to come back to this member.
+   * nothing by having to come back to this member. `isFirstTime` is true if the stream is older than the member's asking, so that
+   * its client has not been sent away yet.
    */
   #mayEnd(call: ServerCall, isFirstTime: boolean): boolean {
     if (this.#context.states.calls !== "steer") return true;
+    // Only Quorate's client library, which sends its consent, and etcd's Go client are known to open a stream again.
     const hasConsent = consentOf(call) !== null;
     if (!hasConsent && !isGoClient(call)) return false;
+    // A client that is known to have other endpoints does not have to come back.
     if (this.#repeats.hasOthers(call)) return true;
     // With a token, the client has to log in again, which this member may be unable to answer in time.
     if (call.path === Watch.watch.path) return hasConsent || !hasToken(call);
-    // Ending a stream of renewals loses the answers that are on their way.
+    // Any other stream renews leases. Ending it loses the answers that are on their way, so it is ended only once.
     return isFirstTime && !hasToken(call);
   }
 }

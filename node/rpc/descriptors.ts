@@ -156,6 +156,7 @@ function collectMessage(packages: Map<string, Package>, message: AnyMessage): vo
       collectMessage(packages, inner);
     } else if (field.type === "enum") {
       const parent = outer(assertDefined(ENUM_NAMES[type], "an enum"));
+      // An enum is declared either in a message or directly in a package. `home` is its package in both cases.
       const home = MESSAGES[simple(parent)]?.fullName === parent ? outer(parent) : parent;
       if (home !== name) dependencies.add(home);
       const { enums } = packageOf(packages, home);

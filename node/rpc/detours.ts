@@ -1,6 +1,14 @@
 /**
- * Holds, forwards, redirects, or rejects the calls and streams that any member could answer. The member's state decides, as
- * declared in `src/api/member-states.ts`. A healthy member handles each call at once.
+ * Decides what happens to the calls and streams that any member could answer. A healthy member serves each call at once.
+ * Otherwise the call may take a detour, depending on `states.calls`, which `src/api/member-states.ts` declares for each state of
+ * the member:
+ * - "hold": the call waits, because the member is starting.
+ * - "forward": a ready peer, called the stand-in, serves the call.
+ * - "steer": the member is slow. It serves the call, unless it can redirect the client, which then tries another member.
+ * - "reject": the member rejects the call if it needs a quorum.
+ * - "withhold": the member rejects every call.
+ *
+ * In this file, `request` is null for a stream, and a call is local if this member can answer it without a quorum.
  */
 import { KV } from "../../src/api/gen/methods.ts";
 import { API_ERRORS } from "../../src/api/api-errors.ts";
@@ -65,7 +73,7 @@ export class Detours {
     return this.#rejectedCount + this.#departures.endedCount;
   }
 
-  /** Opens a stream that follows the member's state for as long as it lasts. */
+  /** Opens a stream that moves to the stand-in and back whenever the member's state changes. */
   openMoving(call: StreamCall, open: OpenMovable): StreamReceiver {
     const stream = new MovingStream(this.#context, call, open, this.#onClosed);
     this.#streams.add(stream);
@@ -112,12 +120,13 @@ export class Detours {
     this.#held.poll();
   }
 
-  /** Called at each heartbeat. */
+  /** Called at each heartbeat. Moves the next batch of streams if the stand-in has changed. */
   tick(nowMs: number): void {
     this.#repeats.tick();
     this.#departures.tick(nowMs);
     const { health, loop, states } = this.#context;
     const { standIn } = states;
+    // Fail the reads that are waiting for the stalled disk. Their clients repeat them, and the repeats are forwarded.
     if (standIn !== null && health.impairment === "disk" && health.isStalled)
       loop.reads.onStalled();
     if (standIn !== this.#standIn) this.#unmoved = this.#streams.values();
@@ -136,7 +145,8 @@ export class Detours {
 
   /**
    * Returns a function that tells when the call may pass, or null if it may pass now. The call is held here because it could no
-   * longer be forwarded once it waited in the Raft loop or at the restart gate.
+   * longer be forwarded once it waited in the Raft loop or at the restart gate. That gate opens when the member has applied as
+   * much as it had before its restart.
    */
   #holdOf(rpc: Rpc, call: ServerCall, request: Uint8Array | null): (() => boolean) | null {
     const { restartGate, states } = this.#context;
@@ -146,6 +156,10 @@ export class Detours {
     return mayPass() ? null : mayPass;
   }
 
+  /**
+   * Like `#holdOf`, for a peer's call. It waits until this member has applied as much as that peer, so that it reads no older
+   * data.
+   */
   #holdOfForwarded({ head }: ForwardedCall): (() => boolean) | null {
     const mayPass = (): boolean => this.#context.machine.appliedIndex >= head.appliedIndex;
     return mayPass() ? null : mayPass;
@@ -158,11 +172,13 @@ export class Detours {
     if (standIn === null) this.#departures.onCall(call);
     const isLocal = !needsQuorum(rpc, request);
     const isRejected = calls === "withhold" || (calls === "reject" && !isLocal);
+    // With the consent "now", Quorate's client library says that it is connected to another member. So it is redirected, unless
+    // the call is a unary one that this member can answer by itself.
     if (consentOf(call) === "now" && (isRejected || !isLocal || request === null))
       return this.#redirect(call);
     if (isRejected) return this.#reject(call, request);
-    // Until the gate opens, the member does not know what it applied before its restart. So it cannot tell a peer how much to
-    // have applied.
+    // Until the restart gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in
+    // how much to apply first, and keeps the call.
     if (standIn !== null && isLocal && !this.#context.restartGate.isOpen) return null;
     if (standIn !== null && !namesMember(call) && !this.#exposesPassword(rpc, standIn))
       return standIn;
@@ -177,6 +193,10 @@ export class Detours {
     return [...config.listenClientUrls, ...config.listenClientHttpUrls].some(isSecure);
   }
 
+  /**
+   * Turns a call of etcd's Go client away if another member would probably serve it sooner, so that the client tries its next
+   * endpoint. Returns null if this member serves the call. `Repeats` lets a call through if it comes back.
+   */
   #steer(call: ServerCall, request: Uint8Array | null, isLocal: boolean): "ended" | null {
     // A member without CPU time does not reject a unary call, because the call has already waited by the time that it could be
     // rejected.

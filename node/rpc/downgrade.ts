@@ -67,6 +67,7 @@ async function validate(context: ClusterContext, version: string): Promise<Minor
     throw toError(API_ERRORS.invalidDowngradeTarget);
   }
   if (context.machine.versions.downgrade.enabled) throw toError(API_ERRORS.downgradeInProcess);
+  // The older release knows neither frozen clusters, nor the log entries that need a newer version of the peer protocol.
   if (context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
   if (neededProtocol(context) > FIRST_PROTOCOL) throw toError(FOLLOW_ERRORS.downgrade);
   return target;

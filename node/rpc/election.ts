@@ -66,6 +66,7 @@ async function runForLeader(
   const [existing] = succeeded ? [] : rowsOf(responses[0]);
   const rev = existing?.createRevision ?? header?.revision ?? 0;
   const leader: LeaderKey = { name, key, rev, lease };
+  // The key already exists if the client has campaigned with this lease before. It may then still need the new value.
   let hasValue = existing === undefined || equalBytes(existing.value, value);
   try {
     if (!hasValue) await putValue(session, leader, value, lease);

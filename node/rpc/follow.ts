@@ -1,4 +1,7 @@
-/** The Follow service. The leader answers, since it reads the followed cluster. */
+/**
+ * The Follow service, for a cluster that follows another one, called its source. The leader answers, because only the leader
+ * reads from the source.
+ */
 import { encodeFollowRoleResponse } from "../../src/api/gen/follow.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -10,6 +13,7 @@ import type { FollowContext } from "./context.ts";
 import { headerOf } from "./headers.ts";
 import type { LeaderCall } from "./row.ts";
 
+/** The default for how long a switch may keep the source frozen. */
 const FREEZE_MS = 10_000;
 const FREEZE_MS_MAX = 600_000;
 
@@ -25,6 +29,7 @@ export const status: LeaderCall<typeof Peer.followStatus> = {
   },
 };
 
+/** Makes this cluster take writes instead of its source, without losing any. */
 export const switchOver: LeaderCall<typeof Peer.followSwitch> = {
   via: Peer.followSwitch,
   kind: "write",
@@ -42,6 +47,7 @@ export const switchOver: LeaderCall<typeof Peer.followSwitch> = {
   },
 };
 
+/** Makes this cluster take writes without asking its source, which may be down. */
 export const promote: LeaderCall<typeof Peer.followPromote> = {
   via: Peer.followPromote,
   kind: "write",
@@ -51,6 +57,7 @@ export const promote: LeaderCall<typeof Peer.followPromote> = {
   },
 };
 
+/** Makes this cluster follow the one that has taken over from it. */
 export const begin: LeaderCall<typeof Peer.followBegin> = {
   via: Peer.followBegin,
   kind: "write",

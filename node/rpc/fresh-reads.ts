@@ -5,9 +5,11 @@ import { fail, failWith } from "../consensus/fail.ts";
 import type { KvContext } from "./context.ts";
 import type { LeaderCall } from "./row.ts";
 
+/** Asks the leader to fetch everything that the followed cluster has acknowledged. */
 export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
   via: Peer.followCatchUp,
-  // A write is not retried, so the client learns at once that the followed cluster does not answer.
+  // This changes nothing, but is declared as a write so that it is not retried. The client then learns at once that the followed
+  // cluster does not answer.
   kind: "write",
   async run(context) {
     await context.sourceReader.catchUp();
@@ -31,7 +33,8 @@ export function whenNewEnough(context: KvContext, call: UnaryCall, read: () => v
 
 /**
  * Begins a linearizable read. In a cluster that follows another one, first waits for everything that the followed cluster has
- * acknowledged. `isFresh` tells `read` whether that wait took place; `takeoverError` needs to know.
+ * acknowledged. `isFresh` tells `read` whether that wait took place. A read without it must fail if the cluster has begun to
+ * follow another one meanwhile.
  */
 export function whenFresh(
   context: KvContext,

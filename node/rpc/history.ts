@@ -82,12 +82,14 @@ async function readRows(
   const count = limit > 0 ? Math.min(limit, CHANGES_MAX) : CHANGES_MAX;
   const before = beforeRevision > 0 ? beforeRevision : Number.POSITIVE_INFINITY;
   const changes = store.pastChanges(toKey(key), before, count + 1);
+  // Keep all versions readable, even if a compaction runs while they are read from the disk.
   const pin = store.pin({ main: store.compactRevision, sub: SUB_MAX });
   try {
     const rows: KeyValue[] = [];
     let bytes = 0;
     for (const { main, version } of changes) {
       if (rows.length === count || bytes > VALUE_BYTES_MAX) break;
+      // A deletion has no version to read, and is listed with only its key and revision.
       const [record] = version === null ? [] : await store.records([version]);
       rows.push(record ? decodeKeyValue(copyBytes(record)) : keyValue({ key, modRevision: main }));
       bytes += record?.length ?? 0;
@@ -98,6 +100,10 @@ async function readRows(
   }
 }
 
+/**
+ * Adds the author and the time to a change. The member notes its revision and the time in a mark about once a second, so the
+ * change happened between two marks. It happened at most `MARK_DELAY_MS_MAX` before the second one, unless that mark is late.
+ */
 function explain({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyChange {
   const { appliedIndex: index, store, following } = machine;
   const author = authorOfChange(authors.find(kv.modRevision), kv);
@@ -107,6 +113,7 @@ function explain({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyC
   // The earliest time is unknown (0) for a change from a followed cluster, which may have been written there at any earlier time.
   if (following.isActive || kv.modRevision <= following.record.endedRevision || previous === null)
     return { kv, unixMs, earliestUnixMs: 0, author };
+  // If the clock was set back between the marks, the previous mark is no lower bound.
   const sinceMs = previous.unixMs < unixMs ? previous.unixMs : 0;
   return { kv, unixMs, earliestUnixMs: next.isLate ? sinceMs : unixMs - MARK_DELAY_MS_MAX, author };
 }

@@ -41,7 +41,7 @@ const VISITS_PER_SLICE = 1_000;
 const NAME_BYTES_MAX = 4 * 1024 * 1024;
 const ALL_KEYS = Uint8Array.of(0);
 
-/** One call, and what its user may know. */
+/** One call of the service. It decides what the caller may see, and divides the search into slices. */
 class Listing {
   readonly context: ReportContext;
   readonly limit: number;
@@ -65,6 +65,7 @@ class Listing {
     return this.grants?.read.has(key) ?? true;
   }
 
+  /** Whether the caller may see a client's address and user. Only root may see the clients of other users. */
   mayKnow({ user }: Pick<ClientInfo, "user">): boolean {
     return this.grants === null || user === this.#user;
   }
@@ -79,6 +80,7 @@ class Listing {
     );
   }
 
+  /** Returns the client, without its address and user if the caller may not see them. */
   client(client: ClientInfo | null): ClientInfo | null {
     return client === null || this.mayKnow(client) ? client : { ...client, address: "", user: "" };
   }
@@ -150,6 +152,7 @@ async function findLeases(
   const found = new Shortlist<LeaseView>(asked.limit);
   for (const lease of ids.length === 0 ? lessor.all() : named) {
     if (asked.isTired()) await asked.rest();
+    // Leases that a client keeps alive (`isKept`) are listed first.
     if (asked.grants === null || (await maySeeLease(asked, lease)))
       found.add(lease, holderOf(lease)?.isKept === true);
   }
@@ -166,6 +169,7 @@ async function findLeases(
   return { leases, total: found.total, revisionUnixMs };
 }
 
+/** Returns when the revision was written, or 0 if the member does not know that to within a few seconds. */
 function timeOfRevision({ logTimes, machine }: ReportContext, revision: number): number {
   const now = { index: machine.appliedIndex, revision: machine.store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.around(revision, now);
@@ -218,6 +222,8 @@ function maySeeEnd(asked: Listing, { end, digests }: KeptEnd, key: Uint8Array): 
   if (digests === null || keyCount !== 1 || key.length === 0)
     return keys.length === keyCount && keys.every((one) => asked.mayRead(toKey(one)));
   const name = toKey(key);
+  // A single key has a second digest if it is in the queue of a lock: the digest of the lock's name. If `key` is that name, the
+  // lease's key is only known to be under `name/`, so the caller must be allowed to read that whole prefix.
   const isLockName = digests.length > 1 && lockNameOf(name, id) === null;
   return isLockName
     ? asked.grants.read.covers({ from: `${name}/` as Key, end: `${name}0` as Key })
@@ -239,6 +245,7 @@ async function findLocks(asked: Listing, request: LockNamesRequest): Promise<Loc
       if (asked.isTired()) await asked.rest();
       const name = key.startsWith(prefix) ? lockNameOf(key, lease.id) : null;
       if (name === null || !asked.mayRead(key)) continue;
+      // Only the first names in sort order are wanted, so drop the others from time to time to bound the memory.
       if (names.add(name).size >= 2 * asked.limit) names = new Set(firstNames());
     }
   }

@@ -93,6 +93,12 @@ export const compact: Unary = (context, call, message, principal) => {
   );
 };
 
+/**
+ * Checks the quota and the size limits of prefixes, and proposes the write. Nearly all writes are proposed at once. In two cases,
+ * the member catches up with the cluster first:
+ * - The write seems to exceed the limit of a prefix, which may be only because this member lags.
+ * - The write is not portable: the rules of etcd 3.6 and 3.7 would apply it differently. It is converted to a portable form.
+ */
 function proposeWrite(
   context: KvContext,
   call: UnaryCall,
@@ -102,6 +108,7 @@ function proposeWrite(
 ): void {
   const { kind } = write;
   const answer = kind === "put" ? answerPut : answerOp;
+  // Note what the call would write, for the statistics of who writes most. It is counted once the outcome is known.
   call.context = context.writers.intentOf(call, principal?.user ?? certificateName(call), write);
   const bytes = writtenBytes(write);
   const error = bytes > 0 ? context.spaceError(bytes) : null;

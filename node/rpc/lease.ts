@@ -92,8 +92,9 @@ function answerGrant(context: LeaseContext, call: UnaryCall, reply: Reply): void
 }
 
 /**
- * Unlike in etcd, a revoke needs a user even if the lease has no keys. An entry that was proposed with `vouchedFor` would also
- * delete keys that are attached after the permission check.
+ * Unlike in etcd, a revoke needs an existing user even if the lease has no keys. `grant` accepts a certificate that names no
+ * user, and `vouchedFor` then makes the entry the member's own, which is applied without a permission check. A revoke cannot do
+ * that, because it would also delete keys that are attached after this member's check.
  */
 export const revoke: Unary = (context, call, message, principal) => {
   const { id } = decodeLeaseRevokeRequest(message);
@@ -115,7 +116,10 @@ export function openKeepAlive(
   );
 }
 
-/** Responses are sent in the order of the requests. */
+/**
+ * A client's stream of renewals. Responses are sent in the order of the requests. While this member cannot serve the stream, the
+ * stream moves to a peer, and later back (forward/moving-stream.ts).
+ */
 class KeepAliveCall implements MovableStream, Renewer {
   readonly #context: LeaseContext;
   readonly #call: StreamCall;
@@ -146,11 +150,14 @@ class KeepAliveCall implements MovableStream, Renewer {
       const { id } = decodeLeaseKeepAliveRequest(message);
       const { auth, following, store } = this.#context.machine;
       const { revision } = store;
+      // The renewal seems forbidden: this cluster follows another one, or the user lacks the permission. Check again before
+      // failing.
       if (following.isActive || (auth.enabled && this.#permissionError(id) !== null)) {
         this.#answerLater(id, revision, this.#renewIfAllowed(id));
         return;
       }
       const renewal = this.#context.leases.renew(id, this);
+      // The common case on the leader: the lease was renewed at once, and no earlier response is pending.
       if (this.#pending === null && !(renewal instanceof Promise) && renewal.kind === "renewed") {
         this.#answer(id, revision, renewal.ttl);
         return;
@@ -175,13 +182,17 @@ class KeepAliveCall implements MovableStream, Renewer {
     this.#unanswered.clear();
   }
 
-  /** The next member repeats the renewals that have no answer yet, which does no harm. */
+  /**
+   * Returns what another member needs to continue the stream. That member repeats the renewals that have no answer yet, which
+   * does no harm.
+   */
   handOver(): StreamPosition {
     const requests = Array.from(this.#unanswered, ({ id }) =>
       copyBytes(encodeLeaseKeepAliveRequest({ id })),
     );
     return {
-      // The leader renews leases, so a member whose disk stalls can take the stream back at once.
+      // The next member need not catch up first, because the leader renews leases. So even a member whose disk stalls can take
+      // the stream back at once.
       appliedIndex: 0,
       login: this.#principal && toLogin(this.#principal),
       watchers: [],
@@ -209,6 +220,7 @@ class KeepAliveCall implements MovableStream, Renewer {
     }
     const lost = lostIdentity(context, this.#principal);
     if (lost !== null) return lost;
+    // `renewed` has nothing to do with leases: it gives the principal the current revision of users and roles.
     const current = renewed(context, this.#principal);
     return context.machine.authorizer.checkLease(current, "leaseWrite", id);
   }
@@ -228,6 +240,10 @@ class KeepAliveCall implements MovableStream, Renewer {
     throw toError(error);
   }
 
+  /**
+   * Sends the response once `ttl` is known and all earlier responses were sent. The wait is reported to `outages`, which tells
+   * later whether the cluster was to blame for an expiry.
+   */
   #answerLater(id: bigint, revision: number, ttl: Promise<number>): void {
     const { outages } = this.#context.holders;
     const askedMs = performance.now();
@@ -259,7 +275,10 @@ class KeepAliveCall implements MovableStream, Renewer {
   }
 }
 
-/** Resolves with the renewed lease's TTL, or 0 if there is no such lease. Asks the leader if this member could not renew it. */
+/**
+ * Resolves with the renewed lease's TTL, or 0 if there is no such lease. `first` is the result of this member's own attempt,
+ * which may still be in progress. Asks the leader if this member could not renew the lease.
+ */
 async function renewedTtl(
   context: LeaseContext,
   id: bigint,

@@ -1,6 +1,7 @@
 /**
- * Calls the member's own methods inside the process, on behalf of a client. They pass through the same router as calls from the
- * network, so the same checks apply (learner, leader, user, permission).
+ * Calls the member's own methods inside the process, on behalf of a client. The Lock and Election services and the JSON API work
+ * this way. The calls pass through the same router as calls from the network, so the same checks apply (learner, leader, user,
+ * permission).
  */
 import type { PeerCertificate } from "node:tls";
 import { codeOfStatus } from "../../src/api/api-errors.ts";
@@ -119,6 +120,10 @@ export function toCallError(status: Status, text: string): QuorateError {
   return new QuorateError(codeOfStatus(status) ?? "internal", text);
 }
 
+/**
+ * Both ends of one call. The method sees a `UnaryCall` or a `StreamCall`, and the caller sees a `LocalStream`. The method ends
+ * the call with a reply or with `end`, and the caller ends it with `cancel`. All of these go through `#close`.
+ */
 class LocalCall implements UnaryCall, StreamCall, LocalStream {
   context: unknown = null;
   messages: MessageCounts | null = null;
@@ -131,7 +136,9 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   readonly #listener: LocalListener;
   readonly #startMs: number = performance.now();
   #receiver: StreamReceiver | null = null;
+  /** The bytes that the listener has received, but not yet reported as consumed. */
   #queued = 0;
+  /** `#onDrained` is called once `#queued` has fallen to this. */
   #drainedAt = 0;
   #onDrained: (() => void) | null = null;
 

@@ -51,6 +51,7 @@ async function acquire(
     failure: [rangeOp(own), holder],
   });
   const { header, succeeded, responses } = await local.unary(caller, KV.txn, txn, NEVER_ABORTED);
+  // The revision that created this client's key, which is its place in the queue. The key may exist from an earlier call.
   const since = succeeded
     ? (header?.revision ?? 0)
     : (rowsOf(responses[0])[0]?.createRevision ?? 0);
@@ -58,6 +59,7 @@ async function acquire(
   if (first === undefined || first.createRevision === since) return { header, key };
   try {
     await awaitPredecessors(session, prefix, since - 1, signal);
+    // The client's lease may have expired during the wait, which deletes its key.
     const held = await local.unary(caller, KV.range, own, signal);
     if (held.kvs.length > 0) return { header: held.header, key };
   } catch (error) {

@@ -1,6 +1,8 @@
 /**
  * The service quorate.Log: sends the committed log to readers, such as standbys, from the write-ahead log's files. Along with the
- * entries go marks, each of which says by which time an index was committed.
+ * entries go marks, each of which says by which time an index was committed. A reader may give a name, and the log then keeps the
+ * entries that the reader has not acknowledged. A reader may also send a ping, which is answered with the index of a linearizable
+ * read.
  *
  * A reader that is slow or paused costs the memory of one message, plus up to `QUEUED_BYTES_MAX`. If it falls behind the log's
  * oldest entry, it gets the response `gone`.
@@ -85,10 +87,10 @@ class LogCall implements StreamReceiver, LogStream {
           void this.#begin(kind.value).catch((error: unknown) => failWith(this.#call, error));
           break;
         case "ack":
-          this.#onWord(kind.value.index);
+          this.#acknowledge(kind.value.index);
           break;
         case "ping":
-          this.#onPing(kind.value.number);
+          this.#answerPing(kind.value.number);
           break;
         default:
           break; // from a newer client
@@ -111,6 +113,7 @@ class LogCall implements StreamReceiver, LogStream {
     this.#call.end(Status.unavailable, "quorate: a silent reader of the log made room for another");
   }
 
+  /** Called after each turn of the Raft loop, which may have applied new entries. */
   onTurn(): void {
     if (this.#phase === "idle" && this.#hasNew()) this.#pumpLater();
   }
@@ -119,6 +122,7 @@ class LogCall implements StreamReceiver, LogStream {
     if (this.#phase === "idle") this.#pumpLater();
   }
 
+  /** Sends delayed entries at once. Called when any reader's ping is answered, because that reader then waits for the entries. */
   onPing(): void {
     if (this.#timer !== null || (this.#phase === "idle" && this.#hasNew())) this.#pumpSoon();
   }
@@ -159,7 +163,11 @@ class LogCall implements StreamReceiver, LogStream {
       return;
     }
     this.#checkHistory(open);
-    if (!this.#name(open.reader) || (!open.keepOnly && !logReaders.add(this, performance.now())))
+    // With `keepOnly`, the reader reads from another member, and only asks this one to keep the entries. It needs no stream.
+    if (
+      !this.#registerName(open.reader) ||
+      (!open.keepOnly && !logReaders.add(this, performance.now()))
+    )
       throw new QuorateError("resourceExhausted", "too many readers of the log: close some");
     const { clusterId } = identity;
     const version = QUORATE_VERSION;
@@ -171,7 +179,10 @@ class LogCall implements StreamReceiver, LogStream {
     else this.#pumpSoon();
   }
 
-  #name(reader: string): boolean {
+  /**
+   * Makes the log keep the entries from `#next` on, if the reader has a name. Returns false if there are too many named readers.
+   */
+  #registerName(reader: string): boolean {
     const { logReaders } = this.#context;
     return reader === "" || logReaders.begin(reader, this.#next - 1, performance.now());
   }
@@ -205,18 +216,18 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   /** Notes that the reader is alive and has everything up to `index`. With 0, it acknowledges nothing. */
-  #onWord(index: number): void {
+  #acknowledge(index: number): void {
     const { logReaders } = this.#context;
     const name = this.#open?.reader ?? "";
     if (name !== "") logReaders.acknowledge(name, index, performance.now());
   }
 
-  #onPing(number: number): void {
+  #answerPing(number: number): void {
     const { loop, logReaders } = this.#context;
     if (this.#pings >= PINGS_MAX)
       throw new QuorateError("resourceExhausted", "too many pings wait for their answer");
     this.#pings++;
-    this.#onWord(0);
+    this.#acknowledge(0);
     const unixMs = Date.now();
     loop.linearize({
       onReadable: () => {
@@ -237,11 +248,12 @@ class LogCall implements StreamReceiver, LogStream {
     setImmediate(this.#pump);
   }
 
-  /** Sends at most one message. */
+  /** Sends at most one message, and sets the phase that decides when this runs again. */
   readonly #pump = (): void => {
     const { logReaders, logTimes } = this.#context;
     this.#timer = null;
     if (this.#call.ended) return;
+    // The reader has made room in the queue, which shows that it is alive.
     if (this.#phase === "blocked") this.heardAtMs = performance.now();
     try {
       this.#assertNotFollowing();
@@ -254,11 +266,13 @@ class LogCall implements StreamReceiver, LogStream {
         this.#sendGone();
         return;
       }
+      // There are new entries, but `#read` could not get them without waiting for the disk.
       if (this.#entries.length === 0 && this.#hasNew()) {
         this.#load().then(this.#pump, (error: unknown) => failWith(this.#call, error));
         return;
       }
       const mark = logTimes.from(this.#marked + 1);
+      // Without entries, a message is sent only for a new mark of entries that the reader already has.
       if (this.#entries.length === 0 && (mark === null || mark.index >= this.#next)) {
         this.#phase = "idle";
         return;
@@ -307,12 +321,12 @@ class LogCall implements StreamReceiver, LogStream {
     const isMarked = mark !== null && mark.index < this.#next;
     if (isMarked) this.#marked = mark.index;
     const value = { firstIndex, entries: [...entries], mark: isMarked ? mark : null };
-    this.#sendMany(encodeLogResponse({ kind: { kind: "entries", value } }));
+    this.#sendFromSpare(encodeLogResponse({ kind: { kind: "entries", value } }));
     return entries.reduce((sum, { data }) => sum + data.length, 0);
   }
 
   /** Sends a copy of the message, in memory that is used again once it was sent. */
-  #sendMany(message: Uint8Array): void {
+  #sendFromSpare(message: Uint8Array): void {
     const { length } = message;
     let buffer = this.#spare.pop();
     if (buffer === undefined || buffer.length < length)

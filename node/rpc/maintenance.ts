@@ -69,6 +69,7 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
 
 /**
  * Returns the storage version. As in etcd, it shows a downgrade's target only once the older release can open this member's data.
+ * That release reads only store format 1, which has no value files.
  */
 function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string {
   const isBehind = machine.versions.downgrade.enabled && storeFormat.format > 1;
@@ -82,6 +83,7 @@ export const alarm: Unary = (context, call, message, principal) => {
     fail(call, { code: "invalidArgument", text: `quorate: ${type} is not the type of an alarm` });
     return;
   }
+  // A switch freezes a cluster with a special alarm. Members with an older release would not understand it.
   const lacking =
     action === AlarmAction.activate && isFreeze({ alarm: type, memberId })
       ? membersWithout(context, ENTRY_RULES.follow, false)
@@ -91,6 +93,7 @@ export const alarm: Unary = (context, call, message, principal) => {
     failWith(call, new QuorateError("failedPrecondition", text));
     return;
   }
+  // Any certificate may list the alarms. If it names no user, `vouchedFor` makes the entry the member's own.
   const origin = action === AlarmAction.get ? vouchedFor(context, principal) : principal;
   proposeCall(context, call, CommandField.alarm, message, answerAlarm, origin);
 };
@@ -154,7 +157,7 @@ export function cancelHash(call: ServerCall): void {
   if (call.context instanceof AbortController) call.context.abort();
 }
 
-/** Compacts this member's files while it serves requests. */
+/** Reclaims unused space in this member's files while it serves requests. This is not a compaction of revisions. */
 export function defragment(context: MaintenanceContext, call: UnaryCall): void {
   const before = context.dbSize();
   context.space.defragment().then(

@@ -144,7 +144,7 @@ class PeerStream implements StreamReceiver {
       kept.set(message);
       const batch = decodePeerMessages(kept);
       if (batch.handshake !== null || this.#theirs === null) {
-        this.#begin(batch.handshake); // the first message, or a later one that measures the round-trip time
+        this.#onHandshake(batch.handshake); // the first message, or a later one that measures the round-trip time
         return;
       }
       if (!this.#context.admission.hears(this.#theirs, this)) return;
@@ -153,6 +153,7 @@ class PeerStream implements StreamReceiver {
       for (const wire of batch.messages) {
         const received = fromWire(wire, from, memberId);
         if (received === null) continue;
+        // Older releases do not check that a proposal can be decoded, so this member does it for them.
         const isUnchecked =
           received.kind === "propose" && this.#theirs.protocolMax < CHECKING_PROTOCOL;
         if (isUnchecked) this.#proposeChecked(received);
@@ -197,7 +198,13 @@ class PeerStream implements StreamReceiver {
     this.#call.end(status, message);
   }
 
-  #begin(theirs: Handshake | null): void {
+  /**
+   * Answers the peer's handshake, and accepts or rejects the peer. A peer is rejected if it is foreign, such as a removed member
+   * or one of another cluster. It is also rejected if `admission` finds a conflict between what the two members know of each
+   * other's history. The answer to a peer that is not foreign has this member's `evidence`, so that the peer reaches the same
+   * verdict.
+   */
+  #onHandshake(theirs: Handshake | null): void {
     if (theirs === null) {
       this.#call.end(Status.failedPrecondition, "a peer stream begins with a handshake");
       return;
@@ -238,11 +245,12 @@ async function renew(
     if (renewal.kind === "renewed") return renewal.ttl;
     throw new QuorateError("unavailable", API_ERRORS.notPrimaryLessor.text);
   });
+  // A peer with an older release does not report which of its clients renew leases, so note the renewals without a client.
   if (!tellsHolders) for (const id of ids) context.holders.onRenewedByOlderMember(id);
   return { ttls };
 }
 
-/** Handles another member's report of members with divergent data. */
+/** Handles another member's report that the data of the `condemned` members differs from that of the others. */
 function markDivergent(
   context: RpcContext,
   integrity: Integrity,
@@ -253,6 +261,9 @@ function markDivergent(
   return { rebuilds };
 }
 
+/**
+ * Starts an election at the leader's request. This is Raft's TimeoutNow, sent as its own call so that it waits behind no entries.
+ */
 function takeOver(context: RpcContext, request: TakeOverRequest): TakeOverResponse {
   const from = checkedSender(context, request.handshake);
   const { leader, term } = context.loop.softState;
@@ -270,7 +281,8 @@ function checkedSender(context: RpcContext, handshake: Handshake | null): Member
 
 function describe(context: RpcContext, { isLeaving }: Integrity): DescribeResponse {
   const { identity, machine } = context;
-  // With an empty list, this member is still joining the cluster.
+  // No peer may rely on this member while it is still joining (its list is empty), has another history than the majority, or is
+  // about to stop because of damage.
   if (machine.members.list().length === 0 || context.admission.isKeptOut || isLeaving)
     throw toError(API_ERRORS.unhealthy);
   return {

@@ -57,7 +57,10 @@ export class PrefixLimits {
     }));
   }
 
-  /** Called at the start, when the store is replaced, and once a second. */
+  /**
+   * Starts to count the prefixes whose size is not known, and warns about those that are full. Called at the start, when the
+   * store is replaced, and once a second.
+   */
   tick(): void {
     const { config, machine } = this.#context;
     if (machine.store !== this.#store) {
@@ -121,6 +124,7 @@ export class PrefixLimits {
     const key = toKey(put.key);
     const isLimited = this.#tracked.some((each) => isReached(each) && key.startsWith(each.prefix));
     if (!isLimited || put.ignoreValue) return false;
+    // The size is 0 if the key does not exist, and null if the key exists but only the disk knows its size.
     const before = this.#context.machine.store.sizeOf(key);
     if (before === null) return false;
     return before === 0 || key.length + put.value.length - before > GROWTH_BYTES_MAX;

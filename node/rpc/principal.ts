@@ -1,4 +1,7 @@
-/** Identifies the user of a call while authentication is on: from the call's token, or else from the client certificate. */
+/**
+ * Identifies the user of a call while authentication is on: from the call's token, or else from the client certificate. A call
+ * that a peer has forwarded may also have a login, with which that peer says which user it has authenticated.
+ */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import type { Login } from "../../src/api/gen/peer.ts";
 import { parseToken } from "../../src/auth/token.ts";
@@ -39,6 +42,7 @@ export function identify(context: CallContext, call: Credentials): Identificatio
     const parts = parseToken(token);
     if (parts === null) return INVALID;
     const user = auth.tokens.use(parts, performance.now(), scheme.ttlMs);
+    // If the token has expired here, the peer that forwarded the call may still know it.
     return user === null
       ? identifyByPeer(context, call)
       : known(context, user, auth.users.get(user));
@@ -126,7 +130,7 @@ export function vouchedFor(context: CallContext, principal: Principal | null): O
   return isNoUser ? INTERNAL_ORIGIN : principal;
 }
 
-/** The same user at the current revision of users and roles. */
+/** Returns the same principal at the current revision of users and roles. This neither prolongs a token nor concerns leases. */
 export function renewed(context: CallContext, principal: Principal): Principal {
   return { ...principal, authRevision: context.machine.auth.revision };
 }

@@ -19,12 +19,14 @@ import {
 const QUEUED_BYTES_MAX = 256 * 1024;
 
 export class ForwardedCall implements UnaryCall, StreamCall {
+  /** What the peer has sent about the call: its method, its client, and where a moved stream continues. */
   readonly head: ForwardHead;
   context: unknown = null;
   /** Set by a stream that can move. Stops serving the stream, and returns its position. */
   handOver: () => StreamPosition | null = () => null;
   /** Whether the service has replied, or has begun to. */
   isAnswered = false;
+  /** The peer's stream of `Peer.Forward`, which carries the requests and responses of this one call. */
   readonly #carrier: StreamCall;
   readonly #isUnary: boolean;
   /** Continues a reply in parts; null unless one waits for the peer. */

@@ -1,4 +1,7 @@
-/** Passes the calls of this member's clients to a peer, and the peer's responses back. `DESIGN.md` has the rules. */
+/**
+ * Passes the calls of this member's clients to a peer, and the peer's responses back. A member does this while it is impaired or
+ * catching up. Each call has its own relay: a stream of `Peer.Forward` to that peer. `DESIGN.md` has the rules.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import {
@@ -38,7 +41,10 @@ interface ForwarderContext extends CallContext {
 /** A client's stream that a peer serves. */
 export interface RelayedStream extends StreamReceiver {
   readonly peer: MemberId;
-  /** Asks the peer to give the stream back. The caller sends no more messages. */
+  /**
+   * Asks the peer to stop serving the stream, and to send its position: what a member needs to continue it. The caller sends no
+   * more messages.
+   */
   recall(): void;
 }
 
@@ -54,6 +60,10 @@ export class Forwarder {
     this.#context = context;
   }
 
+  /**
+   * Forwards a unary call. The peer may send a header first. It then sends the whole reply, or an error (`end`), or the `size` of
+   * a large reply, which follows in parts.
+   */
   unary(call: UnaryCall, peer: MemberId, message: Uint8Array): void {
     let parts: RelayedParts | null = null;
     const onResponse = (response: ForwardResponse): void => {
@@ -159,6 +169,7 @@ export class Forwarder {
       certificateName: certificateName(call),
       login: loginFor(this.#context, call),
       position,
+      // The peer holds a new call until it has applied this index. A stream that moves has such an index in its position.
       appliedIndex: position === null ? this.#context.machine.appliedIndex : 0,
     };
   }

@@ -18,6 +18,7 @@ import { ALL_RPCS } from "../rpcs.ts";
 import { ForwardedCall } from "./forwarded-call.ts";
 import type { Forwarder } from "./forwarder.ts";
 
+/** The methods that may be forwarded, because every member gives the same answer. */
 const PORTABLE_PATHS: ReadonlySet<string> = new Set(
   ALL_RPCS.filter(({ isPortable }) => isPortable).map(({ spec }) => spec.path),
 );
@@ -26,6 +27,9 @@ export interface HostContext extends RpcContext {
   readonly forwarder: Forwarder;
 }
 
+/**
+ * Receives one stream of `Peer.Forward`, called the carrier. Its first message has the head, which describes the client's call.
+ */
 export class HostedCall implements StreamReceiver {
   readonly #context: HostContext;
   readonly #clients: Router;
@@ -50,9 +54,10 @@ export class HostedCall implements StreamReceiver {
       if (call === null) return;
       for (const message of messages) if (!call.ended) this.#deliver(call, message);
       if (halfClosed && !call.ended) this.#receiver?.onHalfClose();
+      // With `recall`, the peer takes a stream back. It gets the position from which to continue the stream.
       if (!recall || call.ended) return;
       const position = call.handOver();
-      // A stream that is still held has no position, and its client opens it again.
+      // A stream that still waits for this member to catch up has no position. It fails, and its client opens it again.
       if (position === null) fail(call, API_ERRORS.timeout);
       else call.finish({ position });
     } catch (error) {

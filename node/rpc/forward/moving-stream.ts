@@ -1,6 +1,9 @@
 /**
  * Moves a watch or a stream of lease renewals to a peer while this member cannot serve it, and back afterward. The client keeps
- * its stream, and gets each response once and in order.
+ * its stream, and gets each response once and in order. The member that stops serving hands over the stream's position: what the
+ * next member needs to continue it.
+ *
+ * The peer also wraps the stream in a `MovingStream`. There, `call` is a `ForwardedCall`.
  */
 import { API_ERRORS } from "../../../src/api/api-errors.ts";
 import type { StreamPosition } from "../../../src/api/gen/peer.ts";
@@ -31,6 +34,7 @@ export interface MoveContext extends Replica {
   readonly forwarder: Forwarder;
 }
 
+/** Where the stream is served. It is also "closed" for a moment during a move. */
 type Place =
   | { readonly kind: "here"; readonly stream: MovableStream }
   | { readonly kind: "peer"; readonly stream: RelayedStream }
@@ -64,7 +68,10 @@ export class MovingStream implements StreamReceiver {
     this.#continueFrom(call instanceof ForwardedCall ? call.head.position : null);
   }
 
-  /** Moves the stream if it is not where new calls go. */
+  /**
+   * Moves the stream if it is not where new calls go. A stream at a peer is recalled first, and continues when its position
+   * arrives.
+   */
   relocate(): void {
     const place = this.#place;
     const peer = this.#wantedPeer();
@@ -128,6 +135,10 @@ export class MovingStream implements StreamReceiver {
     return { ...position, requests };
   }
 
+  /**
+   * Serves the stream at the wanted peer or here, and passes on the messages that have waited. Ends the stream instead if this
+   * member would have to serve it, but must not hand out its data (`admission.problem`).
+   */
   #continueFrom(position: StreamPosition | null): void {
     const { admission, forwarder, machine } = this.#context;
     const { call } = this;
@@ -157,8 +168,8 @@ export class MovingStream implements StreamReceiver {
   }
 
   /**
-   * Continues the stream once this member has caught up. With an older state, the stream could go back in time, or deny a user
-   * who was added since.
+   * Continues the stream once this member has caught up, unless the stream has moved or closed meanwhile. With an older state,
+   * the stream could go back in time, or deny a user who was added since.
    */
   #catchUpWith(position: StreamPosition): void {
     const place: Place = { kind: "waiting", position };

@@ -1,4 +1,7 @@
-/** Limits how much short ranges read from disk at a time. Clients that have to wait take turns. */
+/**
+ * Limits how many bytes are read from disk at a time for short ranges, such as the get of one key. The size of a reply is not
+ * known in advance, so each read counts as `expectedBytes`. Clients that have to wait take turns.
+ */
 
 /** Bounds of `expectedBytes`. The first replies after a start may be large. */
 const EXPECTED_BYTES_START = 1024 * 1024;
