@@ -1,4 +1,8 @@
-/** Lists all alerts about members. From that list, builds the rules for any Prometheus and the rules for a single cluster. */
+/**
+ * Lists all alerts about members, and builds two sets of rules from that list. The general rules are a file for any Prometheus,
+ * and cover all clusters. The rules for a single cluster go into the PrometheusRule that the operator creates for that cluster.
+ * The field `inCluster` of an alert says whether the second set has the alert, and how its rule differs there.
+ */
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
 import { MEMBER_ALERTS } from "./members.ts";
 import { REQUEST_ALERTS } from "./requests.ts";
@@ -47,10 +51,10 @@ export function clusterRules(cluster: MonitoredCluster): AlertingRule[] {
     .flatMap((alert) => {
       const { inCluster, expr } = alert;
       if (inCluster === undefined) return [];
-      const own = typeof inCluster === "function" ? inCluster(cluster) : {};
-      if (own === null) return [];
+      const overrides = typeof inCluster === "function" ? inCluster(cluster) : {};
+      if (overrides === null) return [];
       const selected = expr.replaceAll(MEMBERS, cluster.pods).replaceAll(/\s+/g, " ").trim();
-      return [ruleOf(alert, { ...alert, expr: `max(${selected})`, ...own })];
+      return [ruleOf(alert, { ...alert, expr: `max(${selected})`, ...overrides })];
     });
 }
 

@@ -1,4 +1,8 @@
-/** Alerts about the members, their quorum, and their data. */
+/**
+ * Alerts about the members, their quorum, and their data. `MEMBERS` selects the members of all clusters. `without (instance, pod,
+ * quorate_io_role)` drops the labels that differ between members, which leaves one series for each cluster. An alert with
+ * `inCluster` is also in the PrometheusRule that the operator creates for each cluster.
+ */
 import { CONTAINER } from "../cluster/model/names.ts";
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
 

@@ -1,13 +1,19 @@
-/** Alerts about disks, space, the network, and certificates. */
+/**
+ * Alerts about disks, space, the network, and certificates. An alert with `inCluster` is also in the PrometheusRule that the
+ * operator creates for each cluster. With "only", the alert is in that PrometheusRule alone.
+ */
 import { SPACE_LOW } from "../cluster/model/space.ts";
 import { type Alert, MEMBERS } from "./alert.ts";
 
-/** The last sentences of the descriptions of alerts about space. */
+/** The last sentences of the descriptions of alerts about space: a Prometheus template that names the largest prefix. */
 const LARGEST_PREFIX =
   "{{ range printf \"topk(1, quorate_prefix_bytes{job=%q, prefix!='other'})\" $labels.job | query }}The largest prefix " +
   "is {{ .Labels.prefix }} with {{ .Value | humanize1024 }}B. {{ end }}'quorate ctl usage' shows what fills the store.";
 
-/** The percentage of the quota that is used. For etcd and for earlier releases, the size of the files counts as used. */
+/**
+ * The percentage of the quota that is used. etcd and earlier releases of Quorate lack the first metric, so the size of their
+ * files counts as used.
+ */
 const QUOTA_PERCENT = `
   100 * (last_over_time(quorate_store_quota_used_bytes{${MEMBERS}}[5m])
     or last_over_time(etcd_mvcc_db_total_size_in_bytes{${MEMBERS}}[5m]))

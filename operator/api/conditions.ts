@@ -1,11 +1,15 @@
-/** Conditions of the custom resources' status. Pure. */
+/** Declares the types and reasons of the conditions of all custom resources, and merges new conditions into a status. Pure. */
 import type { EVENT_REASONS } from "./event-reasons.ts";
 import type { Condition, QuorateBackupStatus } from "./gen/types.ts";
 import type { OperationType } from "./operations.ts";
 import type * as reasons from "./reasons.ts";
 
-/** These stand for any reason that Kubernetes gives for a Job or its pod. With `string`, a misspelled reason would compile. */
+/**
+ * Examples that stand for any reason that Kubernetes gives for a Job or its pod. With the type `string` instead, a misspelled
+ * reason would compile.
+ */
 export type KubernetesReason = "OOMKilled" | "Evicted" | "BackoffLimitExceeded";
+/** Why a transfer failed. A transfer is a Job that copies, checks, restores, or deletes a snapshot. */
 export type TransferReason = keyof typeof reasons.TRANSFER_REASONS | "NodeLost" | KubernetesReason;
 export type WaitReason =
   | keyof typeof reasons.WAIT_REASONS
@@ -15,10 +19,15 @@ export type BackupReason =
   | keyof typeof reasons.BACKUP_REASONS
   | NonNullable<QuorateBackupStatus["phase"]>
   | TransferReason;
+/** The reasons of a QuorateBackupStore. */
 export type StoreReason = keyof typeof reasons.STORE_REASONS;
 export type UserReason = keyof typeof reasons.USER_REASONS;
 
 export type ClusterConditionType = keyof typeof reasons.CLUSTER_CONDITIONS;
+/**
+ * The reasons that a cluster's condition of this type can have. `Type extends unknown` is always true, and makes the compiler
+ * handle each type of a union separately.
+ */
 export type ClusterReason<Type extends ClusterConditionType = ClusterConditionType> =
   Type extends unknown
     ?
@@ -63,7 +72,10 @@ export function condition<Type extends ClusterConditionType>(
   return { type, status: statusOf(holds), reason, message };
 }
 
-/** Builds conditions that share one reason and message. All resources except clusters have such conditions. */
+/**
+ * Builds conditions that share one reason and message, as those of all resources except clusters do. `holding` says for each type
+ * whether its status is True, False, or Unknown (null).
+ */
 export function conditionsFor(
   reason: Reason,
   message: string,
@@ -105,6 +117,8 @@ export function setConditions(
       throw new RangeError(`invalid reason "${reason}" of the condition ${type}`);
     const known = before.get(type);
     before.delete(type);
+    // A report of failing reconciles stays, because this reconcile may still fail after it has written the status.
+    // operator/runtime/failures.ts removes the report once a reconcile has succeeded.
     if (known?.reason === RECONCILE_FAILED && reason !== RECONCILE_FAILED) return known;
     const lastTransitionTime = known?.status === status ? known.lastTransitionTime : now;
     return {

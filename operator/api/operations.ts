@@ -1,21 +1,29 @@
 /**
- * Declares the operations of a cluster, which are the values of `status.operation.type`. While an operation makes progress, its
- * name is also the reason of `Ready`. Journals store these names.
+ * Declares the operations of a cluster, which are the values of `status.operation.type`. An operation is a change in several
+ * steps. While an operation makes progress, its name is also the reason of `Ready`. Journals store these names.
  */
 
-/** What decisions need to know about an operation that is under way. */
+/** A property of an operation that the operator's other decisions depend on. */
 type Trait =
-  /** The operation relies on the StatefulSet and the Secrets matching the journal. */
+  /**
+   * The operation disturbs working members, or their StatefulSet. It waits while the operator cannot write an object that pods
+   * need in order to start, such as the StatefulSet or a Secret.
+   */
   | "disruptive"
   /** The operation continues without its leadership transfer after several failed attempts. */
   | "transferIsOptional"
   /** The operation starts or stops the whole cluster. No backup begins meanwhile. The operation also runs in a frozen cluster. */
   | "startsOrStops"
-  /** The operation changes the set of voters. The new set may have a majority for one history where the old set had none. */
+  /**
+   * The operation changes the set of voters. If the members' data differed and no majority agreed, the new set may have such a
+   * majority, so the data is worth comparing again.
+   */
   | "changesMembers"
-  /** The operation gives the cluster other data, which may contain other passwords. */
+  /** The operation gives the cluster other data, in which root and other users may have other passwords. */
   | "replacesData"
-  /** The operation deletes the disks of the other members at its end. The administrator has acknowledged that loss. */
+  /**
+   * The operation keeps one member's disk, and deletes the other disks at its end. The administrator has acknowledged that loss.
+   */
   | "discardsDisks";
 
 interface OperationRow {

@@ -41,6 +41,7 @@ function parseScaled(quantity: string | number, scale: number): number | null {
   const [whole = "", fraction = ""] = digits.split(".");
   const binary = BINARY[suffix];
   const power = exponent === undefined ? (DECIMAL[suffix] ?? 0) : Number(exponent);
+  // The number is computed exactly: all digits as one integer, times the binary factor, times ten to the power of `tens`.
   const tens = (binary === undefined ? power : 0) - fraction.length + scale;
   let value = BigInt(whole + fraction) * (binary ?? 1n);
   if (tens >= 0) value *= 10n ** BigInt(tens);
@@ -67,8 +68,10 @@ export function roundedQuantity(bytes: number, digits: number): string {
   const [suffix = "", factor = 1n] =
     Object.entries(BINARY).findLast(([, each]) => bytes >= each) ?? [];
   const value = bytes / Number(factor);
+  // The place value of the last significant digit, such as 10 for the value 253 with two digits.
   const step = 10 ** (Math.floor(Math.log10(Math.max(1, value))) + 1 - digits);
-  // "1.1Gi" is not a whole number of bytes, so parsing has rounded it up. `toFixed` keeps that from turning it into "1.2Gi".
+  // `toFixed` drops a tiny excess before rounding up. For example, "1.1Gi" is not a whole number of bytes, so parsing rounds it
+  // up by part of a byte. Without `toFixed`, that value would be formatted as "1.2Gi".
   const steps = Math.ceil(Number((value / step).toFixed(4)));
   return `${Number((steps * step).toPrecision(digits))}${suffix}`;
 }

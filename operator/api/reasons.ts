@@ -1,6 +1,7 @@
 /**
  * Declares the reasons of conditions, with their meanings and remedies. Programs compare reasons, so a released reason keeps its
- * name. The reference is generated from these tables, and code that uses any other reason does not compile.
+ * name. docs/reference/kubernetes.md is generated from these tables, and code that uses any other reason does not compile. In
+ * this file, a store is the place for backups, such as a bucket.
  */
 
 export interface ReasonDoc {
@@ -15,6 +16,7 @@ export function info(means: string, remedy = ""): ReasonDoc {
   return { means, remedy };
 }
 
+// Remedies that several reasons share.
 const SNAPSHOT = "Specify another snapshot, or correct the name.";
 const QUORUM = "Check the pods of the members that do not answer.";
 const UNHEALTHY = "Check the pod that the message names.";
@@ -159,7 +161,7 @@ export const WAIT_REASONS = {
   SnapshotsNotServed: NOT_SERVED,
 };
 
-/** The operator stops here until the user acts. */
+/** The reasons of `Stalled` and `Ready` when the operator cannot continue until the user acts. */
 export const STALLED_REASONS = {
   RollFailed: info(
     "A member did not become healthy with the new template, so pods use the last good one.",
@@ -244,8 +246,8 @@ interface ConditionRow {
 }
 
 /**
- * The conditions of a cluster. Ready is the summary. Reconciling and Stalled follow kstatus: while either is True, the object
- * does not match its spec. Ready, Reconciling, and Stalled can also have the reasons of waits.
+ * The conditions of a cluster. Ready is the summary. Reconciling and Stalled follow the kstatus convention: while either is True,
+ * the object does not match its spec. These three can also have the reasons in `WAIT_REASONS` and `STALLED_REASONS`.
  */
 export const CLUSTER_CONDITIONS = {
   Ready: {
@@ -484,7 +486,7 @@ export const CLUSTER_CONDITIONS = {
   },
 } satisfies Record<string, ConditionRow>;
 
-/** The reasons for the failure of a Job that copies, checks, restores, or deletes a snapshot. */
+/** The reasons for the failure of a transfer, which is a Job that copies, checks, restores, or deletes a snapshot. */
 export const TRANSFER_REASONS = {
   ClusterUnavailable: info("No quorum answers, or no member has all acknowledged writes.", QUORUM),
   DeadlineExceeded: info(

@@ -1,4 +1,7 @@
-/** Computes the condition ArchiveReady, and the status of a cluster's archive. Pure. */
+/**
+ * Computes the condition ArchiveReady, and the status of a cluster's archive. The archive is a continuous backup, which an
+ * archiver pod writes to a bucket or a volume (the store). A proof is a periodic test restore of the archive. Pure.
+ */
 import { timeText } from "../../src/base/time-text.ts";
 import { durationMs } from "../../src/process/duration.ts";
 import type { ArchiveStatus, DefaultedArchiveSpec } from "../api/gen/types.ts";
@@ -17,12 +20,13 @@ export interface ArchiveFacts {
     readonly reason: ClusterReason<"ArchiveReady">;
     readonly message: string;
   } | null;
-  /** Why there is nothing to archive now; null if there is. */
+  /** Why the archiver is stopped on purpose; null if it should run. */
   readonly rest: "Hibernating" | "Following" | "NotBegun" | "Restoring" | null;
+  /** What the archiver's pod says about the archive. If the pod does not answer, `known` is false and `why` has the cause. */
   readonly report: Read<ArchiveReport>;
-  /** Why the last proof (a test restore of the archive) failed; null if it did not. */
+  /** Why the last proof failed; null if it did not. */
   readonly proofFailure: string | null;
-  /** When the archive was first asked for, in milliseconds since 1970. */
+  /** When the archiver's Deployment was created, in milliseconds since 1970. */
   readonly since: number;
   /** The previous status. */
   readonly before: ArchiveStatus | undefined;
@@ -44,17 +48,22 @@ export function proofPeriodMs({ prove }: Pick<DefaultedArchiveSpec, "prove">): n
 export function archiveState(facts: ArchiveFacts): ArchiveState {
   const [status, reason, message] = judge(facts);
   const known = facts.report.known ? statusOf(facts.report.value) : facts.before;
-  const { message: _, ...rest } = known ?? {};
-  const next: ArchiveStatus = { ...rest, ...(status === "True" ? {} : { message }) };
+  const { message: _, ...fields } = known ?? {};
+  const next: ArchiveStatus = { ...fields, ...(status === "True" ? {} : { message }) };
   return {
     condition: { type: "ArchiveReady", status, reason, message },
+    // Keeps the previous status if the archive has only advanced by less than a minute.
     status: isStill(facts.before, next, PROGRESS) ? facts.before : next,
   };
 }
 
-/** Problems that often end by themselves, as when a member restarts. They are reported only once the archive is behind. */
+/**
+ * The archiver's problems that often end by themselves, as when a member restarts. They are reported only once the archive is
+ * behind.
+ */
 const OF_MEMBERS: ReadonlySet<string> = new Set(["ClusterUnavailable", "Interrupted", "Failed"]);
 
+/** The message for each reason why the archiver is stopped on purpose. */
 const RESTS = {
   Hibernating: "spec.replicas is 0: the data does not change, so nothing is archived",
   Following: "archiving starts when this cluster begins to accept writes",
@@ -89,9 +98,11 @@ function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null 
   if (to === null) return ["False", "Behind", `no full snapshot is complete yet${because}`];
   const lagSeconds = report.known ? report.value.lagSeconds : null;
   const lagMs = lagSeconds === null ? now - Date.parse(to) : lagSeconds * 1000;
-  // While the pod does not answer, the lag comes from the last status. That can be a minute old, so it gets an extra minute.
-  const mostMs = MINUTE_MS + 2 * durationMs(spec.interval) + (lagSeconds === null ? MINUTE_MS : 0);
-  if (lagMs <= mostMs) return null;
+  // The archive may lag by a minute plus two of its intervals. While the pod does not answer, the lag comes from the previous
+  // status. That status can be a minute old, so another minute is allowed.
+  const lagMsMax =
+    MINUTE_MS + 2 * durationMs(spec.interval) + (lagSeconds === null ? MINUTE_MS : 0);
+  if (lagMs <= lagMsMax) return null;
   const until =
     "the latest changes are not stored; status.archive.restorableTo shows the last restorable time";
   return ["False", "Behind", `${until}${because}`];
@@ -129,6 +140,7 @@ function judgeProof({
   if (proofFailure !== null)
     return ["False", "NotProved", `the last test restore failed: ${proofFailure}`];
   const proved = report.known ? report.value.provedAt : (before?.provedAt ?? null);
+  // Two periods may pass after the last successful proof. If there has been none, they count from the start of the archive.
   const at = Math.max(since, Date.parse(proved ?? "") || 0);
   if (now - at <= 2 * periodMs) return null;
   return ["False", "NotProved", `the archive has not passed a test restore since ${timeText(at)}`];
@@ -146,5 +158,7 @@ export function statusOf(report: ArchiveReport): ArchiveStatus {
   };
 }
 
+/** The most gaps that the schema of the status allows. */
 const GAPS_MAX = 16;
+/** The fields of the status that change all the time while the archive works. */
 const PROGRESS = { time: "restorableTo", seconds: "lagSeconds", counter: "revision" } as const;

@@ -13,13 +13,14 @@ import type { Job, JobPod } from "./objects.ts";
 import { runningJob } from "./outcome.ts";
 
 /**
- * How long a pending pod may wait for the claim before that is reported. Some storage, such as NFS, lets several nodes mount a
- * ReadWriteOnce volume anyway.
+ * How long a pod may stay pending before a claim on another node is reported as the cause. The report is not immediate, because
+ * some storage, such as NFS, lets several nodes mount a ReadWriteOnce volume anyway.
  */
 const MOUNT_MS = 60_000;
 
 /** Returns the node on which a pod uses the Job's backup claim. Returns null if no pod does, or if nodes can share the claim. */
 export async function attachedNode(kube: KubeApi, { metadata, spec }: Job): Promise<string | null> {
+  // Only a Job with a claim that a single node can mount has this label.
   if (metadata.labels?.[CLAIM_LABEL] === undefined) return null;
   const volume = spec.template.spec.volumes?.find(({ name }) => name === CLAIM_VOLUME);
   const claim = volume?.persistentVolumeClaim?.claimName ?? "";
@@ -33,7 +34,10 @@ export async function attachedNode(kube: KubeApi, { metadata, spec }: Job): Prom
   return user?.spec?.nodeName ?? null;
 }
 
-/** Like `runningJob`, but also notices a pod that waits for a claim which is attached to another node. */
+/**
+ * Describes an unfinished Job, as `runningJob` does. Also sets `cannotMountBackups` if the Job's pod waits for a claim that is
+ * attached to another node.
+ */
 export async function readRunningJob(
   kube: KubeApi,
   seen: { readonly job: Job; readonly pods: readonly JobPod[] },

@@ -1,4 +1,7 @@
-/** Decides the next action for a QuorateBackup. Pure. */
+/**
+ * Decides the next action for a QuorateBackup whose destination is a file. A Job copies the snapshot to a QuorateBackupStore or
+ * to a volume claim, and the Job's outcome becomes the backup's status. Pure.
+ */
 import { timeText } from "../../src/base/time-text.ts";
 import { withBackupDefaults, withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedBackupSpec, QuorateCluster } from "../api/gen/types.ts";
@@ -35,9 +38,9 @@ export function planBackup(facts: ObservedBackup): BackupDecision {
   if (backup.metadata.deletionTimestamp !== undefined) return planRemoval(facts, spec);
   const phase = backup.status?.phase;
   if (phase === "Complete" || phase === "Failed") return afterwards(facts);
-  const isHeld = backup.metadata.finalizers?.includes(FILE_FINALIZER) ?? false;
-  // The finalizer has to be set before anything is stored.
-  if (spec.deletionPolicy === "Delete" && !isHeld)
+  const hasFinalizer = backup.metadata.finalizers?.includes(FILE_FINALIZER) ?? false;
+  // The finalizer keeps the backup until its file is deleted, so it has to be set before anything is stored.
+  if (spec.deletionPolicy === "Delete" && !hasFinalizer)
     return { status: null, action: { kind: "finalizer", present: true }, afterMs: 0 };
   if (job === null) return planStart(facts, spec);
   if (!isOwned(job.job, backup))
@@ -62,6 +65,7 @@ function afterwards({ backup, job }: ObservedBackup): BackupDecision {
 
 const NONE: BackupDecision["action"] = { kind: "none" };
 
+/** Plans the creation of the Job. A backup that cannot begin waits, and fails once its deadline has passed. */
 function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDecision {
   const { backup, cluster, image, now } = facts;
   const place = storageOf(facts, spec);
@@ -83,7 +87,9 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
     cluster: {
       name: cluster.metadata.name,
       namespace: backup.metadata.namespace ?? "",
+      // With mutual TLS, the operator's client certificate logs the Job in as root.
       certificateIsRoot: tls?.client.mode === "Mutual",
+      // With ExtraNames, the members' certificates lack the host names in their URLs, so the Job must expect other names.
       serverNames:
         tls?.client.names === "ExtraNames" ? serverNamesOf(cluster.metadata, { tls }) : [],
       members: membersOf(cluster, facts.access),
@@ -99,6 +105,7 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
     message: "",
     jobName: job.metadata.name,
     clusterUID: cluster.metadata.uid,
+    // The Job that deletes the file needs this copy if the cluster is gone by then.
     jobTemplate: { metadata: { ...template.metadata }, spec: template.spec ?? {} },
     startedAt: backup.status?.startedAt ?? timeText(now),
   });
@@ -135,6 +142,7 @@ export function clusterBlocker(
     : null;
 }
 
+/** Plans for a backup that has a Job, according to the Job's outcome so far. */
 function planEnd(
   facts: ObservedBackup,
   spec: DefaultedBackupSpec,
@@ -142,6 +150,7 @@ function planEnd(
   outcome: JobOutcome,
 ): BackupDecision {
   switch (outcome.kind) {
+    // "held" means that an attempt has failed, but a sidecar keeps its pod running. Deleting the pod lets the Job try again.
     case "running":
     case "held": {
       const { jobName = job.metadata.name, startedAt = timeText(facts.now) } =
@@ -167,7 +176,8 @@ function planEnd(
       return failed(facts, outcome.reason, message);
     }
     default:
-      // The result was lost with the pod. A new Job finds the manifest of the stored backup, and reports the result again.
+      // The Job succeeded, but its result was lost with its pod. The next reconcile creates a new Job, which finds that the
+      // backup is already stored, and reports the result again.
       return { status: null, action: { kind: "deleteJob", job }, afterMs: 1_000 };
   }
 }
@@ -212,7 +222,8 @@ function waiting(facts: ObservedBackup, reason: BackupReason, message: string): 
 }
 
 /**
- * Returns the members that have a pod. If none has, returns those in the cluster's status, or else those that its spec asks for.
+ * Returns the members that the Job may connect to, which are those that have a pod. If no member has a pod, `access` is null. The
+ * list then comes from the cluster's status, or else from its spec.
  */
 function membersOf(
   { metadata, spec, status }: QuorateCluster,

@@ -1,4 +1,11 @@
-/** Implements what the cluster controller needs of backups: verify and restore snapshots in Jobs, and report their state. */
+/**
+ * Implements what the cluster controller needs from backups: the conditions of backups and archives, and the Jobs of a restore. A
+ * restore has up to three kinds of Jobs. Each kind has one method that creates the Job, and one that reads its progress:
+ *
+ * - The check (`check`, `checked`) verifies the snapshot before the members stop.
+ * - The restore itself (`start`, `progress`) writes the data to the first member's volume.
+ * - The relay (`relay`, `relayed`) serves the files of a backup claim to the other two, if their nodes cannot mount the claim.
+ */
 import { randomBytes } from "node:crypto";
 import { spaceShortage } from "../../src/backup/transfer/space.ts";
 import type { ClusterCondition } from "../api/conditions.ts";
@@ -79,6 +86,7 @@ export class BackupService implements BackupPort {
   ): Promise<CheckProgress> {
     const check = await readCheck(this.#kube, job, now);
     if (check?.kind === "sound" && check.sizeBytes !== undefined) {
+      // An intact snapshot still fails the check if it does not fit on the first member's volume. Unknown free space passes.
       const message = spaceShortage((await freeBytes()) ?? Infinity, check.sizeBytes);
       if (message !== null) return { kind: "failed", message };
     }
@@ -95,9 +103,12 @@ export class BackupService implements BackupPort {
     const seen = await readJob(this.#kube, job);
     if (seen === null) return { kind: "absent" };
     const outcome = jobOutcome(seen.job, seen.pods, now);
+    // The image is from an earlier release, which has no relay.
     if (outcome.kind === "failed" && /unknown (command|flag|option)/i.test(outcome.message))
       return { kind: "unsupported" };
     if (outcome.kind !== "running") return { kind: "ended" };
+    // The Secret is the last object that `relay` creates. Without it, the relay counts as absent, so that `relay` is called
+    // again.
     const isComplete = (await this.#kube.get(SECRET, job)) !== null;
     return isComplete ? runningJob(seen, outcome.note, now) : { kind: "absent" };
   }
@@ -111,11 +122,12 @@ export class BackupService implements BackupPort {
     const job =
       (await kube.get<Job>(JOB, ref)) ??
       (await kube.create(JOB, onNode(wanted, await attachedNode(kube, wanted))));
-    // Existing objects are never updated, since a pod may already have read the key from the Secret.
+    // Existing objects are never updated, since a pod may already have read the relay's random key from the Secret.
     for (const { resource, object } of buildRelayObjects(job, randomBytes(32), hasNetworkPolicy))
       if ((await kube.get(resource, ref)) === null) await kube.create(resource, object);
   }
 
+  /** Looks up the snapshot that `source` names, unless the caller already has its location in `origin`. */
   async #find(
     { namespace }: ObjectRef,
     source: RestoreSource,

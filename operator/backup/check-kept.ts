@@ -1,4 +1,8 @@
-/** Checks periodically that the backups of a schedule still exist, and writes the result into the status of each backup. */
+/**
+ * Checks periodically that the snapshots of a schedule's backups still exist, and writes the result into the status of each
+ * backup. The operator looks up VolumeSnapshots itself. For files, it starts a Job that checks a batch of backups in one
+ * QuorateBackupStore or claim. A file is identified by its key, which is its path there.
+ */
 import type { TransferResult } from "../../src/backup/transfer/result.ts";
 import { timeText } from "../../src/base/time-text.ts";
 import type { QuorateBackup, QuorateBackupSchedule, QuorateCluster } from "../api/gen/types.ts";
@@ -73,7 +77,8 @@ export async function checkKept(
  * if they are not due, so that one Job in each period is enough.
  */
 function dueBatch(kept: readonly QuorateBackup[], now: number): QuorateBackup[] {
-  // A time in the future came from a wrong clock, and must not put off the next check.
+  // The time since the last check, or else since the backup completed. The absolute value keeps a time in the future, which came
+  // from a wrong clock, from putting off the next check.
   const ageOf = ({ status }: QuorateBackup): number =>
     Math.abs(now - (Date.parse(status?.lastCheck?.time ?? status?.completedAt ?? "") || 0));
   const placeOf = ({ spec: { destination } }: QuorateBackup): unknown => [
@@ -86,7 +91,10 @@ function dueBatch(kept: readonly QuorateBackup[], now: number): QuorateBackup[] 
   return sorted.filter((each) => isSameJson(placeOf(each), placeOf(first))).slice(0, BATCH_MAX);
 }
 
-/** Resolves to null if the Job was created, and otherwise to the finding for the whole batch. */
+/**
+ * Creates the Job that checks `batch`. `backup` is any backup of the batch, and tells where the files are. Resolves to null if
+ * the Job was created, and otherwise to the finding for the whole batch.
+ */
 async function startJob(
   { kube, image, schedule }: Check,
   backup: QuorateBackup,
@@ -94,8 +102,10 @@ async function startJob(
 ): Promise<Finding | null> {
   const { name, namespace = "" } = backup.metadata;
   const found = await findSnapshot(kube, namespace, { backupRef: { name } });
+  // Files are lost with their claim. A missing QuorateBackupStore, however, says nothing about the files in its bucket.
   if (found.kind === "missing" || found.kind === "refused")
     return found.reason === "ClaimNotFound" ? { missing: true } : { error: found.message };
+  // Narrows the type. A backup with a file always resolves to a key.
   if (found.kind !== "found" || !("key" in found.origin)) return null;
   const ref = { namespace, name: backup.spec.clusterRef.name };
   const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, ref);
@@ -125,6 +135,7 @@ async function followJob(
   const { kube } = check;
   const outcome = jobOutcome(job, pods, check.wall());
   if (outcome.kind === "running" || isTerminating(job)) return;
+  // An attempt has failed, but a sidecar keeps its pod running. Deleting the pod lets the Job try again.
   if (outcome.kind === "held") {
     const { name, uid } = outcome.pod;
     await kube.delete(POD, { ...refOf(job), name }, { preconditions: { uid } });

@@ -1,4 +1,8 @@
-/** The controllers of backups, schedules, stores and archives, with what each of them watches. */
+/**
+ * Defines the controllers of QuorateBackups, their schedules, their stores, and archives. In each definition, `sources` lists
+ * what the controller watches, and `keysOf` maps a changed object to the objects to reconcile. `onFailure` has the conditions
+ * that are set while reconciles keep failing.
+ */
 import {
   DEPLOYMENT,
   JOB,
@@ -23,6 +27,7 @@ import { reconcileSchedule } from "./reconcile-schedule.ts";
 import { type Probe, probeStore } from "./probe.ts";
 import { reconcileStore } from "./reconcile-store.ts";
 
+/** Selects the Jobs that copy, check, restore, or delete snapshots, and their pods. */
 const TRANSFERS = `app.kubernetes.io/name=${TRANSFER_NAME}`;
 
 export function backupControllers(

@@ -15,6 +15,7 @@ export class Schedule {
   constructor(expression: string, timeZone: string) {
     const form = expression.startsWith("@") ? {} : { mode: "5-part" as const };
     this.#cron = new Cron(expression, { timezone: timeZone, paused: true, ...form });
+    // The library rejects an unknown time zone only when it computes a time.
     this.next(0);
   }
 

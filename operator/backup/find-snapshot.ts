@@ -26,8 +26,8 @@ import { storedUid } from "./record.ts";
 import { type VolumeSnapshot, NOT_SERVED, errorText, restoreBytes } from "./volume-snapshot.ts";
 
 /**
- * Resolves to the location of the snapshot, or to the reason why the snapshot cannot be used. Reads from the API server without a
- * cache, and rejects with the API server's errors.
+ * Resolves to the location of the snapshot, or to the reason why the snapshot cannot be used: "missing" if it may still appear,
+ * and "refused" if it never will. Reads from the API server without a cache, and rejects with the API server's errors.
  */
 export async function findSnapshot(
   kube: KubeApi,
@@ -152,6 +152,7 @@ function fileIn(
   return { kind: "found", origin: { place: found.place, key, sha256, authEnabled } };
 }
 
+/** The bucket or the claim that holds the files, or the reason why it was not found. */
 type FoundPlace =
   | { readonly kind: "place"; readonly place: BackupStorage }
   | Extract<FoundSnapshot, { readonly kind: "missing" }>;

@@ -12,6 +12,9 @@ const NAMED_MAX = 5;
 /**
  * Returns the condition for one cluster, given all its backups and schedules. The condition is True if no schedule is overdue,
  * the newest backup succeeded, and no backup is known to be missing. It is Unknown if no backup has ended yet.
+ *
+ * `awakeSince` is when the cluster last hibernated (had zero replicas), or 0 if it never has. Times are in milliseconds since
+ * 1970.
  */
 export function backupHealth(
   backups: readonly QuorateBackup[],
@@ -20,6 +23,7 @@ export function backupHealth(
   awakeSince: number,
 ): ClusterCondition<"BackupHealthy"> {
   const recency = recencyOf(backups, schedules, now, awakeSince);
+  // A schedule periodically checks that the snapshots of its backups still exist, and writes the result to `lastCheck`.
   const kept = backups.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   const missing = kept.filter(({ status }) => status?.lastCheck?.missing === true);
   const unchecked = kept.filter(({ status }) => status?.lastCheck?.error !== undefined);
@@ -39,6 +43,7 @@ function namesOf(backups: readonly QuorateBackup[]): string {
   return `${names.join(", ")}${more === 0 ? "" : `, and ${more} more`}`;
 }
 
+/** Returns the condition as far as it depends on overdue schedules and on the newest backup. Ignores missing snapshots. */
 function recencyOf(
   backups: readonly QuorateBackup[],
   schedules: readonly QuorateBackupSchedule[],
@@ -60,7 +65,7 @@ function recencyOf(
       ? condition("BackupHealthy", null, "NoBackup", "there are no backups and no schedules")
       : condition("BackupHealthy", null, "NoBackup", "no backup has finished yet");
   }
-  const age =
+  const lastComplete =
     success === undefined
       ? "no backup is complete"
       : `the last complete backup is ${success.metadata.name}, finished at ${success.status?.completedAt ?? ""}`;
@@ -69,11 +74,11 @@ function recencyOf(
       "BackupHealthy",
       false,
       "Failed",
-      `the backup ${last.metadata.name} failed: ${last.status?.message ?? ""}; ${age}`,
+      `the backup ${last.metadata.name} failed: ${last.status?.message ?? ""}; ${lastComplete}`,
     );
   return success.status?.verified === true
-    ? condition("BackupHealthy", true, "Complete", age)
-    : condition("BackupHealthy", true, "Unverified", `${age}; it was not verified`);
+    ? condition("BackupHealthy", true, "Complete", lastComplete)
+    : condition("BackupHealthy", true, "Unverified", `${lastComplete}; it was not verified`);
 }
 
 function endedAt({ status, metadata }: QuorateBackup): number {
@@ -102,10 +107,11 @@ function overdueOf(
     ...successes.map(({ metadata }) => Date.parse(metadata.creationTimestamp ?? "")),
   );
   const due = nextOf(spec.schedule, spec.timeZone, lastAt);
+  // The default deadline grows with the size of the data, which the largest backup so far approximates.
   const bytes = Math.max(0, ...backups.map(({ status }) => status?.sizeBytes ?? 0));
   const graceMs =
     (spec.startingDeadlineSeconds + deadlineSecondsOf(spec.backupTemplate.spec, bytes)) * 1000;
-  // A backup that falls due during hibernation is made afterwards.
+  // A backup that falls due during hibernation is made when the cluster wakes, so its deadlines count from then.
   if (due === null || now <= Math.max(due, awakeSince) + graceMs) return null;
   const since = successes.length === 0 ? "its creation" : new Date(lastAt).toISOString();
   return `the schedule ${name} has had no complete backup since ${since}`;

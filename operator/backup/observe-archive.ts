@@ -1,4 +1,7 @@
-/** Reads the state of a cluster's archive: its objects, the report of its pod, and the result of the last verification. */
+/**
+ * Reads the state of a cluster's archive, which is its continuous backup: the Kubernetes objects, the report of the archiver's
+ * pod, and the result of the last proof. A proof is a Job that tests the archive by restoring it.
+ */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedArchiveSpec, QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";
 import { fetchText } from "../base/fetch-text.ts";
@@ -32,7 +35,7 @@ export async function askArchive(ip: string): Promise<string> {
 
 export interface ObservedArchive extends ArchiveFacts {
   readonly cluster: QuorateCluster;
-  /** Null if the store or the claim does not exist. */
+  /** The bucket or the claim that holds the archive. Null if the QuorateBackupStore or the claim does not exist. */
   readonly place: BackupStorage | null;
   readonly deployment: KubeObject | null;
   readonly proof: ObservedProof | null;
@@ -40,8 +43,9 @@ export interface ObservedArchive extends ArchiveFacts {
 
 export interface ObservedProof extends ObservedJob {
   readonly outcome: JobOutcome;
-  /** When the Job was created, and when it failed if it did. Both are in milliseconds since 1970. */
+  /** When the Job was created, in milliseconds since 1970. */
   readonly beganAt: number;
+  /** When the Job failed, in milliseconds since 1970. Meaningful only if the outcome is "failed". */
   readonly failedAt: number;
 }
 
@@ -76,7 +80,7 @@ export async function observeArchive(
   };
 }
 
-/** How long the pod of a proof (a test restore) may take to start. It is long enough for a new node to join. */
+/** How long the pod of a proof may take to start. It is long enough for a new node to join. */
 const PROOF_START_MS = 900_000;
 
 /**
@@ -92,6 +96,7 @@ function proofFailureOf(
   return isLate ? whyNotStarted(job, pods) : null;
 }
 
+/** Returns why the archiver should be stopped for now, or null if it should run. */
 function restOf(
   { spec, status }: QuorateCluster,
   place: Read<BackupStorage>,
@@ -99,9 +104,11 @@ function restOf(
   if (spec.replicas === 0) return "Hibernating";
   if (spec.follow !== undefined && status?.follow?.phase !== "Done") return "Following";
   const { type, step } = status?.operation ?? {};
-  // Until these operations end, a cluster copied from another namespace has the original's id, and would write into its archive.
+  // A cluster can be created from volumes that were copied from another namespace. Until these operations end, such a cluster has
+  // the ID of the original, and would write into the original's archive.
   if (type === "Bootstrap" || type === "RecoverQuorum") return "NotBegun";
-  // The restore Job runs on the node of the first member's volume, and may need to mount the archive's claim there.
+  // The restore Job runs on the node of the first member's volume, and may need to mount the archive's claim there. If only one
+  // node can mount that claim, the archiver releases it while the members stop and the Job writes the data ("MakeDisk").
   const isOnOneNode =
     place.known && place.value.kind === "claim" && place.value.isOnOneNode === true;
   return isOnOneNode && type === "Restore" && (step === "StopMembers" || step === "MakeDisk")
@@ -109,6 +116,7 @@ function restOf(
     : null;
 }
 
+/** Returns the problem that the user must correct before the archiver can run, or null if there is none. */
 function obstacleOf(
   cluster: QuorateCluster,
   deployment: KubeObject | null,
@@ -195,6 +203,7 @@ function problemOf({ metadata, status }: Pod): string | null {
   const container = status?.containerStatuses?.find(({ name }) => name === TRANSFER_CONTAINER);
   const { waiting, terminated } = container?.state ?? {};
   const last = terminated ?? container?.lastState?.terminated;
+  // The container is running, has no status yet, or is still being created.
   if (terminated === undefined && (waiting?.reason ?? "ContainerCreating") === "ContainerCreating")
     return null;
   const said = (last?.message ?? waiting?.message ?? "").trim().slice(-OUTPUT_LENGTH_MAX);

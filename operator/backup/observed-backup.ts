@@ -34,7 +34,9 @@ export interface ObservedBackup {
   readonly store: QuorateBackupStore | null;
   /** The destination's volume claim; null if it does not exist, or if the destination is a store. */
   readonly claim: Claim | null;
+  /** The Job that takes the backup. */
   readonly job: ObservedJob | null;
+  /** The Job that deletes the stored file. Null unless the backup is being deleted. */
   readonly deleteJob: ObservedJob | null;
   readonly image: TransferImage;
   /** Kubernetes assigns the user and group ids of Jobs. */
@@ -42,7 +44,10 @@ export interface ObservedBackup {
 }
 
 export interface MemberAccess {
-  /** Scheme of the client URL by pod name. It works for the running member and after its next restart. */
+  /**
+   * The scheme of each member's client URL, by pod name. While TLS is being turned on or off, the scheme is one that works both
+   * now and after the member's next restart.
+   */
   readonly schemes: ReadonlyMap<string, Scheme>;
 }
 
@@ -53,11 +58,13 @@ export interface ObservedJob {
 
 export type BackupAction =
   | { readonly kind: "none" }
+  /** Adds or removes the finalizer, which keeps the QuorateBackup until its stored file is deleted. */
   | { readonly kind: "finalizer"; readonly present: boolean }
   /** If `isRemoval`, the Job deletes the stored file. If a terminating namespace rejects that Job, the finalizer is removed. */
   | { readonly kind: "createJob"; readonly job: Job; readonly isRemoval: boolean }
   /** The Job remains until its pods have ended, unless `leavesPods` is set. */
   | { readonly kind: "deleteJob"; readonly job: Job; readonly leavesPods?: true }
+  /** Deletes a pod whose attempt has failed but which a sidecar keeps running, so that the Job tries again. */
   | { readonly kind: "deletePod"; readonly pod: HeldPod }
   /** Removes the finalizer if the namespace is terminating, otherwise does nothing. */
   | { readonly kind: "releaseIfTerminating" };
@@ -87,7 +94,8 @@ export function statusOf(
     Reconciling: phase === "Pending" || phase === "Running" || phase === "Deleting",
     Stalled: phase === "Failed",
   });
-  // `setConditions` would keep ReconcileFailed, but the status of a failed backup is never written again. So replace it now.
+  // While reconciles keep failing, conditions have the reason ReconcileFailed, and `setConditions` does not replace those. The
+  // status of a failed backup is never written again, however, so they are dropped here to make room for the real reason.
   const before = backup.status?.conditions?.filter(
     (each) => phase !== "Failed" || each.reason !== RECONCILE_FAILED,
   );
@@ -141,11 +149,11 @@ export function bucketOf({ spec }: Pick<QuorateBackupStore, "spec">): Bucket {
 
 /** Returns the operator's image with the cluster's pull policy and pull secrets, because Jobs run in the members' namespace. */
 export function pulledAs(image: TransferImage, cluster: QuorateCluster | null): TransferImage {
-  // The default policy of the operator's image says nothing about an image that a user has chosen.
+  // `jobTemplate` can replace the Job's image. The default pull policy of the operator's image does not apply to that image.
   const isReplaced =
     findContainer(cluster?.spec.jobTemplate, TRANSFER_CONTAINER)?.image !== undefined;
-  const usual = isReplaced ? "IfNotPresent" : image.pullPolicy;
-  const { pullPolicy = usual, pullSecrets = image.pullSecrets } = cluster?.spec.image ?? {};
+  const defaultPolicy = isReplaced ? "IfNotPresent" : image.pullPolicy;
+  const { pullPolicy = defaultPolicy, pullSecrets = image.pullSecrets } = cluster?.spec.image ?? {};
   return { ...image, pullPolicy, pullSecrets };
 }
 

@@ -1,4 +1,12 @@
-/** Derives the outcome of a Job from its status and its pods. Pure. */
+/**
+ * Derives the outcome of a Job from its status and its pods. Pure.
+ *
+ * Each pod is one attempt. Its transfer container does the work, such as copying a snapshot, and writes the result as its
+ * termination message. The Job's status alone is not enough, because two kinds of pods keep Kubernetes from ending a Job:
+ *
+ * - A held pod: its transfer has ended, but another container, such as a service mesh's proxy, keeps running.
+ * - A stranded pod: it was deleted but does not stop, usually because its machine is off.
+ */
 import { type Condition, isOverdue, hasStopped } from "../cluster/model/kube-types.ts";
 import type { RunningJob } from "../cluster/model/backup-port.ts";
 import { REMEDIES } from "../cluster/model/remedies.ts";
@@ -37,8 +45,8 @@ function hasCondition({ status }: Job, type: string): boolean {
 }
 
 /**
- * Returns a deleted pod that should have stopped by now, if there is one. Such a pod blocks the Job: Kubernetes neither ends a
- * Job nor starts another pod for it until all of its deleted pods have stopped.
+ * Returns a stranded pod, if there is one. Kubernetes neither ends a Job nor starts another pod for it until all of its deleted
+ * pods have stopped.
  */
 export function strandedPod(pods: readonly JobPod[], now: number): JobPod | undefined {
   return pods.find((pod) => isOverdue(pod, now) && !hasStopped(pod));
@@ -73,7 +81,8 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
     .toSorted((a, b) => a.finishedAt.localeCompare(b.finishedAt));
   const held = pods.find((pod) => isHeld(pod));
   const result = ended.findLast(({ exitCode }) => exitCode === 0)?.result ?? null;
-  // A successful transfer counts even if the Job fails. Another container may have kept the Job running until its deadline.
+  // A successful transfer counts once the Job has ended, or when a held or stranded pod keeps the Job from ending. It counts even
+  // if the Job has failed, since another container may have kept the Job running until its deadline.
   if (result !== null && (isFinished(job) || (failed ?? held ?? stranded) !== undefined))
     return { kind: "succeeded", result };
   if (hasCondition(job, "Complete")) return { kind: "lost" };
@@ -83,7 +92,8 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
   const failure = last === undefined ? null : failureOf(last);
   if (failed !== undefined) {
     const { reason = "Failed", message = "" } = failed;
-    // After the Job's deadline the last attempt only reports that it was interrupted.
+    // The last attempt's own failure is normally the best reason. After the Job's deadline, however, that attempt only reports
+    // that it was interrupted, so the Job's reason is used.
     if (reason === "DeadlineExceeded" || failure === null)
       return {
         kind: "failed",
@@ -94,6 +104,7 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
   }
   const note = failure === null ? "" : `an attempt failed: ${failure.message}`;
   if (held !== undefined && last !== undefined && failure !== null) {
+    // Kubernetes has not counted the held pod's failure, so the Job's failure policy and retry limit are applied here.
     const attempts = (job.status?.failed ?? 0) + 1;
     if (last.exitCode === EXIT_PERMANENT || attempts > job.spec.backoffLimit)
       return { kind: "failed", ...failure };
@@ -114,12 +125,15 @@ export function runningJob(
       ({ name, state }) => name === TRANSFER_CONTAINER && state?.running !== undefined,
     ),
   );
+  // A transfer is running on a node that still answers.
   if (running.some((pod) => silentSince(pod) === undefined)) return { kind: "running", note };
+  // The Job has been idle since the latest of these: its creation, the end of an attempt, and the loss of a pod's node.
   const times = [
     job.metadata.creationTimestamp,
     ...pods.flatMap((pod) => [endedContainerOf(pod)?.finishedAt, silentSince(pod)]),
   ];
   const idleMs = now - Math.max(...times.map((time) => Date.parse(time ?? "") || 0));
+  // If no node accepts a pod that needs a backup claim, the claim is taken to be the cause.
   const cannotMountBackups =
     pods.some((pod) => conditionOf(pod, "PodScheduled")?.reason === "Unschedulable") &&
     job.spec.template.spec.volumes?.some(({ name }) => name === CLAIM_VOLUME) === true;
@@ -132,6 +146,10 @@ export function runningJob(
 /** The kubelet's reasons for a container whose image it cannot get. */
 const PULL_FAILED = /Image|^RegistryUnavailable$|^SignatureValidationFailed$/;
 
+/**
+ * Returns the images that the Job's pods cannot pull. Returns all images if the Job has no pod, since an admission policy may
+ * have rejected any of them.
+ */
 function blockedImagesOf(job: Job, pods: readonly JobPod[]): string[] {
   const { initContainers = [], containers } = job.spec.template.spec;
   const waiting = pods
@@ -145,8 +163,8 @@ function blockedImagesOf(job: Job, pods: readonly JobPod[]): string[] {
 }
 
 /**
- * Returns when the pod was marked as unready because its node stopped answering. The node controller does that without a reason,
- * whereas a kubelet gives one.
+ * Returns when the pod was marked as unready because its node stopped answering, or undefined if it was not. The node controller
+ * marks a pod without giving a reason, whereas a kubelet gives one.
  */
 function silentSince(pod: JobPod): string | undefined {
   const ready = conditionOf(pod, "Ready");
@@ -183,6 +201,7 @@ interface PodEnd {
   readonly result: TransferResult | null;
 }
 
+/** Returns how the pod's transfer container has ended, or null if it has not. */
 function endedContainerOf(pod: JobPod): PodEnd | null {
   const state = pod.status?.containerStatuses?.find(
     ({ name }) => name === TRANSFER_CONTAINER,
@@ -192,6 +211,7 @@ function endedContainerOf(pod: JobPod): PodEnd | null {
     const { exitCode, finishedAt = "", message: text = "", reason = "" } = ended;
     return { exitCode, finishedAt, text, reason, result: decodeResult(text) };
   }
+  // A pod can fail without a status for its container, for example if it is evicted. That counts as an ordinary failure.
   if (pod.status?.phase !== "Failed") return null;
   const { reason = "", message: text = "" } = pod.status;
   return { exitCode: 1, finishedAt: "", text, reason, result: null };
@@ -205,6 +225,7 @@ function failureOf({ result, text, reason, exitCode }: PodEnd): {
   const output = text.trim().slice(-1000);
   const message = `the transfer exited with code ${exitCode}${reason === "" ? "" : ` (${reason})`}${output === "" ? "" : `: ${output}`}`;
   return {
+    // Uses the reason from Kubernetes, such as OOMKilled, if it is valid in a condition and says more than "Error".
     reason:
       /^[A-Z][A-Za-z]+$/.test(reason) && reason !== "Error"
         ? (reason as KubernetesReason)

@@ -1,4 +1,4 @@
-/** Checks whether a store can be read, by sending one request with the credentials from its Secret. */
+/** Checks whether the bucket of a QuorateBackupStore can be read, by sending one request with the credentials from its Secret. */
 import { decodeLoosely } from "../../src/base/text.ts";
 import { SECRET } from "../kube/resources.ts";
 import type {
@@ -26,8 +26,8 @@ export type ProbeTarget =
 export type Probe = (target: ProbeTarget, signal: AbortSignal, prefix?: string) => Promise<void>;
 
 /**
- * Allows a second attempt, which corrects for a wrong clock. Both attempts end before the probe times out, so that the message
- * has the real cause.
+ * Allows two attempts. If the bucket rejects the first because the operator's clock is wrong, the second corrects for that. Both
+ * attempts end before the caller's timeout, so that the error has the real cause.
  */
 const LIMITS: StoreLimits = { connectMs: 3_000, idleMs: 3_000, attempts: 2, pauseMs: 100 };
 
@@ -65,8 +65,8 @@ export class MissingSecret extends Error {
 }
 
 /**
- * Credentials for an S3 store without a Secret. Any response to them shows that the endpoint is right. The operator's own
- * credentials are not used, since they say nothing about those of Jobs.
+ * Made-up credentials for an S3 store without a Secret. The store rejects them, but any response shows that the endpoint is
+ * right. The operator's own credentials are not used, since they say nothing about those of Jobs.
  */
 const DUMMY: S3Credentials = {
   accessKeyId: "quorate-operator",
@@ -90,7 +90,8 @@ export async function targetOf(
     const value = secret?.data?.[key];
     if (value === undefined) throw new MissingSecret(name, key);
     const bytes = Buffer.from(value, "base64");
-    // Jobs get every key except Google's as an environment variable. A container does not start if a variable has a zero byte.
+    // Jobs get credentials as environment variables, except for Google's, which are a file. A container does not start if a
+    // variable has a zero byte, as text in UTF-16 does.
     if (key !== GCS_KEY && bytes.includes(0))
       throw new StoreError(
         "credentials",

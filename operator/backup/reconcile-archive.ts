@@ -1,6 +1,6 @@
 /**
- * Keeps the objects of a cluster's archive in line with its spec. Also starts regular proofs, which are test restores of the
- * archive.
+ * Keeps the objects of a cluster's archive in line with its spec. The archive is a continuous backup, which the archiver's
+ * Deployment writes to a bucket or a claim. Also starts regular proofs, which are Jobs that test the archive by restoring it.
  */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
@@ -61,6 +61,7 @@ export async function reconcileArchive(
     await removeAll(kube, cluster);
     return NOTHING_MORE;
   }
+  // The QuorateBackupStore or the claim does not exist yet. The cluster's status reports that.
   if (facts.place === null) return { afterMs: LOOK_MS };
   const input = await inputOf(context, facts, facts.place);
   const desired = await objectsOf(kube, facts, input);
@@ -112,6 +113,7 @@ async function apply(
   const live = await kube.get(resource, refOf(object));
   // An object of another owner is left alone. The cluster's status reports it.
   if (live !== null && (!belongsTo(live, cluster, ARCHIVE_LABEL) || !differs(object, live))) return;
+  // If the applied object still differs from the wanted one, applying it again would not help, so the reconcile fails.
   const field = changedField(object, await kube.apply(resource, object));
   if (field !== null)
     throw new Error(
@@ -129,6 +131,7 @@ async function objectsOf(
   return [
     ...(networkPolicy === "Enabled" ? [buildArchivePolicy(cluster)] : []),
     ...(isMonitored ? [buildArchiveMonitor(cluster, monitoring.labels)] : []),
+    // The Deployment has no pod while there is a reason to rest, such as a hibernating cluster.
     buildArchive(input, rest === null ? 1 : 0),
   ];
 }
@@ -168,6 +171,7 @@ function sourceOf(cluster: QuorateCluster, access: MemberAccess | null): SourceC
   return {
     name,
     namespace,
+    // With mutual TLS, the operator's client certificate logs the archiver in as root.
     certificateIsRoot: tls?.client.mode === "Mutual",
     serverNames: tls?.client.names === "ExtraNames" ? serverNamesOf(cluster.metadata, { tls }) : [],
     members,
@@ -217,18 +221,21 @@ async function prove(
   const { cluster, proof } = facts;
   const job = proofName(cluster.metadata.name);
   const isRunning = proof?.outcome.kind === "running";
+  // A restore needs the archive's claim on another node, so a running proof has to release the claim.
   if (facts.rest === "Restoring")
     return isRunning ? await remove(kube, cluster, JOB, job) : undefined;
   const held = proof?.pods.find((pod) => isHeld(pod));
   if (proof !== null && held !== undefined) {
-    // Another container keeps the pod running. After a success the Job can go, because the archive records the proof. After a
-    // failure only the pod is deleted, so that the Job tries again or fails.
+    // The proof has ended, but another container, such as a sidecar, keeps its pod running. After a success the Job can go,
+    // because the archive itself records the success. After a failure only the pod is deleted, so that the Job tries again or
+    // fails.
     if (proof.outcome.kind === "succeeded") return await remove(kube, cluster, JOB, job);
     const { uid = "" } = held.metadata;
     await kube.delete(POD, refOf(held), { preconditions: { uid } });
     return;
   }
   if (!isProofDue(facts)) return;
+  // All proofs use the same name. So this reconcile deletes the previous Job, and the next one creates the new Job.
   if (proof !== null) return await remove(kube, cluster, JOB, job);
   await kube.create(JOB, buildProof(input));
 }

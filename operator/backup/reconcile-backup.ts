@@ -1,4 +1,10 @@
-/** Reconciles one QuorateBackup. */
+/**
+ * Reconciles one QuorateBackup. For a backup to a file, it reads the state, lets `planBackup` decide, writes the status, and
+ * takes the action. A backup to a VolumeSnapshot is passed on to `reconcileVolumeBackup`.
+ *
+ * Every backup also gets a record, which is an annotation with its UID and its result. If a tool such as Velero recreates the
+ * object without its status, the record makes the copy refer to the same snapshot.
+ */
 import {
   CONFIG_MAP,
   JOB,
@@ -50,7 +56,8 @@ export async function reconcileBackup(
   const backup = await reconcileRecord(context, found);
   const isFile = backup.spec.destination.volumeSnapshot === undefined;
   const result = await (isFile ? reconcileFileBackup : reconcileVolumeBackup)(context, backup);
-  // A backup that has just ended is recorded at once, before it can be deleted or copied.
+  // The backup was unfinished before this reconcile, and needs no further one, so it has just ended. Its result goes into the
+  // record at once, before the object can be deleted or copied.
   const hasEnded = result.afterMs === null && !needsNoMembers(backup);
   const ended = hasEnded ? await kube.get<QuorateBackup>(QUORATE_BACKUP, ref) : null;
   if (ended !== null) await reconcileRecord(context, ended);
@@ -69,7 +76,8 @@ async function reconcileFileBackup(
   } catch (thrown) {
     const { action, status } = decision;
     if (action.kind !== "createJob" || status === null || !isRefusal(thrown)) throw thrown;
-    // Corrects the status. A backup that has no Job but counts as running would keep members from being restarted.
+    // The status already says that the Job runs, but Kubernetes has rejected the Job, so the status is corrected. The operator
+    // restarts no member during a backup, and a backup that wrongly counts as running would block restarts.
     const refused = refusedStatus({ backup, now: context.wall() }, status, thrown.message);
     await reportStatus(context, { ...backup, status }, refused);
     return { afterMs: action.isRemoval ? AGAIN_MS : null };
@@ -108,15 +116,15 @@ async function observe(context: BackupContext, backup: QuorateBackup): Promise<O
   };
 }
 
-/** Whether no more data has to be read from the cluster. */
+/** Whether the backup has ended or is being deleted. It then reads no more data from the members. */
 function needsNoMembers({ metadata, status }: QuorateBackup): boolean {
   const { phase } = status ?? {};
   return metadata.deletionTimestamp !== undefined || phase === "Complete" || phase === "Failed";
 }
 
 /**
- * Returns the client scheme of each member, or null if no member has a pod. The schemes come from the pods, since the spec may
- * have changed after they started.
+ * Returns the scheme (http or https) of each member's client URL, or null if no member has a pod. The schemes come from the pods,
+ * since the spec may have changed after they started.
  */
 export async function readAccess(kube: KubeApi, cluster: ObjectRef): Promise<MemberAccess | null> {
   const labelSelector = `${CLUSTER_LABEL}=${cluster.name}`;
@@ -125,6 +133,7 @@ export async function readAccess(kube: KubeApi, cluster: ObjectRef): Promise<Mem
   const set = await kube.get<StatefulSet>(STATEFUL_SET, cluster);
   const template = transportOf(set?.spec.template, CONTAINER);
   const schemes = members.flatMap((pod): [string, Scheme][] => {
+    // `runs` is the pod's current TLS mode, and `template` is its mode after a restart. The scheme must work with both.
     const runs = transportOf(pod, CONTAINER) ?? template;
     return runs === null ? [] : [[pod.metadata.name, clientScheme(runs, template ?? runs)]];
   });
@@ -192,7 +201,10 @@ async function createJob(
   }
 }
 
-/** Whether the error comes from a terminating namespace. It accepts no new Jobs, so it would wait for this backup forever. */
+/**
+ * Whether the error comes from a terminating namespace. Such a namespace rejects the Job that deletes the stored file. Unless the
+ * finalizer is removed anyway, the namespace waits for the backup forever.
+ */
 function isNamespaceTerminating({ code, message }: KubeError): boolean {
   return code === "forbidden" && /being terminated/.test(message);
 }
@@ -215,6 +227,7 @@ async function releaseIfTerminating(kube: KubeApi, backup: QuorateBackup): Promi
   }
 }
 
+/** Removes the finalizer, so that the QuorateBackup can be deleted. Its stored file is left behind. */
 async function release(kube: KubeApi, backup: QuorateBackup): Promise<void> {
   const current = await kube.get<QuorateBackup>(QUORATE_BACKUP, refOf(backup));
   if (current !== null) await setFinalizer(kube, QUORATE_BACKUP, current, FILE_FINALIZER, false);

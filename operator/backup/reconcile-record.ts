@@ -1,6 +1,7 @@
 /**
- * Writes the record annotation of a QuorateBackup (see `record.ts`). A backup that is a copy of another one ends without taking a
- * snapshot.
+ * Writes the record of a QuorateBackup, which is an annotation with the backup's original UID and its result. A tool such as
+ * Velero can recreate the object with the annotation, but with a new UID and no status. Such a copy takes no new snapshot.
+ * Instead, it gets the status from the record, and so refers to the original's snapshot.
  */
 import { timeText } from "../../src/base/time-text.ts";
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
@@ -20,6 +21,7 @@ export async function reconcileRecord(
   if (found.metadata.deletionTimestamp !== undefined) return found;
   const [backup, record] = await writeRecord(context, found);
   const { phase } = backup.status ?? {};
+  // An original without a result still has to take its snapshot, and a backup that has ended already has its status.
   const isNew = record.result === undefined && !isCopy(backup);
   if (isNew || phase === "Complete" || phase === "Failed") return backup;
   const status = recordedStatus(backup, record, context.wall());
@@ -42,6 +44,7 @@ async function writeRecord(
 
 const NOT_REPEATED = "NotRepeated";
 
+/** Returns the status for a recreated backup. It is Complete if the original was, and otherwise Failed. */
 function recordedStatus(
   backup: QuorateBackup,
   { result }: BackupRecord,

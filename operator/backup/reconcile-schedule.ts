@@ -1,4 +1,8 @@
-/** Reconciles one QuorateBackupSchedule: creates the backup that is due, deletes expired ones, and checks the others. */
+/**
+ * Reconciles one QuorateBackupSchedule: creates the backup that is due, deletes expired ones, and checks that the snapshots of
+ * the others still exist. While the cluster hibernates (has zero replicas), no backup is created. A backup that was missed in
+ * that time is created when the cluster wakes.
+ */
 import { timeText } from "../../src/base/time-text.ts";
 import { withScheduleDefaults } from "../api/apply-defaults.ts";
 import { setConditions, conditionsFor, findCondition } from "../api/conditions.ts";
@@ -67,9 +71,11 @@ export async function reconcileSchedule(
   const status = statusOf(schedule, rest, items, decision, now);
   context.gauges.schedule(ref, gaugesOf(spec, times, decision, status));
   const { action } = decision;
-  // Only the status records the hibernation, so the status is not updated until the missed backup exists.
+  // After the cluster wakes, only the old status shows that the missed backup may start late. So the old status stays until that
+  // backup exists.
   if (action.kind !== "create" || !wasHibernating(schedule))
     await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
+  // With concurrencyPolicy Replace, each reconcile deletes one unfinished backup. The new backup is created when none is left.
   const [replaced] = action.kind === "create" ? action.replace : [];
   if (replaced !== undefined) {
     await remove(context, schedule, items, replaced, "Replaced");
@@ -91,6 +97,7 @@ export async function reconcileSchedule(
   ]);
   if (action.kind === "create" || expired.length > 0) return { afterMs: 0 };
   if (rest?.reason === "Hibernating") return { afterMs: HIBERNATING_MS };
+  // `until` is the next scheduled time, or the time at which a blocked backup is skipped.
   const until = action.until ?? Number.POSITIVE_INFINITY;
   return { afterMs: Math.min(isChecking ? LOOK_MS : LOOK_MS_MAX, Math.max(0, until - now)) };
 }
@@ -147,8 +154,8 @@ function scheduledAt({ metadata }: QuorateBackup): number {
 }
 
 /**
- * Returns the scheduled time of the backup. If the API server's clock shows that the operator's clock was ahead, returns the
- * creation time instead.
+ * Returns the time that the backup was scheduled for. If that time is far later than the creation time, which the API server has
+ * set, the operator's clock was ahead. The creation time is then returned instead.
  */
 function madeAt(backup: QuorateBackup): number {
   const [scheduled, created] = [
@@ -330,6 +337,7 @@ function messageOf(action: ScheduleDecision["action"], failure: QuorateBackup | 
   return `the backup ${failure.metadata.name} failed: ${failure.status?.message ?? ""}`;
 }
 
+/** Returns the status of a schedule whose cron expression or time zone is invalid. */
 function unusable(
   { metadata, status: before = {} }: QuorateBackupSchedule,
   reason: string,

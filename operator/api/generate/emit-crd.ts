@@ -17,7 +17,7 @@ import type {
 /** An OpenAPI schema. Its keys are printed in this order. */
 type Schema = Record<string, unknown>;
 
-/** Limit for the API server's cost estimate. The rules check the format with `isQuantity`. */
+/** The longest quantity. The API server needs a bound to estimate the cost of the CEL rules that check a quantity's format. */
 const QUANTITY_LENGTH_MAX = 64;
 
 export function emitCrd(schema: ResourceSchema): string {
@@ -89,12 +89,18 @@ function schemaOf(node: Node): Schema {
   };
 }
 
-/** An object's default includes those of its fields, because the API server validates it as written here. */
+/**
+ * Returns the default to write into the CRD. For an object, that includes the defaults that the API server stores for its fields,
+ * because the API server validates a default exactly as it is written.
+ */
 function wholeDefault(node: Node, value: Json): Json {
   return node.kind === "object" ? fillIn(node, value as JsonObject, "kept") : value;
 }
 
-/** Patterns become rules, because the API server's own message would show only the regular expression. */
+/**
+ * Returns the CEL rules of a node. A pattern becomes a rule with its own message. With OpenAPI's `pattern` instead, the API
+ * server's error would show only the regular expression.
+ */
 function rulesOf(node: Node): readonly Rule[] {
   const rules = node.rules ?? [];
   if (node.kind !== "string" || node.pattern === undefined) return rules;
@@ -130,6 +136,7 @@ function typeOf(node: Node): Schema {
         "x-kubernetes-int-or-string": true,
         anyOf: [{ type: "integer" }, { type: "string" }],
         maxLength: QUANTITY_LENGTH_MAX,
+        // A quantity with `minimum` has no CEL rule for its format, so a pattern checks the format.
         ...(node.minimum === undefined
           ? {}
           : { minimum: node.minimum, pattern: QUANTITY_FORM.source }),
@@ -168,7 +175,8 @@ function objectSchema({ fields, atomic }: ObjectNode): Schema {
     type: "object",
     "x-kubernetes-map-type": atomic === true ? "atomic" : undefined,
     required: required.length === 0 ? undefined : required,
-    // The API server drops an empty map, and GitOps tools would then apply the definition forever.
+    // Empty `properties` are omitted. The API server would drop them, and GitOps tools would then see a difference and apply the
+    // definition again and again.
     properties: properties.length === 0 ? undefined : Object.fromEntries(properties),
   });
 }

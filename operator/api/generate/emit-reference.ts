@@ -231,7 +231,7 @@ function reasonTable(rows: readonly ReasonRow[]): string[] {
 function rowsOf(node: ObjectNode, prefix: string): string[] {
   return Object.entries(node.fields).flatMap(([name, field]) => {
     const path = `${prefix}${name}`;
-    // The stored default has a column of its own.
+    // Removes the sentence "Defaults to …" that `withDefault` has appended, because the default has a column of its own.
     const doc = field.doc.replace(withDefault("", field), "");
     const cells = [`\`${path}\``, typeOf(field), defaultOf(field), escape(doc)];
     return [`| ${cells.join(" | ")} |`, ...inside(field, path, rowsOf)];
@@ -248,6 +248,7 @@ function statusRows(node: ObjectNode, prefix: string): string[] {
   });
 }
 
+/** Returns the rows for the fields nested in `node`. For a list or a map, those are the fields of its items. */
 function inside(
   node: Node,
   path: string,
@@ -282,11 +283,15 @@ function range(minimum: number | undefined, maximum: number | undefined): string
   return "integer";
 }
 
-/** Returns the cell for a field's default. The cell of an object is empty, because its fields show their own defaults. */
+/**
+ * Returns the cell for a field's default. `value` is a default that the API server stores, and `implied` is one that only the
+ * operator uses. The cell is empty if `value` is an object, because the object's fields show their own defaults.
+ */
 function defaultOf({ kind, required, value, implied }: Node): string {
   if (required === true) return "required";
-  // The description says how the operator chooses such a value.
+  // The operator may choose another value than an implied string. The field's description says how.
   if (typeof implied === "string") return "";
+  // An implied object such as `{ operatorCA: {} }` selects one of several alternatives. The cell names that alternative.
   const [only] = Object.keys((implied ?? {}) as object);
   if (only !== undefined) return `\`${only}\` *(implied)*`;
   if (value === undefined || kind === "object") return "";

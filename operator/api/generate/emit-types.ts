@@ -3,7 +3,10 @@ import type { Node, ObjectNode, ResourceSchema } from "../schema/node.ts";
 
 const COMMENT_COLUMNS = 110;
 
-/** The variants of a type. The status is built field by field, so in that view optional fields may also be `undefined`. */
+/**
+ * The variants of a type: a spec as the user writes it, a spec with its defaults filled in, and a status. The operator builds a
+ * status field by field, so an optional field of a status may also be set to `undefined`.
+ */
 type View = "written" | "defaulted" | "status";
 
 export function emitTypes(resources: readonly ResourceSchema[]): string {
@@ -39,6 +42,7 @@ function hasDefaults(node: Node): boolean {
   return Object.values(node.fields).some((field) => isFilledIn(field) || hasDefaults(field));
 }
 
+/** Whether the field has a default: either one that the API server stores (`value`), or one that only the operator uses. */
 function isFilledIn({ value, implied }: Node): boolean {
   return value !== undefined || implied !== undefined;
 }
@@ -48,16 +52,20 @@ function nameOf(node: ObjectNode, view: View): string {
   return `Defaulted${node.name.replace(/^Quorate/, "")}`;
 }
 
+/** Adds the interfaces of `node` and of all objects inside it to `interfaces`, which maps each name to its source text. */
 function collect(interfaces: Map<string, string>, node: Node, view: View): void {
   if (node.kind === "list" || node.kind === "map") collect(interfaces, node.item, view);
   if (node.kind !== "object") return;
   for (const field of Object.values(node.fields)) collect(interfaces, field, view);
+  // An object without defaults needs no second interface.
   if (view === "defaulted" && !hasDefaults(node)) return;
   const name = nameOf(node, view);
   const text = emitInterface(node, name, view);
   const known = interfaces.get(name);
   if (known !== undefined && withoutComments(known) !== withoutComments(text))
     throw new Error(`${name} names two different objects`);
+  // Several fields can share an interface, such as LocalReference. If their descriptions differ, none of them describes the
+  // interface, so its leading comment is removed.
   if (known === undefined) interfaces.set(name, text);
   else if (known !== text) interfaces.set(name, known.replace(/^\/\*\*[\s\S]*?\*\/\n/, ""));
 }

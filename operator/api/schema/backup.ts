@@ -1,4 +1,7 @@
-/** Specs and statuses of QuorateBackup, QuorateBackupSchedule and QuorateBackupStore. */
+/**
+ * Declares the specs and statuses of QuorateBackup, QuorateBackupSchedule, and QuorateBackupStore. In the options of a field,
+ * `value` is the default.
+ */
 import { boolean, choice, int32, int64, list, object, opaque, string, time } from "./node.ts";
 import type { ObjectNode, Pattern } from "./node.ts";
 import { CRON, CRON_RULES } from "./cron.ts";
@@ -102,12 +105,13 @@ export function backupSpec(doc: string): ObjectNode {
 
 const BACKUP = backupSpec("What to back up, and where to store it. Cannot be updated.");
 /**
- * Version 0.1.0 stored a default deadline of 900. `kubectl replace` with the same manifest removes that value, and the removal
- * must not count as a change.
+ * A CEL expression for the one change that a backup's spec allows. Version 0.1.0 stored a default deadline of 900 in the object.
+ * `kubectl replace` with the original manifest removes that value, and must not be rejected for that.
  */
 const DROPS_STORED_DEADLINE =
   "!has(self.activeDeadlineSeconds) && oldSelf.activeDeadlineSeconds == 900";
 
+/** The spec of a QuorateBackup, with the rule that no field can change. The template of a schedule has no such rule. */
 export const BACKUP_SPEC: ObjectNode = {
   ...BACKUP,
   rules: [

@@ -83,6 +83,7 @@ export const update: ObjectNode = object(
           },
           rules: [
             {
+              // The last 11 characters are "HH:MM-HH:MM". The rule requires that the two times differ.
               rule: "!self.matches('(..:..)-(..:..)$') || self.substring(self.size() - 5) != self.substring(self.size() - 11, self.size() - 6)",
               message:
                 'must not end when it begins: move the end, or leave windows away to mean "always"',

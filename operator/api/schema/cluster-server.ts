@@ -1,4 +1,7 @@
-/** Declares the fields of a cluster's spec for the image, the volumes, the members' settings, and the initial data. */
+/**
+ * Declares the fields of a cluster's spec for the image, the volumes, the members' settings, and the initial data. In the options
+ * of a field, `value` is a default that the API server stores, and `implied` is a default that only the operator uses.
+ */
 import { OWNED_FLAGS } from "../owned-flags.ts";
 import { choice, list, map, object, quantity, string } from "./node.ts";
 import type { ObjectNode, Rule } from "./node.ts";
@@ -37,8 +40,8 @@ function sizeRules(atLeast: string, why: string): readonly Rule[] {
 export const ACCESS_MODES = ["ReadWriteOncePod", "ReadWriteOnce"] as const;
 
 /**
- * If `storage.accessMode` is added to an existing cluster, it must match the mode of the volumes. The rule reads the status,
- * so it belongs on the whole resource.
+ * The rule for adding `storage.accessMode` to an existing cluster: the value must match the mode of the volumes, which is in the
+ * status. Only a rule on the whole resource can read the status, so this rule is not part of `storage`.
  */
 export const accessModeStays: Rule = {
   rule:
@@ -197,8 +200,8 @@ const prefixLimits: ReturnType<typeof list> = list(
         required: true,
         minLength: 1,
         maxLength: 512,
-        // The pattern excludes "," and "$". Commas separate the items of the flag, and the kubelet expands
-        // `$(NAME)` in arguments.
+        // The pattern excludes "," and "$", because members get all limits in the flag --prefix-limits. Commas separate the items
+        // of that flag, and the kubelet expands `$(NAME)` in arguments.
         pattern: {
           regex: "^[!-#%-+.-~-]+$",
           says: "must be printable ASCII without spaces, commas, or dollar signs",

@@ -125,8 +125,9 @@ function certManager(): ObjectNode {
 }
 
 /**
- * Returns the schema of an issuer. The default issuer is not stored. Otherwise the API server would merge the default with the
- * user's later choice, and reject the spec for having two issuers.
+ * Returns the schema of an issuer. The default issuer is `implied`: the operator uses it, but the API server does not store it.
+ * Otherwise the API server would merge the stored default with the user's later choice, and reject the spec for having two
+ * issuers.
  */
 function issuer(): ObjectNode {
   return object(

@@ -8,7 +8,10 @@ import { celString } from "./shared.ts";
 const MONTHS = ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
 const DAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 
-/** Regular expression of a field: lists of values, ranges and steps. The ends of a range are both numbers or both names. */
+/**
+ * Returns the regular expression for one field of a cron expression, which is a list of values, ranges, and steps. `numbers`
+ * matches the field's values, and `steps` matches what may follow a slash. The ends of a range are both numbers or both names.
+ */
 function field(numbers: string, steps: string, names?: readonly string[]): string {
   const step = `(/(${steps}))?`;
   const range = (value: string): string => `(${value})(-(${value})${step})?`;
@@ -21,6 +24,7 @@ function field(numbers: string, steps: string, names?: readonly string[]): strin
   return `${part}(,${part})*`;
 }
 
+/** Minute, hour, day of month, month, and day of week. */
 const FIELDS = [
   field("[0-5]?[0-9]", "[1-9]|[1-5][0-9]"),
   field("[01]?[0-9]|2[0-3]", "[1-9]|1[0-9]|2[0-3]"),
@@ -71,6 +75,7 @@ function never(): string {
   const alone = (days: string, months: string): string =>
     `${days}(,${days})* +(${months})(,(${months}))*`;
   const dates = [alone("3[01]", FEBRUARY), alone("31", `${FEBRUARY}|${SHORT_MONTHS}`)];
+  // The day of week must be `*`. With any other value, cron also runs on those days of the week, whatever the date.
   return `^[^ ]+ +[^ ]+ +(${dates.join("|")}) +\\*$`;
 }
 

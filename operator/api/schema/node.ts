@@ -1,5 +1,6 @@
 /**
- * The types in which the schemas of the custom resources are written. Types, CRDs and the reference are generated from them.
+ * Declares the types and builders in which the schemas of the custom resources are written. A schema is a tree with one `Node`
+ * for each field. The TypeScript types, the CRDs, and the reference page are generated from the schemas.
  */
 import type { Resource } from "../../kube/api.ts";
 
@@ -66,9 +67,11 @@ export interface BooleanNode extends Common {
 export interface QuantityNode extends Common {
   readonly kind: "quantity";
   /**
-   * The smallest integer that is accepted. A string only has to have the form of a quantity, so the operator must check its
-   * value. Inside a list, use this instead of a CEL rule. Kubernetes before 1.34 ignores `maxLength` when it estimates the cost
-   * of a rule for a quantity, and then rejects the whole CRD as too expensive.
+   * The smallest value that is accepted if the quantity is written as an integer. If it is written as a string, the API server
+   * checks only its format, so the operator must check the value.
+   *
+   * For a quantity inside a list, use `minimum` instead of a CEL rule. Kubernetes before 1.34 ignores `maxLength` when it
+   * estimates the cost of such a rule, and then rejects the whole CRD as too expensive.
    */
   readonly minimum?: number;
 }

@@ -44,7 +44,10 @@ export function dnsSubdomain(doc: string, options: StringOptions = {}): StringNo
   return string(doc, { pattern, maxLength: 253, minLength: 1, ...options });
 }
 
-/** Returns the schema of a duration. Any additional `rules` must accept strings that are not durations. */
+/**
+ * Returns the schema of a duration. Any additional `rules` must accept strings that are not durations, because the field's
+ * pattern already rejects those with a clear message.
+ */
 export function duration(
   doc: string,
   options: { readonly value: string; readonly rules?: readonly Rule[] },

@@ -1,6 +1,8 @@
 /**
- * Builds the objects of a cluster's archive: the Deployment that stores every change, and the Job of a proof. A proof verifies
- * the archive by restoring it.
+ * Builds the objects of a cluster's archive, which is its continuous backup. A Deployment runs the archiver, which writes
+ * snapshots and every change to a bucket or a volume (the store). A Job runs a proof, which verifies the archive by restoring it.
+ *
+ * An `Attached` value is the set of flags, volumes, and variables that such a pod needs for one purpose.
  */
 import type { DefaultedArchiveSpec, JobTemplateSpec, QuorateCluster } from "../../api/gen/types.ts";
 import { durationMs } from "../../../src/process/duration.ts";
@@ -44,13 +46,15 @@ const PROOF_COPIES = 3.5;
 const PROOF_SPARE_BYTES = 512 * 2 ** 20;
 const HOUR_SECONDS = 3_600;
 const PROOF_DEADLINE_SECONDS = 6 * HOUR_SECONDS;
-/** Longer than the time between two proofs, so that the outcome of the last one is known. */
+/** How long a finished proof's Job is kept. That is longer than the time between two proofs, so the last outcome is known. */
 const PROOF_KEPT_SECONDS = 15 * 24 * HOUR_SECONDS;
 
 export interface ArchiveInput {
   readonly cluster: QuorateCluster;
   readonly spec: DefaultedArchiveSpec;
+  /** The store. */
   readonly place: BackupStorage;
+  /** How to connect to the members. */
   readonly source: SourceCluster;
   readonly image: TransferImage;
   readonly template: JobTemplateSpec;
@@ -75,7 +79,10 @@ export function attachArchivedState({ archive }: ArchivedState): readonly Attach
   return attachArchive(path, cluster, keys, moment);
 }
 
-/** Returns what a Job needs, in addition to the store, to read an archive. */
+/**
+ * Returns what a Job needs, in addition to the store, to read an archive. `keys` names the Secret with the encryption keys, and
+ * is null if the archive is not encrypted.
+ */
 export function attachArchive(
   path: string,
   cluster: string,
@@ -153,7 +160,8 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
       },
     ],
   };
-  // A Deployment's pods have no deadline.
+  // Merges the cluster's `jobTemplate` into the pod, without letting it change the listed fields of the container. The template
+  // may set `activeDeadlineSeconds` for Jobs, which a Deployment's pods must not have.
   const { activeDeadlineSeconds: _, ...shaped } = overlaySpec(own, template, {
     ...TRANSFER,
     fields: [...TRANSFER.fields, "ports", "livenessProbe"],
@@ -162,7 +170,7 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
   const annotations = { [SECRETS_ANNOTATION]: input.secrets };
   return owned(cluster, DEPLOYMENT, {
     replicas,
-    // Two pods would do no harm, but a volume may admit only one.
+    // Two archivers at once would do no harm, but their volume may admit only one pod.
     strategy: { type: "Recreate" },
     revisionHistoryLimit: 2,
     selector: { matchLabels: archiveSelector(name) },
@@ -228,7 +236,8 @@ export function buildProof(input: ArchiveInput): Job {
   const isOnNode = !given.some((each) => each.name === WORK_VOLUME);
   const diskBytes =
     Math.ceil(PROOF_COPIES * quantityOf(cluster.status?.dbSize ?? 0)) + PROOF_SPARE_BYTES;
-  // The size of the log since the last snapshot is not known. It may take as much as a member's volume.
+  // The proof also downloads the log since the last snapshot. Its size is not known, so the limit allows for a whole member's
+  // volume on top of the requested `diskBytes`.
   const sizeLimit = String(diskBytes + quantityOf(cluster.spec.storage.size));
   const volume: Attached = {
     ...NOTHING,
@@ -256,8 +265,8 @@ export function buildProof(input: ArchiveInput): Job {
 }
 
 /**
- * Whether the template limits the container's ephemeral storage. The Job then sets no request: Kubernetes would reject one above
- * the limit, and requests as much as the limit by default.
+ * Whether the template limits the container's ephemeral storage. The Job then sets no request of its own, because Kubernetes
+ * would reject a request above the limit. Without a request, Kubernetes uses the limit as the request.
  */
 function limitsDisk({ spec }: JobTemplateSpec): boolean {
   const containers = (spec?.["containers"] ?? []) as readonly {

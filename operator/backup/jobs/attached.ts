@@ -1,4 +1,7 @@
-/** Declares the volumes, variables, and flags that a Job needs for one purpose, and combines several such sets. Pure. */
+/**
+ * Declares `Attached`: the flags, volumes, and variables that a Job needs for one purpose, such as reading a bucket or logging in
+ * to the members. `buildPod` in job.ts combines several of them into one pod. Pure.
+ */
 import type { Mount, Volume } from "../objects.ts";
 
 interface Variable {
@@ -13,7 +16,7 @@ interface Variable {
   readonly [other: string]: unknown;
 }
 
-/** Something that a transfer needs in its pod, with the flags that refer to it. */
+/** Something that a Job needs in its pod, with the flags that refer to it. */
 export interface Attached {
   readonly args: readonly string[];
   readonly volumes: readonly Volume[];
@@ -34,7 +37,7 @@ export const NOTHING: Attached = {
   labels: {},
 };
 
-/** Mounts a Secret. `arg` is the flag that tells the transfer where the mounted file is. */
+/** Mounts a Secret. `arg` is the flag that tells the Job's program where the mounted file is. */
 export function attachSecret(
   name: string,
   secretName: string,

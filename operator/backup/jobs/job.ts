@@ -1,4 +1,10 @@
-/** Builds the Jobs that run `quorate-operator transfer`. Pure. */
+/**
+ * Builds the Jobs of transfers. A transfer is a run of `quorate-operator transfer`, which copies, checks, restores, or deletes a
+ * snapshot. This file has the Jobs that take and delete a backup, and `buildJob` and `buildPod`, which the other builders share.
+ *
+ * An `Attached` value is the set of flags, volumes, and variables that a pod needs for one purpose, such as reading a bucket.
+ * Pure.
+ */
 import type { DefaultedBackupSpec, JobTemplateSpec } from "../../api/gen/types.ts";
 import { CLIENT_PORT, type ClusterKey, clusterNames } from "../../cluster/model/names.ts";
 import { type OwnContainer, overlayMetadata, overlaySpec } from "../../cluster/objects/overlay.ts";
@@ -39,6 +45,7 @@ const DELETE_DEADLINE_SECONDS = 600;
 export interface BackupJobInput {
   readonly backup: BackupIdentity;
   readonly spec: DefaultedBackupSpec;
+  /** The bucket or the claim that holds the file. */
   readonly place: BackupStorage;
   readonly cluster: SourceCluster;
   readonly image: TransferImage;
@@ -60,8 +67,8 @@ export interface SourceCluster extends ClusterKey {
   /** The size of the database; absent if it is not known. */
   readonly sizeBytes?: number;
   /**
-   * Each member's certificate has one of these names. If the list is empty, the certificate has the host name of the member's
-   * URL.
+   * The names to expect in the members' certificates, each of which has one of them. If the list is empty, a certificate must
+   * have the host name of the member's URL.
    */
   readonly serverNames: readonly string[];
   /** Version of the members; null if unknown. */
@@ -91,7 +98,7 @@ export function connectionTo(cluster: SourceCluster): Connection {
   const tls: Attached = has("https")
     ? attachSecret("operator-tls", operatorTls, TLS_DIR, `--tls-dir=${TLS_DIR}`)
     : NOTHING;
-  // Without TLS there is no client certificate.
+  // A member without TLS sees no client certificate, so the Job needs the password if any member serves plain HTTP.
   const certificateIsRoot = cluster.certificateIsRoot && !has("http");
   const auth: Attached = certificateIsRoot ? NOTHING : attachPasswords(operatorAuth);
   return {
@@ -185,7 +192,10 @@ function ownerOf({ name, uid }: BackupIdentity): OwnerReference {
   };
 }
 
-/** Mounts root's passwords. The Secret is optional, because it exists only if `spec.auth` is set. */
+/**
+ * Mounts the Secret with the passwords that root may have, of which there are several while the password changes. The Secret is
+ * optional, because it exists only if `spec.auth` is set.
+ */
 function attachPasswords(secretName: string): Attached {
   const arg = `--root-passwords=${AUTH_DIR}/${PASSWORDS_KEY}`;
   const attached = attachSecret("operator-auth", secretName, AUTH_DIR, arg);
@@ -211,7 +221,7 @@ export interface JobInput {
   readonly diskBytes?: number;
   /** How long the finished Job is kept; a day by default. */
   readonly keptSeconds?: number;
-  /** From the cluster's spec. */
+  /** The cluster's settings for Jobs, which are merged into the Job and its pod. */
   readonly template: JobTemplateSpec;
   readonly assignsIds: boolean;
 }
@@ -238,7 +248,8 @@ export function transferLabels(
 
 export function buildJob(input: JobInput): Job {
   const { namespace, name, owner, deadlineSeconds, program = "transfer" } = input;
-  // Velero would create an unfinished or failed Job again, and a restore would then replace newer data.
+  // Keeps the Job out of the backups that Velero takes of the namespace. Otherwise Velero would later recreate an unfinished or
+  // failed Job, and a restore Job would then replace newer data.
   const own = transferLabels(
     { ...input.labels, "velero.io/exclude-from-backup": "true" },
     input.attached,
@@ -296,6 +307,7 @@ function affinityOf(attached: readonly Attached[]): { readonly affinity?: object
   return { affinity: { podAffinity: { requiredDuringSchedulingIgnoredDuringExecution: [term] } } };
 }
 
+/** Makes the program write its result as the container's termination message, which the operator reads from the pod's status. */
 const RESULT = [`--result=${TERMINATION_FILE}`];
 
 /** Builds the pod's spec. The container's arguments are `args`, then those of `input.attached`, then `last`. */

@@ -1,6 +1,9 @@
 /**
- * Runs the operator's current program inside the members' image. A restore must use the members' own `quorate`, so that the
- * members can read its output. But the older `quorate-operator` in that image would ignore or reject this operator's flags. Pure.
+ * Makes the Jobs of a restore run the operator's own `quorate-operator` program inside the members' image.
+ *
+ * Every image has two programs: `quorate-operator` runs the Job, and calls `quorate` to write the data. A restore must use the
+ * members' `quorate`, so that the members can read the data. But the members' image may be older than the operator, and its
+ * `quorate-operator` would then ignore or reject newer flags. So an init container copies in the operator's own. Pure.
  */
 import { EXIT_PERMANENT, encodeResult } from "../../../src/backup/transfer/result.ts";
 import type { RestoreRequest } from "../../cluster/model/backup-port.ts";
@@ -18,8 +21,8 @@ const IGNORES_ID = encodeResult({
   message: "the program in this image ignores clusterID: use a newer version",
 });
 /**
- * Runs the image's program, but fails if that program is from the release that accepts `--cluster-id` for an archive and then
- * ignores the flag.
+ * Runs the image's `quorate-operator` only if it honors `--cluster-id`, which selects one cluster's data in an archive. One
+ * release accepts that flag and then ignores it. The script recognizes that release because the help of `verify` lacks the flag.
  */
 const SELECTING_COMMAND: readonly string[] = [
   "sh",
@@ -35,10 +38,16 @@ type Program = Pick<
   "programImage" | "isOwnProgram" | "origin" | "clusterId" | "pull" | "programPull"
 >;
 
+/**
+ * Returns the Job with the command that it should run. Normally that is the operator's own program. `isOwnProgram` is false if
+ * the cluster's `jobTemplate` names another image, or if the operator's image is not available to the Job. The Job then runs the
+ * program in its own image, which may be from an earlier release.
+ */
 export function withProgram(job: Job, program: Program): Job {
   const { isOwnProgram, origin, clusterId } = program;
   if (isOwnProgram) return withOwnProgram(job, program);
   const wanted = origin !== null && "archive" in origin ? origin.archive.clusterId : undefined;
+  // The program is tested only if the restore selects another cluster's data. The cluster's own ID is merely the default.
   if (wanted === undefined || wanted === clusterId) return job;
   const { metadata, spec: pod } = job.spec.template;
   const containers = pod.containers.map((each) =>
@@ -60,7 +69,8 @@ function withOwnProgram(job: Job, { programImage, pull, programPull }: Program):
   const copy: Container = {
     name: "copy-operator",
     image: programImage,
-    // A policy that differs from `pull` was set in `jobTemplate`, and is kept.
+    // `pull` is for the members' image, and `programPull` is for the operator's. If the container's policy differs from `pull`,
+    // the user has set it in `jobTemplate`, and it applies to both images.
     imagePullPolicy: imagePullPolicy === pull.pullPolicy ? programPull.pullPolicy : imagePullPolicy,
     command: ["cp"],
     args: ["-Rf", INSTALLED, MOUNT.mountPath],

@@ -47,6 +47,7 @@ export function attachRelay(name: string, namespace: string): Attached {
   return { ...key, args: [`--relay=${name}.${namespace}.svc:${RELAY_PORT}`, ...key.args] };
 }
 
+/** Mounts the relay's Secret. It has a random key that the relay shares with the Jobs that read from it. */
 function attachKey(name: string): Attached {
   return attachSecret("relay", name, KEY_DIR, `--relay-key-file=${KEY_DIR}/key`);
 }

@@ -1,7 +1,10 @@
 /**
- * Builds the Job that restores a snapshot to the volume of ordinal 0, and reads its outcome. The pod of that ordinal must not run
- * meanwhile, since the Job mounts its volume. A Job that is created again with the same nonce continues the work, or repeats the
- * result.
+ * Builds the Job that restores a snapshot to the volume of the first member (ordinal 0), and reads the Job's outcome. That
+ * member's pod must not run meanwhile, since the Job mounts its volume. A nonce identifies each restore. A Job that is created
+ * again with the same nonce continues the work, or repeats the result.
+ *
+ * A restore over existing data has two stages, with one Job each. `Build` writes the new data beside the old data, and `Replace`
+ * exchanges the two. Without a stage, one Job does both.
  */
 import type {
   RunningJob,
@@ -21,17 +24,21 @@ import { type JobOutcome, jobOutcome } from "../outcome.ts";
 import { readJob } from "../reconcile-backup.ts";
 import type { FailureReason, RestoreResult } from "../../../src/backup/transfer/result.ts";
 
-/** How long a finished Job that copies a running cluster is kept. Once a failed Job is gone, the copy is tried again. */
+/**
+ * How long a finished Job is kept if it copies a running cluster, which the new cluster will follow. The time is short, because a
+ * failed copy is tried again only once its Job is gone.
+ */
 const SEED_KEPT_SECONDS = 300;
 
 export interface RestoreJobInput extends RestoreTarget {
   /** The image of the members, because their version reads the restored data. */
   readonly image: TransferImage;
   /**
-   * Null if the data is on the volume already: the volume is a copy of another member's, or the stage `Build` has written the
-   * data.
+   * Where the data comes from. Null if the data is on the volume already: either the volume was made from a VolumeSnapshot, or
+   * the stage `Build` has written the data.
    */
   readonly origin: SnapshotLocation | null;
+  /** The name of the relay, a Job that serves a backup claim to other nodes. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
   readonly deadlineSeconds: number;
 }
@@ -56,6 +63,7 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
     deadlineSeconds: input.deadlineSeconds,
     ...(origin !== null && "followed" in origin ? { keptSeconds: SEED_KEPT_SECONDS } : {}),
     args: [
+      // `restore-copy` turns the data on a volume that was made from a VolumeSnapshot into the data of a new cluster.
       input.stage === "Replace" ? "replace" : origin === null ? "restore-copy" : "restore",
       ...(input.stage === "Build" ? ["--build-only"] : []),
       `--data-dir=${input.dataDir}`,
@@ -63,6 +71,7 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
       ...(input.inPlace ? ["--in-place"] : []),
       `--member=${member}`,
       `--initial-cluster=${member}=${peerUrl}`,
+      // The cluster's ID is computed from the token. The nonce gives each restore another ID.
       `--initial-cluster-token=${input.token}#${input.nonce}`,
       `--peer-urls=${peerUrl}`,
       `--incarnation=${input.incarnation}`,
@@ -91,7 +100,10 @@ export type RestoreOutcome =
   | { readonly kind: "succeeded"; readonly result: RestoreResult }
   | { readonly kind: "absent" };
 
-/** The outcome of the restore Job. After "lost", delete the Job and create it again with the same nonce. */
+/**
+ * Resolves to the outcome of the restore Job. "lost" means that the Job succeeded, but its result is gone. The caller must then
+ * delete the Job and create it again with the same nonce.
+ */
 export async function readRestore(
   kube: KubeApi,
   ref: ObjectRef,
@@ -107,9 +119,9 @@ export async function readRestore(
 }
 
 /**
- * Whether a transfer that failed with this reason has certainly left the previous data in place. That is so if the transfer
- * reported the failure itself, which it does before it replaces anything. A transfer that was killed or timed out may have
- * replaced the data. Running it again finishes the restore.
+ * Whether a Job that failed with this reason has certainly left the previous data in place. That is so if the Job's program
+ * reported the failure itself, which it does before it replaces anything. A program that was killed or timed out may have
+ * replaced the data. Running the Job again finishes the restore.
  */
 export function leavesDataAlone(reason: string): boolean {
   return HARMLESS.has(reason);

@@ -1,6 +1,6 @@
 /**
- * Builds the flags, credentials, and certificates that a Job needs to use a store, with one function for each kind of store.
- * Pure.
+ * Builds the flags, credentials, and certificates that a Job needs to use a store for backups. There is one function for each
+ * kind of store: S3, Google Cloud Storage, Azure Blob Storage, and a volume claim. Pure.
  */
 import type {
   AzureStoreSpec,
@@ -20,8 +20,9 @@ const STORE_CA_DIR = "/etc/quorate/store-ca";
 const CREDENTIALS_DIR = "/etc/quorate/store-credentials";
 /** The lifetime of a projected token. The kubelet replaces the token before it expires. */
 const TOKEN_SECONDS = 3600;
-/** Keys of the Secrets with credentials. */
+/** The key in a Secret with the credentials for Google Cloud Storage. */
 export const GCS_KEY = "credentials.json";
+/** The key in a Secret with the credentials for Azure. It is also the name of the Job's environment variable. */
 export const AZURE_KEY = "AZURE_STORAGE_KEY";
 
 export function attachStorage(place: BackupStorage, readOnly: boolean): Attached {
@@ -43,6 +44,7 @@ function attachClaim({ claimName, isOnOneNode }: ClaimStorage, readOnly: boolean
     args: ["--store=claim", `--claim-root=${CLAIM_ROOT}`],
     volumes: [{ name: CLAIM_VOLUME, persistentVolumeClaim: { claimName, readOnly } }],
     mounts: [{ name: CLAIM_VOLUME, mountPath: CLAIM_ROOT, readOnly }],
+    // Pods with the same value of this label are scheduled on one node, because only one node can mount the claim.
     labels: isOnOneNode === true ? { [CLAIM_LABEL]: digestOf(claimName) } : {},
   };
 }
@@ -62,6 +64,10 @@ function attachGcs(gcs: GCSStoreSpec): Attached {
   };
 }
 
+/**
+ * Chooses the credentials: a key from a Secret, or else a ServiceAccount token for Workload Identity Federation, or else GKE's
+ * metadata server.
+ */
 function attachGcsCredentials({
   credentialsSecretRef: secret,
   workloadIdentityProvider: provider,

@@ -20,8 +20,9 @@ const KEPT_SECONDS = 600;
 export interface CheckJobInput extends JobBase {
   readonly image: TransferImage;
   readonly origin: SnapshotLocation;
+  /** The name of the relay, a Job that serves a backup claim to other nodes. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
-  /** Whether the Job runs this operator's own program. Those of earlier releases have no `--check-program`. */
+  /** Whether the Job runs this operator's own `quorate-operator`. That program of earlier releases has no `--check-program`. */
   readonly isOwnProgram?: boolean;
   readonly deadlineSeconds: number;
 }
@@ -33,13 +34,17 @@ export function buildCheckJob({ origin, ...rest }: CheckJobInput): Job {
     keptSeconds: KEPT_SECONDS,
     args: [
       "verify",
+      // With this flag, the Job also checks that the members' version can restore archives.
       ...("archive" in origin && rest.isOwnProgram === true ? ["--check-program"] : []),
     ],
     attached: attachOrigin(origin, rest),
   });
 }
 
-/** The outcome of the Job; null if it does not exist or is being deleted. */
+/**
+ * Resolves to the outcome of the Job, or to null if the Job does not exist or is being deleted. "sound" means that the snapshot
+ * is intact. "held" means that an attempt has failed, but a sidecar keeps its pod running.
+ */
 export async function readCheck(
   kube: KubeApi,
   ref: ObjectRef,
