@@ -26,10 +26,12 @@ export async function commandFirst(args: readonly string[]): Promise<readonly st
   for (let at = 0; at < args.length && args[at] !== "--"; at++) {
     const arg = args[at] ?? "";
     if (names.has(arg)) {
+      // A command's name may have a second word, as in `snapshot save`.
       const end = at + (isWord(args[at + 1]) ? 2 : 1);
       return [...args.slice(at, end), ...args.slice(0, at), ...args.slice(end)];
     }
     const flag = arg.startsWith("-") ? FLAG_NAMES.get(arg.replace(/^--?/, "")) : undefined;
+    // Skip the value of a member's flag, so that `--name snapshot` is not taken for a command.
     if (flag !== undefined && flag.kind !== "boolean") at++;
   }
   return null;

@@ -10,14 +10,14 @@ const JWT_TTL_DEFAULT_MS = 5 * 60_000;
 const COST_MIN = 4;
 const COST_MAX = 31;
 
-/** With `none`, no login succeeds, so only certificates identify users. */
+/** The parsed value of `--auth-token`. With the kind `none`, no login succeeds, so only certificates identify users. */
 export type AuthTokenOptions =
   | { readonly kind: "none" }
   | { readonly kind: "simple"; readonly ttlMs: number }
   | {
       readonly kind: "jwt";
       readonly method: string;
-      /** File names. */
+      /** The names of the two key files. */
       readonly publicKey: string | null;
       readonly privateKey: string | null;
       readonly ttlMs: number;

@@ -1,4 +1,12 @@
-/** `--config-file`: a YAML file with flag names as keys, and with etcd's sections for some of them. */
+/**
+ * Reads `--config-file`, a YAML file whose keys are flag names. As in etcd, some flags are nested in sections, such as
+ * `client-transport-security`.
+ *
+ * The file is first flattened into entries, one for each key with a value. An entry that sets no flag is "unread". It causes only
+ * a warning, unless it looks like a security setting that the user relies on.
+ *
+ * A template is a section with a YAML anchor (`&name`) that other sections reuse. Its own name need not be one that etcd knows.
+ */
 import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -27,7 +35,7 @@ const DEPTH_MAX = 8;
 const PATH_LENGTH_MAX = 100;
 /**
  * A section name with at most this many wrong letters counts as a misspelling of one of etcd's sections. A name that differs
- * more, such as `transport-security`, may be a template: a section that other sections reuse by its anchor.
+ * more, such as `transport-security`, may be a template.
  */
 const SECTION_TYPOS_MAX = 3;
 const IN_SECOND_DOCUMENT = "is in a second YAML document";
@@ -43,7 +51,7 @@ interface Entry {
    * reason.
    */
   readonly skipped: string | null;
-  /** Whether the entry is in a section that other sections reuse by its anchor. */
+  /** Whether the entry is in a template. */
   readonly isTemplate: boolean;
 }
 
@@ -121,6 +129,8 @@ function explainUnread(file: string, entry: Entry, values: FileSettings["values"
     skipped === null
       ? `unknown key ${path}: did you mean ${keyOf(meant, path)}?`
       : `${path}, which ${skipped}`;
+  // The keys of a template are checked where the template is reused, so they are harmless here. That does not hold if the
+  // template's name looks like a misspelled section of etcd.
   const isTemplate = entry.isTemplate && skipped === null && !resemblesSection(path);
   if (!isTemplate && isAboutSecurity(path, meant) && !isInEffect(entry, meant, values))
     throw new QuorateError(
@@ -138,8 +148,10 @@ function isInEffect(
 ): boolean {
   // In `{key:value}` and `{key=value}`, YAML takes the value for a part of the key.
   if (/[:=]/.test(path)) return false;
+  // A repeated key is harmless if the later entry leaves the flag turned on.
   const isReplaced = skipped !== null && skipped !== IN_SECOND_DOCUMENT;
   if (isReplaced && !["", "false"].includes(values.get(flag) ?? "")) return true;
+  // An empty value asks for nothing. A list with nested items cannot be compared with the flag's value.
   if (isEmpty(value) || (yaml().isSeq(value) && value.items.length === 0)) return true;
   if (yaml().isSeq(value) && !value.items.every((item) => yaml().isScalar(item))) return false;
   const text = textOf(flag, value, "", []) ?? "";
@@ -166,6 +178,7 @@ const SECTION_KEYS: Readonly<Record<string, FlagName | null>> = {
   "discovery-config.client.secure.server-name": null,
   "grpc-additional-server-options": null,
 };
+/** etcd's sections. A key in a section sets the flag whose name is the prefix followed by the key. */
 const SECTION_PREFIXES: readonly (readonly [section: string, prefix: string])[] = [
   ["client-transport-security.", ""],
   ["peer-transport-security.", "peer-"],
@@ -207,6 +220,7 @@ function sectionOf(path: string): readonly [section: string, prefix: string] {
   return SECTION_PREFIXES.find(([start]) => start === section) ?? ["", ""];
 }
 
+/** Returns the name of the flag that an unknown key was most likely meant to set. */
 function nearestOf(path: string): string {
   const [section, prefix] = sectionOf(path);
   const key = path.slice(path.lastIndexOf(".") + 1).toLowerCase();
@@ -266,6 +280,7 @@ interface Source {
   readonly file: string;
   readonly document: Yaml.Document.Parsed;
   readonly counter: Yaml.LineCounter;
+  /** The nodes that an alias refers to. */
   readonly reused: ReadonlySet<unknown>;
 }
 
@@ -309,6 +324,7 @@ function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Ent
           prefix: isMerge ? prefix : `${prefix}${name}.`,
           depth: depth + 1,
           skipped,
+          // A reused section is a template only where it is defined (`node === each`), not where an alias refers to it.
           isTemplate: isTemplate || (node === each && source.reused.has(node)),
         });
       }
@@ -345,6 +361,7 @@ function textOf(
   }
   if (!yaml().isScalar(value)) return rejectMapping(where);
   const text = textOfScalar(value);
+  // A quoted value is taken as it is. Only an unquoted ("PLAIN") value can be a YAML boolean or number.
   if (text === null || value.type !== "PLAIN") return text;
   const kind = FLAG_NAMES.get(flag)?.kind;
   if (kind === "boolean") return YAML_BOOLEANS.get(text.toLowerCase()) ?? text;
@@ -352,6 +369,7 @@ function textOf(
   const number = parseInteger(text) ?? Number(text);
   if (!Number.isSafeInteger(number) || (kind !== "duration" && kind !== "integer")) return text;
   if (kind === "integer") return parseInteger(text) === null ? String(number) : text;
+  // etcd reads a duration without a unit as nanoseconds. Less than a millisecond was probably meant as seconds.
   if (number > 0 && number < MS_NANOSECONDS) {
     warnings.push(`${where}: ${text} is in nanoseconds, as with etcd: write ${text}s for seconds`);
   }

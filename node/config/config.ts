@@ -171,7 +171,10 @@ function* warnUnusual(flags: MemberFlags): Iterable<string> {
     yield "--max-txn-ops=0 rejects every transaction that is not empty";
 }
 
-/** The boot file and these flags both tell how a new member starts, so they are mutually exclusive. */
+/**
+ * Rejects the flags that conflict with --boot-dir. The operator puts a boot file with the member's boot ticket into that
+ * directory. The boot file and these flags both tell how a new member starts, so they are mutually exclusive.
+ */
 function rejectWithBootDir(flags: MemberFlags): void {
   for (const name of [
     "initial-cluster",
@@ -206,6 +209,7 @@ function autoCompaction(flags: MemberFlags, warnings: string[]): Config["autoCom
   const mode = flags["auto-compaction-mode"];
   const text = flags["auto-compaction-retention"].replace(/^\+(?=\d+$)/, "");
   const given = `--auto-compaction-retention=${text}`;
+  // An empty value or 0 turns compaction off.
   if (/^(-?0+)?$/.test(text)) return { mode: "off" };
   if (/^\d+$/.test(text)) {
     const number = Number(text);

@@ -5,9 +5,9 @@ import { type Program, programOf } from "../runtime/program.ts";
 const BITNAMI_VOLUME = "/bitnami/etcd";
 
 /**
- * Returns the data directory to use if no flag names one. If the program runs under the name of one of etcd's programs, that is
- * the directory that etcd would use. But an existing `NAME.quorate` wins, because earlier releases created it under those names
- * too.
+ * Returns the data directory to use if no flag names one. The default is `NAME.quorate`. The program can also be started under
+ * the name of one of etcd's programs, and then uses the directory that etcd would use. But an existing `NAME.quorate` still wins,
+ * because earlier releases created it whatever the program's name was.
  */
 export function defaultDataDir(
   name: string,

@@ -24,6 +24,8 @@ export function readFeatureGates(text: string, settings: Settings): FeatureGates
   const enabled = new Map(Object.keys(STAGES).map((name) => [name, named.get(name) ?? false]));
   const warnings: string[] = [];
   for (const [name, { stage, flag, always }] of GATES) {
+    // A gate is set by its name, or else by the flag of etcd 3.5 that it replaced. `always` is the fixed value of a gate that
+    // Quorate ignores, and overrides both. A gate that nothing sets follows `AllAlpha` or `AllBeta`.
     const own = named.get(name) ?? (older.isSet(flag) ? older.values[flag] : undefined);
     if (own !== undefined && always !== null && own !== always) {
       warnings.push(`--feature-gates: ${name}=${own} is accepted, but has no effect`);

@@ -1,6 +1,11 @@
 /**
  * All flags of a member. A value comes from the command line, else from `QUORATE_<NAME>`, else from `ETCD_<NAME>`. With
- * `--config-file`, it comes only from that YAML file, as in etcd. 0 and negative values mean what they mean to etcd.
+ * `--config-file`, it comes only from that YAML file, as in etcd.
+ *
+ * Each flag is declared with `owned` or `free`. On Kubernetes, the operator controls the `owned` flags, and users may set only
+ * the `free` ones in `server.extraArgs`. The optional second argument names the field of `Config` that gets the flag's value.
+ *
+ * 0 and negative values mean what they mean to etcd. The options `zero` and `negative` give the values that replace them.
  */
 import { nearest } from "../../src/base/nearest.ts";
 import { type Flags, namesOf } from "../../src/process/flag-parser.ts";
@@ -28,6 +33,7 @@ export const DEFAULT_PEER_URL = "http://localhost:2380";
 export const DEFAULT_CLIENT_URL = "http://localhost:2379";
 const KIB = 1024;
 const MIB = 1024 * KIB;
+/** With this option, an invalid value is an error only if the member uses the flag. */
 const ON_USE = { checkedOnUse: true };
 
 /** Declares a flag for a directory. Its value is null if the flag is unset or empty. */
@@ -214,8 +220,8 @@ const LIMITS = {
     integer(2 ** 32 - 1, "maximum number of streams on a connection", { min: 0, zero: "default" }),
     "maxConcurrentStreams",
   ),
-  // Unlike in etcd, 0 means no limit: deployments rely on that, and a limit would disconnect their clients. A negative value
-  // means five minutes, which gRPC enforces if etcd passes it no limit.
+  // Unlike in etcd, 0 allows pings at any rate. Deployments rely on that, and a minimum would disconnect their clients. A
+  // negative value means five minutes, as in etcd, where gRPC's default then applies.
   "grpc-keepalive-min-time": free(
     duration("5s", "minimum time between a client's pings", { negative: 5 * 60_000 }),
     "keepaliveMinTimeMs",

@@ -1,4 +1,7 @@
-/** Divides a member's memory limit among the process, its caches and budgets, and its keys. */
+/**
+ * Divides a member's memory limit among the process, its budgets, and its keys. A budget is the most memory that one cache or
+ * queue may use.
+ */
 import type { MemoryReport } from "../../src/api/boot.ts";
 import { CACHE_BYTES } from "../../src/backend/level.ts";
 import { defaultLimits } from "../../src/grpc/limits.ts";
@@ -38,15 +41,18 @@ const SHARED_BYTES_MIN = 64 * MIB;
 
 /**
  * Sizes the memory budgets. A budget that no flag sets gets a share of the memory that remains after `PROCESS_BYTES`, but at most
- * its default. All budgets reach their defaults at a limit below 4 GiB. From 4 GiB on, the operator can therefore change the
- * limit without a restart. `limitBytes` is null if there is no limit.
+ * its default. `limitBytes` is null if there is no limit.
+ *
+ * Budgets are sized only when the member starts. All of them reach their defaults at a limit below 4 GiB. From 4 GiB on, the
+ * operator can therefore change the limit without a restart.
  */
 export function readMemoryBudgets(flags: MemberFlags, limitBytes: number | null): MemoryBudgets {
   const sharedBytes = Math.max(SHARED_BYTES_MIN, (limitBytes ?? Infinity) - PROCESS_BYTES);
-  const share = (parts: number, most: number, needed: number = 0): number =>
-    Math.min(most, Math.max(needed, Math.floor(sharedBytes / parts)));
-  const budget = (name: FlagOf<number>, parts: number, needed: number = 0): number =>
-    flags.isSet(name) ? flags[name] : share(parts, flags[name], needed);
+  const share = (divisor: number, maxBytes: number, minBytes: number = 0): number =>
+    Math.min(maxBytes, Math.max(minBytes, Math.floor(sharedBytes / divisor)));
+  // If the flag is not set, `flags[name]` is its default, which caps the share.
+  const budget = (name: FlagOf<number>, divisor: number, minBytes: number = 0): number =>
+    flags.isSet(name) ? flags[name] : share(divisor, flags[name], minBytes);
   const requestBytes = flags["max-request-bytes"];
   return {
     proposalBudgetBytes: budget("proposal-budget-bytes", 16, requestBytes),
@@ -72,6 +78,8 @@ export function buildMemoryReport(
   limitBytes: number | null,
   heapLimitBytes: number,
 ): MemoryReport {
+  // Two things bound the keys: what the memory limit leaves after everything else (`byLimit`), and V8's heap limit (`byHeap`).
+  // The report includes the heap limit only if that is the tighter bound.
   const caches = budgets.raftCacheBytes + budgets.valueCacheBytes + budgets.blockCacheBytes;
   const load = budgets.proposalBudgetBytes + budgets.storeBufferBytes + budgets.responseBudgetBytes;
   const byLimit = Math.max(

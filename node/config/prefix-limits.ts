@@ -1,4 +1,10 @@
-/** Reads `--prefix-limits`. */
+/**
+ * Reads `--prefix-limits`, a list of size limits for key prefixes, such as `/jobs/=100MiB,/cache/=1GiB`.
+ *
+ * Commas separate the limits. Whitespace and semicolons may separate them too, but release 0.2.0 took those characters as part of
+ * a prefix. So that its settings keep their meaning, the value is split at those characters only if that gives valid and
+ * plausible limits.
+ */
 import { type Key, toKey } from "../../src/base/bytes.ts";
 import { throwConfigError } from "./flag.ts";
 
@@ -9,9 +15,12 @@ export interface PrefixLimit {
 
 /** The number of limits is bounded because each write is compared with every prefix. */
 const LIMITS_MAX = 64;
-/** A smaller number before a separator is probably part of a prefix, as in `/q/shard=5;eu/=1GiB`. */
+/** The smallest plausible limit. A smaller number is probably part of a prefix, like the 5 in `/q/shard=5;eu/=1GiB`. */
 const PLAUSIBLE_BYTES = 1_000;
-/** A prefix may contain `=`. The units are spelled as in Kubernetes (Mi, M) or as `usage` prints them (MiB). */
+/**
+ * Matches one limit. Its prefix may contain `=`. The units are spelled as in Kubernetes (Mi, M) or as `quorate ctl usage` prints
+ * them (MiB).
+ */
 const LIMIT = /^(?<prefix>.+?)\s*=\s*(?<number>\d+(?:\.\d+)?)\s*(?<unit>[kKMGT]i?)?B?$/s;
 
 /** Matches line ends, spaces, or semicolons after a size. It does not match the space between a number and its unit. */
@@ -25,9 +34,8 @@ export function prefixLimits(items: readonly string[]): readonly PrefixLimit[] {
     const limits = readLimits([...new Set(separated)]);
     if (limits.every(({ limitBytes }) => limitBytes >= PLAUSIBLE_BYTES)) return limits;
   } catch {
-    // The reading by commas alone, below, throws if it finds an error too.
+    // Fall back to splitting only at commas, which throws its own error if the value is invalid that way too.
   }
-  // Release 0.2.0 knew only commas, and the settings of its members keep their meaning.
   return readLimits(items);
 }
 

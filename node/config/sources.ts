@@ -1,4 +1,9 @@
-/** Reads flag values as text from the command line, the environment or a YAML file. Does not interpret them. */
+/**
+ * Reads flag values as text from the command line, the environment or a YAML file. Does not interpret them.
+ *
+ * Also reports "unread" settings: those that look like security settings, but that the member ignores. For example, if there is a
+ * configuration file, the member ignores all other flags and variables.
+ */
 import { QuorateError } from "../../src/base/errors.ts";
 import {
   byCurrentName,
@@ -55,6 +60,7 @@ const RUNTIME_VARIABLE = "QUORATE_RUNTIME";
 
 /** Returns the given settings. Throws a "configuration" error with one line that says what to change. */
 export function readSettings(source: SettingsSource): Settings {
+  // `--version=false` asks for nothing, so it is dropped.
   const words = source.args.filter((word) => !/^--?version=(0|f|false)$/i.test(word));
   const args = scanFlags(ACCEPTED_FLAGS, words, DIALECT).given;
   const environment = new Map([
@@ -79,16 +85,16 @@ export function readSettings(source: SettingsSource): Settings {
       unreadVariable(name, text, settings.values, file === "" ? null : file),
     ),
   ]);
-  // Started as `quorate`, a member only warns of unread settings, because it has always started with them. Started as `etcd`, it
-  // fails, because it may replace an image that honored those settings.
+  // The program can be started as `quorate` or as `etcd`. As `quorate`, it only warns of unread settings, because earlier
+  // releases started with them. As `etcd`, it fails, because it may replace an etcd image that honored those settings.
   if (problems.length > 0 && (source.program ?? programOf()) === "etcd")
     throw new QuorateError("configuration", problems.join("; "));
   return { ...settings, warnings: [...settings.warnings, ...problems] };
 }
 
 /**
- * Returns the settings in a YAML file. `unread` has the results of `unreadSetting` for the command-line flags that the file
- * hides, and for the file's outdated keys.
+ * Returns the settings in a YAML file. `unread` has an item for each command-line flag, since the file overrides all of them, and
+ * for each outdated key in the file. An item is null if ignoring that setting is harmless.
  */
 function fromFile(
   path: string,
@@ -113,6 +119,7 @@ function fromFile(
   return { values, places, warnings: [...warnings, ...notes], unread };
 }
 
+/** Warns of values that the member probably reads differently than the user intended. */
 function* warnOfLostText(
   words: readonly string[],
   environment: ReadonlyMap<string, string>,

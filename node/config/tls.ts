@@ -16,7 +16,10 @@ export interface NamedPair {
   readonly key: NamedFile;
 }
 
-/** TLS for one side: connections of clients, or between members. */
+/**
+ * The TLS settings for one side of a member: its connections with clients, or those with peers. In the fields below, a "client"
+ * is whatever connects to that side's listeners, so it can be a peer.
+ */
 export interface TlsSettings {
   readonly side: "client" | "peer";
   /** Certificate of the listeners. Null without TLS, or if the member creates its own. */
@@ -61,6 +64,8 @@ export function readTlsSettings(
 ): TlsSettings {
   const urls = Object.fromEntries(LISTENERS[side].map((name) => [name, flags[name]]));
   const prefix = side === "peer" ? "peer-" : "";
+  // A certificate without its key, or the reverse, is an error only if the pair would be used. Otherwise `readPair` gets
+  // `warnings`, and only warns.
   const isUsed = side === "peer" || Object.values(urls).flat().some(isSecure);
   const pair = readPair(flags, prefix, isUsed ? null : warnings);
   const clientPair = readPair(flags, `${prefix}client-`, isUsed && pair !== null ? null : warnings);
@@ -81,6 +86,7 @@ export function readTlsSettings(
           }
         : null,
     allowPlaintext: flags[`${side}-allow-plaintext`],
+    // Both sides read the same protocol flags, so only the client side reports their warnings.
     protocol: readProtocol(flags, side === "client" ? warnings : []),
   };
   rejectContradictions(settings, urls);
@@ -118,6 +124,7 @@ type ClientChecks = Pick<
   "trusted" | "revocations" | "clientsMustProve" | "allowedNames" | "allowedHosts"
 >;
 
+/** Reads how the certificates of incoming connections are checked. With a self-signed certificate, none are checked. */
 function readClientChecks(
   flags: MemberFlags,
   side: "client" | "peer",

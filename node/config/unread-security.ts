@@ -14,6 +14,7 @@ export interface Unread {
   readonly remedy: string;
 }
 
+/** Matches the names of the flags that protect a member. */
 const PROTECTING =
   /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist|cors)$/;
 /** Matches the variables that Kubernetes sets for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
@@ -48,6 +49,7 @@ export function unreadVariable(
     problem: `${name} asks for authentication, but does not turn it on`,
     remedy: ENABLE_AUTH,
   };
+  // Bitnami's image turns on authentication with ALLOW_NONE_AUTHENTICATION=no and a root password, such as ETCD_ROOT_PASSWORD.
   if (name === "ALLOW_NONE_AUTHENTICATION") return OFF.test(text) ? asksForAuth : null;
   const written = flagOfVariable(name)?.replace(/^cfg-/, "");
   if (written === undefined) return null;
@@ -60,6 +62,7 @@ export function unreadVariable(
     const wanted = written === `${flag}-file` ? null : text;
     return unreadSetting(name, flag, wanted, values, file);
   }
+  // The variable resembles no flag. It may still try to turn on a feature, as ETCD_ENABLE_TLS=true does.
   const feature = /^(?:(?:enable|use|require)-)?(auth|authentication|rbac|tls|ssl)(?:-enabled?)?$/;
   const [, switched] = (ON.test(text) ? feature.exec(written) : null) ?? [];
   if (switched === undefined) return null;
@@ -78,8 +81,9 @@ export function unreadSetting(
   values: Values,
   file: string | null,
 ): Unread | null {
-  // --client-cert-file and --client-key-file alone have no effect, so --cert-file and --key-file are checked and suggested
-  // instead. Health checks often keep the paths of their own files in variables with the former two names.
+  // --client-cert-file and --client-key-file have no effect by themselves, so --cert-file and --key-file are checked and
+  // suggested instead. Deployments often set variables such as ETCD_CLIENT_CERT_FILE only for their health checks, which is
+  // harmless if the member has a certificate.
   const flag = meant.replace(/^client-(?=(cert|key)-file$)/, "");
   if (!PROTECTING.test(flag) || isInEffect(flag, wanted, values)) return null;
   const remedy =
@@ -101,6 +105,7 @@ export function describeUnread(found: readonly (Unread | null)[]): string[] {
   );
 }
 
+/** Returns the flag that a variable's name was probably meant to set, or null if no flag is similar enough. */
 function meantBy(written: string): string | null {
   // Before etcd 3.4, `trusted-ca-file` was named `ca-file`.
   const current = written.replace(/^(peer-)?ca-file$/, "$1trusted-ca-file");
@@ -112,6 +117,9 @@ function meantBy(written: string): string | null {
   return editDistance(written, nearest) <= typosMax ? nearest : null;
 }
 
+/**
+ * Returns whether the member is already as protected as if `flag` had the value `wanted`. `wanted` is null if it is not known.
+ */
 function isInEffect(flag: string, wanted: string | null, values: Values): boolean {
   const { kind, default: initial } = FLAG_NAMES.get(flag) ?? {};
   if (wanted !== null && (OFF.test(wanted) || wanted === initial)) return true;

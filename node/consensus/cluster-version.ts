@@ -1,4 +1,7 @@
-/** The cluster version: the lowest etcd version that any member serves, or the target of a downgrade. */
+/**
+ * Maintains the cluster version, which is the lowest etcd version that any member serves, or the target of a downgrade. Each
+ * release of Quorate serves the API of one etcd version. All versions in this file are etcd's, not Quorate's.
+ */
 import { encodeClusterVersionSet } from "../../src/api/gen/command.ts";
 import { encodeDowngradeInfo } from "../../src/api/gen/maintenance.ts";
 import type { BackendView } from "../../src/backend/backend.ts";
@@ -37,8 +40,8 @@ export function clusterVersionOf(machine: Pick<StateMachine, "versions">): strin
 
 /**
  * Returns the version to write into a snapshot of `view`, as `major.minor.patch`. Returns an empty string before 3.6, when etcd's
- * database had no version. The version is read from the view, because the current version may be a later one. A standby or a
- * restore would then apply the entries in between by the wrong rules.
+ * database had no version. The version is read from the view, because the cluster version may have changed since. With the later
+ * version in the snapshot, a standby or a restore would apply the entries in between by the wrong rules.
  */
 export async function snapshotVersionOf(view: BackendView): Promise<string> {
   const version = (await clusterVersionIn(view)) ?? FIRST_CLUSTER_VERSION;
@@ -94,6 +97,7 @@ export function planClusterVersion(observed: ObservedVersions): MinorVersion | n
   if (compareMinor(lowest, cluster) < 0) return lowest;
   if (known.length < observed.members.length) return null;
   if (target === null) return compareMinor(lowest, cluster) > 0 ? lowest : null;
+  // A downgrade lowers the cluster version first, while the members still serve the minor version above the target.
   const isNext = target.major === lowest.major && target.minor === lowest.minor - 1;
   return isNext && compareMinor(target, cluster) < 0 ? target : null;
 }
@@ -124,6 +128,7 @@ function memberVersions({
 }: Pick<ClusterVersionContext, "identity" | "machine" | "links">): (MinorVersion | null)[] {
   const peers = machine.members.list().filter(({ id }) => id !== identity.memberId);
   const versions = peers.map(({ id }) => links.etcdVersionOf(id as MemberId));
+  // A connected peer that reports no version ("") runs one of Quorate's first releases.
   return [ETCD_VERSION, ...versions].map((version) =>
     version === null ? null : minorOf(version === "" ? FIRST_CLUSTER_VERSION : version),
   );
@@ -158,7 +163,10 @@ export class ClusterVersion {
     this.#context = context;
   }
 
-  /** Runs on the leader, when it is elected and then once a second. */
+  /**
+   * Proposes a new cluster version, or the end of a completed downgrade, if one is due. Runs on the leader, when it is elected
+   * and then once a second.
+   */
   tick(): void {
     if (this.#proposing) return;
     const observed = this.#observe();

@@ -4,7 +4,8 @@
  * Members that do not speak it are rejected for as long as the log holds the entry.
  *
  * A new rule needs a new kind of command, not just a new field. An older release skips a field that it does not know, but stops
- * at a command that it does not know. That also works when it replays its own log, where no peer can reject it.
+ * at a command that it does not know. So a new command also stops an older release that replays its own log, when no peer can
+ * reject it.
  */
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { MemberId } from "../../src/raft/types.ts";
@@ -57,17 +58,18 @@ export function neededProtocol(context: Pick<EntryRulesContext, "machine" | "wal
 }
 
 /**
- * Returns the names of the members that do not know `rule`. A member that was never connected is included only with `isCertain`.
+ * Returns the names of the members that do not know `rule`. A member that was never connected has the protocol version 0, which
+ * means unknown. Such a member is included only if `includesUnknown` is true.
  */
 export function membersWithout(
   { identity, links, machine }: Pick<EntryRulesContext, "identity" | "links" | "machine">,
   rule: EntryRule,
-  isCertain: boolean,
+  includesUnknown: boolean,
 ): readonly string[] {
   const lacking = machine.members.list().filter(({ id }) => {
     if (id === identity.memberId) return false;
     const protocol = links.protocolOf(id as MemberId);
-    return protocol === 0 ? isCertain : protocol < rule.protocol;
+    return protocol === 0 ? includesUnknown : protocol < rule.protocol;
   });
   return lacking.map(({ id, name }) => name || id.toString(16));
 }

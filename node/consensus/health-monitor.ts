@@ -1,7 +1,16 @@
 /**
- * Measures how long this member makes requests wait, exchanges that with its peers, and transfers leadership away from a
- * leader that is impaired, distant, or stalled. The member's state follows from these verdicts. Members of 0.1.0 send no reports,
- * and so never count as healthy peers.
+ * Finds out whether this member is much slower than its peers, and if so, transfers leadership away from it. The member's state,
+ * which decides whether it serves its clients itself, also depends on the result.
+ *
+ * At each heartbeat, the member measures four delays: of its event loop (`process`), of its `disk`, of a round trip to a quorum
+ * (`network`), and of a round trip to the leader (`leaderLink`). Members send each other these delays in reports. Each report
+ * also echoes the send time of the last report from its receiver, which gives the round-trip time. Members of release 0.1.0 send
+ * no reports, and so never count as healthy peers.
+ *
+ * A leader gives up leadership in three cases:
+ * - It is impaired: one of its delays has been much longer than those of a quorum of its peers for some time.
+ * - It is distant: it is healthy, but its links are much slower than those of its peers, as in another region.
+ * - It is outrun: its write to the WAL hangs, while its peers have committed the same entries.
  */
 import { Peer } from "../../src/api/gen/methods.ts";
 import { encodePeerMessages, type HealthReport, peerMessages } from "../../src/api/gen/peer.ts";
@@ -43,18 +52,22 @@ interface HealthContext extends Replica {
   readonly wal: Wal;
 }
 
-/** The figures of a peer, with which this member compares its own. */
+/** What a peer has reported about its health. This member compares its own delays with the peer's. */
 interface PeerHealth {
   readonly delays: Delays;
   readonly isImpaired: boolean;
 }
 
-/** The figures assumed for a leader that a peer hears, but this member does not. */
+/**
+ * The delays assumed for a leader that a peer hears, but this member does not. Its `leaderLink` is 0, like that of any leader, so
+ * that it counts among the peers that reach the leader faster than this member does.
+ */
 const UNHEARD_LEADER: PeerHealth = {
   delays: { process: ENDLESS_MS, disk: ENDLESS_MS, network: ENDLESS_MS, leaderLink: 0 },
   isImpaired: false,
 };
 
+/** The last report of a peer, which arrived at `atMs`. */
 interface Heard extends PeerHealth {
   readonly report: HealthReport;
   readonly atMs: number;
@@ -66,16 +79,18 @@ interface Heard extends PeerHealth {
 
 export class HealthMonitor {
   readonly #context: HealthContext;
-  readonly #judge: ImpairmentJudge;
-  readonly #distance: ImpairmentJudge;
-  readonly #reads: ReadProbe;
-  readonly #load: LinkLoad;
+  readonly #healthJudge: ImpairmentJudge;
+  readonly #distanceJudge: ImpairmentJudge;
+  readonly #readProbe: ReadProbe;
+  readonly #linkLoad: LinkLoad;
+  /** The time between two reports to a peer, rounded up to whole heartbeats. */
   readonly #intervalMs: number;
   /** The interval, less a margin for timers that fire early or late. */
   readonly #dueMs: number;
   readonly #heard = new Map<MemberId, Heard>();
   /** This member's delays during the last election timeout. Peers are sent the longest ones, so that equal faults look equal. */
   #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
+  /** The verdict of `#healthJudge`, or null while `#conclude` does not put that verdict into effect. */
   #impairment: Impairment | null = null;
   #isCutOff = false;
   #isDistant = false;
@@ -83,21 +98,22 @@ export class HealthMonitor {
   #reportedState: MemberState | null = null;
   readonly #reportedAtMs = new Map<MemberId, number>();
   #trafficAtMs = NEVER;
+  /** The earliest time for the next leadership transfer. */
   #transferAtMs = 0;
 
   constructor(context: HealthContext) {
     const { electionMs, heartbeatMs } = context.config;
     this.#context = context;
-    this.#judge = new ImpairmentJudge(electionMs);
-    this.#distance = new ImpairmentJudge(electionMs, "distance");
-    this.#load = new LinkLoad(electionMs);
-    this.#reads = new ReadProbe(context.dataDir.identityPath);
+    this.#healthJudge = new ImpairmentJudge(electionMs);
+    this.#distanceJudge = new ImpairmentJudge(electionMs, "distance");
+    this.#linkLoad = new LinkLoad(electionMs);
+    this.#readProbe = new ReadProbe(context.dataDir.identityPath);
     this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
     this.#dueMs = this.#intervalMs - heartbeatMs / 2;
   }
 
   stop(): void {
-    this.#reads.close();
+    this.#readProbe.close();
   }
 
   /** Why clients should avoid this member. Null if the member is healthy, or if the healthy members have no quorum without it. */
@@ -105,6 +121,7 @@ export class HealthMonitor {
     return this.#impairment;
   }
 
+  /** Whether the member is impaired so badly that the delay which causes it exceeds an election timeout. */
   get isStalled(): boolean {
     const { delays = NO_DELAYS } = this.#recent.at(-1) ?? {};
     return this.#impairment !== null && delays[this.#impairment] > this.#context.config.electionMs;
@@ -120,7 +137,7 @@ export class HealthMonitor {
     return this.#isDistant;
   }
 
-  /** Whether the member is too slow to lead. */
+  /** Whether the member is too slow to lead, because it is impaired or outrun. */
   get isSick(): boolean {
     return this.#impairment !== null || this.#isOutrun;
   }
@@ -129,6 +146,7 @@ export class HealthMonitor {
     return this.isSick || this.#isDistant;
   }
 
+  /** Whether the peer has echoed a new report of this member within the last election timeout. */
   isAnswering(peer: MemberId): boolean {
     const { answeredAtMs = NEVER } = this.#heard.get(peer) ?? {};
     return performance.now() - answeredAtMs < this.#context.config.electionMs;
@@ -147,7 +165,10 @@ export class HealthMonitor {
     return toMemberState(state) ?? (state === "" && !isImpaired ? "serving" : "slow");
   }
 
-  /** Whether the peer is connected, and runs a release that serves forwarded calls. */
+  /**
+   * Whether the peer is connected, and can serve the calls of clients that this member forwards to it. The releases that can do
+   * so are those that report a state.
+   */
   takesCalls(peer: MemberId): boolean {
     if (this.#context.links.activeSinceMs(peer) === null) return false;
     return (this.#heard.get(peer)?.report.state ?? "") !== "";
@@ -174,9 +195,10 @@ export class HealthMonitor {
     const before = this.#heard.get(peer);
     const atMs = performance.now();
     const silentMs = atMs - (before?.atMs ?? 0);
-    // The peer was down or cut off itself, so its silence was not this member's fault.
+    // A peer that returns after a silence and knows no leader was down or cut off itself. Its silence was not this member's
+    // fault, so the evidence against this member is dropped.
     if (silentMs > this.#context.config.electionMs && report.leader === NO_MEMBER)
-      for (const judge of [this.#judge, this.#distance]) judge.forget();
+      for (const judge of [this.#healthJudge, this.#distanceJudge]) judge.forget();
     const isAnswer = report.echoMs !== 0 && report.echoMs !== before?.report.echoMs;
     const answeredAtMs = isAnswer ? atMs : (before?.answeredAtMs ?? NEVER);
     this.#heard.set(peer, { report, delays, isImpaired: report.isImpaired, atMs, answeredAtMs });
@@ -187,7 +209,11 @@ export class HealthMonitor {
     return this.#takeReport(peer, performance.now(), this.#dueMs);
   }
 
-  /** Called at each heartbeat. This heartbeat came `lateMs` late, and the event loop has used `cpuMs` since the previous one. */
+  /**
+   * Measures this member's delays, updates the verdicts, sends the reports that are due, and starts a leadership transfer if one
+   * is needed. Called at each heartbeat. This heartbeat came `lateMs` late, and the event loop has used `cpuMs` since the
+   * previous one.
+   */
   tick(nowMs: number, lateMs: number, cpuMs: number): void {
     const { config, identity, links, machine } = this.#context;
     const all = links.all();
@@ -195,30 +221,34 @@ export class HealthMonitor {
     const { voters } = machine.membership();
     const others = all.filter(({ peer }) => voters.includes(peer));
     const quorum = majority(voters.length);
+    // The number of peers that form a quorum together with this member.
     const needed = quorum - Number(voters.includes(identity.memberId));
     const own = this.#measure(nowMs, lateMs, others, needed);
     this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < config.electionMs);
     this.#recent.push({ delays: own, atMs: nowMs });
     this.#noteSlowLeader(own, nowMs);
 
-    const verdict = this.#judge.impairment;
-    const isAnySlow = !this.#isAtEase(own, others) && this.#compare(own, others, nowMs, cpuMs);
-    // While any disk is slow, all members need current figures: the fault may have ended, or may affect them all.
+    const verdictBefore = this.#healthJudge.impairment;
+    const isAnyDiskSlow = !this.#isAtEase(own, others) && this.#compare(own, others, nowMs, cpuMs);
+    // Time a read from the disk, but only if the peers could form a quorum without this member. While any disk is slow, do so at
+    // every heartbeat, because the fault may have ended, or may affect all members.
     if (others.length >= quorum)
-      void this.#reads.maybeRead(nowMs, isAnySlow ? 0 : config.electionMs);
-    if (lateMs <= this.#judge.harmlessMs || this.#impairment !== "network")
+      void this.#readProbe.maybeRead(nowMs, isAnyDiskSlow ? 0 : config.electionMs);
+    // After a late heartbeat, the peers' echoes may still be unread. So a member with an impaired network keeps the previous
+    // value.
+    if (lateMs <= this.#healthJudge.harmlessMs || this.#impairment !== "network")
       this.#isCutOff =
         this.#impairment === "network" &&
         others.filter(({ peer }) => this.isAnswering(peer)).length < needed;
     this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(others, quorum, nowMs);
 
     this.#measureTraffic(all, nowMs);
-    // Report at once after a change or a pause. After a pause, a Raft message may just have carried the figures from before the
-    // pause.
+    // Report at once if the verdict or the state has changed, or if this heartbeat was late. After a pause of the process, a Raft
+    // message may just have carried a report with the delays from before the pause.
     const state = this.#context.states.own;
     if (
-      lateMs > this.#judge.harmlessMs ||
-      verdict !== this.#judge.impairment ||
+      lateMs > this.#healthJudge.harmlessMs ||
+      verdictBefore !== this.#healthJudge.impairment ||
       state !== this.#reportedState
     )
       this.#reportedAtMs.clear();
@@ -231,15 +261,19 @@ export class HealthMonitor {
    * Whether the comparison with the peers can be skipped, because it would change nothing. That is so at nearly every heartbeat.
    */
   #isAtEase(own: Delays, voters: readonly Link[]): boolean {
-    if (this.#wantsSuccessor || !this.#judge.isAtEase(own) || !this.#distance.isAtEase(own))
+    if (
+      this.#wantsSuccessor ||
+      !this.#healthJudge.isAtEase(own) ||
+      !this.#distanceJudge.isAtEase(own)
+    )
       return false;
-    const { harmlessMs } = this.#judge;
+    const { harmlessMs } = this.#healthJudge;
     return voters.every(
       ({ peer }) => (this.#heard.get(peer)?.delays.disk ?? Infinity) <= harmlessMs,
     );
   }
 
-  /** Compares this member's delays with those of the other voters. Returns whether any disk is slow. */
+  /** Compares this member's delays with those of the other voters, and updates the verdicts. Returns whether any disk is slow. */
   #compare(own: Delays, voters: readonly Link[], nowMs: number, cpuMs: number): boolean {
     const { config, machine } = this.#context;
     const quorum = majority(machine.membership().voters.length);
@@ -247,28 +281,29 @@ export class HealthMonitor {
     const delays = peers.map((peer) => peer.delays);
     const elapsedMs = config.heartbeatMs + own.process;
     const judged = this.#withoutOwnWork(own, nowMs, cpuMs > BUSY_CPU_SHARE * elapsedMs);
-    const cause = this.#judge.causeOf(judged, delays, quorum);
-    this.#judge.observe(cause, elapsedMs);
-    this.#distance.observe(this.#distance.causeOf(judged, delays, quorum), elapsedMs);
+    const cause = this.#healthJudge.causeOf(judged, delays, quorum);
+    this.#healthJudge.observe(cause, elapsedMs);
+    this.#distanceJudge.observe(this.#distanceJudge.causeOf(judged, delays, quorum), elapsedMs);
     if (cause === "disk") this.#probeDisk();
     this.#conclude(own, peers, quorum);
-    return [own, ...delays].some(({ disk }) => disk > this.#judge.harmlessMs);
+    return [own, ...delays].some(({ disk }) => disk > this.#healthJudge.harmlessMs);
   }
 
   /**
-   * Puts the judges' verdicts into effect, but only if the peers form a quorum without this member. Impaired peers count too if
-   * they are certainly the better choice: their disks are faster, or this member is stalled.
+   * Puts the judges' verdicts into effect, but only if healthy peers form a quorum without this member. For an impairment,
+   * impaired peers count too if they are certainly the better choice (`isWorst`). That is so if the cause is this member's disk,
+   * which is then much slower than theirs, or if the delay has recently exceeded an election timeout.
    */
   #conclude(own: Delays, peers: readonly PeerHealth[], quorum: number): void {
     const { avoidImpaired, electionMs } = this.#context.config;
-    const verdict = this.#judge.impairment;
+    const verdict = this.#healthJudge.impairment;
     const mayYield = avoidImpaired && !this.#context.isLearner() && peers.length >= quorum;
     const hasHealthyQuorum = peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
     const isWorst =
       verdict === "disk" ||
       (verdict !== null && this.#recent.some(({ delays }) => delays[verdict] > electionMs));
     this.#setImpairment(mayYield && (hasHealthyQuorum || isWorst) ? verdict : null, own);
-    this.#isDistant = mayYield && hasHealthyQuorum && this.#distance.impairment !== null;
+    this.#isDistant = mayYield && hasHealthyQuorum && this.#distanceJudge.impairment !== null;
   }
 
   /**
@@ -286,13 +321,14 @@ export class HealthMonitor {
 
   /** Returns this member's current delays. `needed` is how many of the `voters` form a quorum together with this member. */
   #measure(nowMs: number, lateMs: number, voters: readonly Link[], needed: number): Delays {
-    // After a late heartbeat, the other figures are outdated, because the event loop has not yet handled what happened meanwhile.
-    if (lateMs > this.#judge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
+    // After a late heartbeat, the other delays are outdated, because the event loop has not yet handled what happened meanwhile.
+    if (lateMs > this.#healthJudge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
     const roundTrips = voters.map((link) => this.#roundTripOf(link, nowMs));
     const leaderAt = voters.findIndex(({ peer }) => peer === this.#context.leader());
     return {
       process: lateMs,
-      disk: Math.max(this.#writeDelayMs(nowMs), this.#reads.delayMs(nowMs)),
+      disk: Math.max(this.#writeDelayMs(nowMs), this.#readProbe.delayMs(nowMs)),
+      // A quorum has responded once the slowest of the `needed` fastest peers has.
       network: needed <= 0 ? 0 : (roundTrips.toSorted((a, b) => a - b)[needed - 1] ?? ENDLESS_MS),
       leaderLink: this.#context.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
     };
@@ -309,24 +345,30 @@ export class HealthMonitor {
    */
   #withoutOwnWork(delays: Delays, nowMs: number, isBusy: boolean): Delays {
     const areLinksBusy =
-      this.#load.isBusy(nowMs) || (this.#context.isLeader() && this.#load.isInherited(nowMs));
+      this.#linkLoad.isBusy(nowMs) ||
+      (this.#context.isLeader() && this.#linkLoad.isInherited(nowMs));
     return {
       ...delays,
-      disk: Math.min(delays.disk, Math.max(this.#writeDelayMs(nowMs), this.#reads.idleMs)),
+      // A busy event loop learns late that a read has ended, so the read counts only for the time in which the loop was idle.
+      disk: Math.min(delays.disk, Math.max(this.#writeDelayMs(nowMs), this.#readProbe.idleMs)),
       ...(isBusy && { process: 0 }),
       ...(areLinksBusy && { network: 0, leaderLink: 0 }),
     };
   }
 
+  /**
+   * Tells `#linkLoad` when the leader's links are slow. A leader sees that in its own network delay. A follower sees it when only
+   * its round trip to the leader is slow. If the links of the next leader are slow too, the load is the likely cause.
+   */
   #noteSlowLeader({ network }: Delays, nowMs: number): void {
-    const { harmlessMs } = this.#judge;
+    const { harmlessMs } = this.#healthJudge;
     const isLeader = this.#context.isLeader();
     const leader = this.#heard.get(this.#context.leader());
-    // Only an answer that came late counts. A leader that has fallen silent says nothing about the load.
+    // Only an echo that came late counts. A leader that has fallen silent says nothing about the load.
     const isSlow = isLeader
       ? network > harmlessMs
       : network <= harmlessMs && leader !== undefined && lastRoundTripOf(leader) > harmlessMs;
-    if (isSlow) this.#load.onSlowLeader(isLeader, nowMs);
+    if (isSlow) this.#linkLoad.onSlowLeader(isLeader, nowMs);
   }
 
   /** Returns the round-trip time of the link. The time grows without bound while the link fails in either direction. */
@@ -338,8 +380,9 @@ export class HealthMonitor {
   }
 
   /**
-   * Returns the figures of the `voters`, except for peers that have fallen silent while others have not. If all peers fell silent
-   * at once, this member is probably the one that is cut off, so their last reports still count.
+   * Returns the reported health of the `voters`, except for peers that have fallen silent while others have not. If all peers
+   * fell silent at once, this member is probably the one that is cut off, so their last reports still count. A silent peer that
+   * another peer names as its leader counts as `UNHEARD_LEADER`.
    */
   #healthOf(voters: readonly Link[]): PeerHealth[] {
     const newestMs = Math.max(...voters.map(({ peer }) => this.#heard.get(peer)?.atMs ?? 0));
@@ -366,7 +409,9 @@ export class HealthMonitor {
     );
   }
 
-  /** Times the disk with an empty write. Otherwise an idle member would judge its disk by one slow write until the next write. */
+  /**
+   * Times the disk with an empty write to the WAL. Otherwise an idle member would keep judging its disk by its last slow write.
+   */
   #probeDisk(): void {
     const { wal } = this.#context;
     if (wal.writeBeganMs === null && wal.queued === 0 && !wal.full) wal.append([], null, () => {});
@@ -389,7 +434,7 @@ export class HealthMonitor {
       peer,
       bytesSent + (peerBytesReceived.get(peer) ?? 0),
     ];
-    this.#load.onTraffic(new Map(links.map(bytesOf)), nowMs);
+    this.#linkLoad.onTraffic(new Map(links.map(bytesOf)), nowMs);
   }
 
   /**
@@ -400,6 +445,7 @@ export class HealthMonitor {
     const context = this.#context;
     for (const link of links) {
       const hasRaft = context.isLeader() || link.peer === context.leader();
+      // A Raft message takes a report along after `#dueMs` (see `reportFor`), so waiting a little longer here lets it go first.
       const afterMs = hasRaft ? this.#intervalMs + context.config.heartbeatMs / 4 : this.#dueMs;
       const health = link.isActive ? this.#takeReport(link.peer, nowMs, afterMs) : null;
       if (health !== null) link.sendNews(encodePeerMessages(peerMessages({ health })));
@@ -428,7 +474,7 @@ export class HealthMonitor {
       diskMs: longest("disk"),
       networkMs: longest("network"),
       leaderLinkMs: longest("leaderLink"),
-      isImpaired: this.#judge.impairment !== null,
+      isImpaired: this.#healthJudge.impairment !== null,
       leader: this.#context.leader(),
       state: this.#context.states.own,
       sentMs: Math.ceil(nowMs),
@@ -441,6 +487,7 @@ export class HealthMonitor {
     if (nowMs < this.#transferAtMs) return;
     const { electionMs } = this.#context.config;
     this.#transferAtMs = nowMs + TRANSFER_PAUSE_ELECTIONS * electionMs;
+    // If the transfer takes an election timeout, try to force it. If no transfer could be tried, the pause does not apply.
     const timer = setTimeout(() => this.#maybeForceTransfer(), electionMs);
     if (!(await transferLeadershipAway(this.#context))) this.#transferAtMs = nowMs;
     clearTimeout(timer);
@@ -448,8 +495,8 @@ export class HealthMonitor {
 
   /**
    * Asks the target of an unfinished leadership transfer to campaign without the entries that it lacks, because a slow link can
-   * take many seconds to deliver them. The followers propose their own entries again. If another voter has received more entries,
-   * the target loses, and an ordinary election follows.
+   * take many seconds to deliver them. If that drops entries that followers had proposed, the followers propose them again. If
+   * another voter has received more entries, the target loses, and an ordinary election follows.
    */
   #maybeForceTransfer(): void {
     const { identity, logger, peers } = this.#context;
@@ -461,6 +508,10 @@ export class HealthMonitor {
   }
 }
 
+/**
+ * Returns the round-trip time that a peer's last report shows, or 0 if it echoes nothing. `echoMs` is when this member sent the
+ * echoed report, and `heldMs` is how long the peer had that report before it sent its own.
+ */
 function lastRoundTripOf({ report: { echoMs, heldMs }, atMs }: Heard): number {
   return echoMs === 0 ? 0 : Math.max(0, atMs - echoMs - heldMs);
 }

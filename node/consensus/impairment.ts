@@ -1,6 +1,9 @@
 /**
  * Judges whether a member is impaired: clearly slower than a quorum of the other voters, for long enough. If all members are
  * equally slow, none is impaired. The judgment is pure; `health-monitor.ts` measures and acts.
+ *
+ * The judge collects evidence, which is an amount of time. Evidence grows while the member is slower, and shrinks otherwise. The
+ * verdict, which names the cause of the impairment, begins when there is enough evidence, and ends when none is left.
  */
 import type { Impairment } from "../../src/api/impairments.ts";
 
@@ -22,21 +25,28 @@ const CLEARLY = 4;
 const IMPAIRED_AFTER = 1;
 /** The most evidence that one sample adds. One pause, however long, says nothing about the time after it, but two in a row do. */
 const SAMPLE_MAX = 0.5;
-/** With `RECOVERY_RATE`, this keeps a member impaired for up to six election timeouts, in case its fault comes back. */
+/** The most evidence that is kept. */
 const EVIDENCE_MAX = 3;
+/**
+ * The speed at which the evidence against an impaired member shrinks, relative to the time that passes. With `EVIDENCE_MAX`, a
+ * member stays impaired for up to six election timeouts after its fault has ended, in case the fault comes back.
+ */
 const RECOVERY_RATE = 1 / 2;
 
 export class ImpairmentJudge {
   readonly harmlessMs: number;
   readonly #electionMs: number;
+  /** For each cause, the longest delay that never counts against the member. */
   readonly #harmless: Delays;
-  /** Grows while the member is slower than its peers, and shrinks otherwise. */
   #evidenceMs = 0;
   /** How long the member has been slower only for causes other than the one in the verdict. */
   #otherCauseMs = 0;
   #impairment: Impairment | null = null;
 
-  /** With the subject "distance", only the delays of links count, and the threshold for them is lower. */
+  /**
+   * The subject "health" judges whether the member is impaired. The subject "distance" judges whether it is too far from its
+   * peers to be a good leader. Then only the delays of links count, and the threshold for them is lower.
+   */
   constructor(electionMs: number, subject: "health" | "distance" = "health") {
     this.#electionMs = electionMs;
     this.harmlessMs = Math.max(HARMLESS_MS_MIN, HARMLESS_ELECTIONS * electionMs);
@@ -83,6 +93,7 @@ export class ImpairmentJudge {
     const weightMs = Math.min(elapsedMs, SAMPLE_MAX * electionMs);
     if (cause !== null) {
       this.#evidenceMs = Math.min(this.#evidenceMs + weightMs, EVIDENCE_MAX * electionMs);
+      // A first verdict needs enough evidence. An existing verdict changes its cause only after other causes have lasted as long.
       this.#otherCauseMs =
         cause === (this.#impairment ?? cause) ? 0 : this.#otherCauseMs + weightMs;
       const heldMs = this.#impairment === null ? this.#evidenceMs : this.#otherCauseMs;

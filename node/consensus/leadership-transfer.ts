@@ -10,6 +10,7 @@ import type { Replica } from "./replica.ts";
 export async function transferLeadershipAway(context: Replica): Promise<boolean> {
   const status = context.raftStatus();
   if (status.role !== "leader") return false;
+  // A suspended member has lost votes or entries, so its log may be shorter than the leader believes.
   const voters = status.progress.filter(
     (peer) => !peer.isLearner && peer.recentlyActive && !status.suspended.has(peer.id),
   );

@@ -1,10 +1,11 @@
 /**
  * Manages leases on the leader: deadlines, expiry, renewals, and checkpoints, which save a lease's remaining time in the log.
- * Other members forward renewals to the leader.
+ * Other members forward renewals to the leader. The state machine's `lessor` holds the leases. It tracks their deadlines only
+ * while it is "primary", from `promote` until `demote`.
  *
  * Another member may have become the leader without this member knowing. So a lease is renewed only shortly after a quorum has
- * confirmed this member as the leader. Any later leader was elected after that confirmation, and extends each lease by an
- * election timeout.
+ * confirmed this member as the leader, which `linearize` asks for. Any later leader was elected after that confirmation, and
+ * extends each lease by an election timeout, so the renewal holds there too.
  *
  * A lease does not expire while its renewal waits for that confirmation, or for this member's disk.
  *
@@ -43,9 +44,9 @@ type Clocks = Pick<Time, "now" | "wall">;
 const RETRY_EXPIRING_MS = 50;
 const RENEW_ATTEMPTS = 100;
 /**
- * How long a confirmation of leadership stays valid, in election timeouts. Followers can elect a new leader early, after several
- * of their connections to the old one were refused (src/raft/failover.ts). This time is shorter than those attempts take, so that
- * a lease is not renewed here after a new leader has revoked it.
+ * How long a confirmation of leadership stays valid, in election timeouts. Followers do not always wait for an election timeout:
+ * they elect a new leader early if several attempts to connect to the old one are refused (src/raft/failover.ts). A confirmation
+ * expires sooner than those attempts can be made, so that a lease is not renewed here after a new leader has revoked it.
  */
 const CONFIRMED_ELECTIONS = 1 / 20;
 
@@ -62,6 +63,7 @@ export class LeaseManager {
    * `#confirmedAtMs` by the wall clock, which is needed because the monotonic clock stands still while the machine is suspended.
    */
   #confirmedAtUnixMs = 0;
+  /** Whether the cluster was frozen at the last tick. While it is frozen, leases are neither renewed nor expired. */
   #isFrozen = false;
   /** The renewals that wait for a confirmation. */
   readonly #waiting = new Set<{ readonly id: bigint }>();
@@ -88,13 +90,14 @@ export class LeaseManager {
     if (!following.isActive) lessor.promote(now, this.#electionMs);
   }
 
-  /** Called when another member leads, and when the cluster begins to follow another one. */
+  /** Stops expiring leases. Called when another member leads, and when the cluster begins to follow another one. */
   onLeadershipLost(): void {
     this.#confirming = null;
     this.#waiting.clear();
     this.#context.machine.lessor.demote();
   }
 
+  /** Revokes the expired leases, and proposes the checkpoints that are due. */
   tick(): void {
     const { alarms, lessor } = this.#context.machine;
     const now = this.#clock.now();
@@ -137,6 +140,7 @@ export class LeaseManager {
     if (this.#context.machine.alarms.isFrozen) throw toError(FOLLOW_ERRORS.frozen);
   }
 
+  /** Detects a stall, and then asks a quorum to confirm this leader. */
   #noteStall(now: number): void {
     const gap = now - this.#lastTickMs;
     this.#lastTickMs = now;
@@ -153,6 +157,7 @@ export class LeaseManager {
     this.#confirming = confirming;
   }
 
+  /** Renews a lease after a quorum has confirmed this leader. Until then, `postpone` keeps the lease from expiring. */
   async #renewSlowly(id: bigint): Promise<Renewal> {
     const askedAtMs = this.#clock.now();
     const askedAtUnixMs = this.#clock.wall();
@@ -180,9 +185,11 @@ export class LeaseManager {
           return { kind: "renewed", ttl: 0 };
         case "notPrimary":
           return { kind: "notLeader" };
+        // The lease's last checkpoint must be replaced first. Otherwise the next leader would use it, and cut the renewal short.
         case "checkpointFirst":
           if (!(await this.#checkpoint([outcome.checkpoint]))) return { kind: "lost" };
           break;
+        // The lease has expired, and is being revoked. Try again once that is applied.
         case "expiring":
           await new Promise((resolve) => setTimeout(resolve, RETRY_EXPIRING_MS));
           break;

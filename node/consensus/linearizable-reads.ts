@@ -1,7 +1,10 @@
 /**
  * Batches linearizable reads. All reads that arrive in one turn of the Raft loop share a read index, which is the commit index
- * that the member must apply before it serves them (Ongaro's thesis, section 6.4). If the leader is lost, the batch requests a
- * new read index. That is always correct, since none of its reads has been served yet.
+ * that the member must apply before it serves them (Ongaro's thesis, section 6.4).
+ *
+ * A batch moves from `#collecting` to `#asked` when its read index is requested, and to `#confirmed` when the index arrives. If
+ * the leader is lost before that, the batch moves to `#held`, and later requests a new read index. That is always correct, since
+ * none of its reads has been served yet.
  */
 import { assertDefined } from "../../src/base/assert.ts";
 import { NumberMap } from "../../src/base/number-map.ts";
@@ -134,7 +137,10 @@ export class LinearizableReads {
     if (served > 0) this.#confirmed = this.#confirmed.slice(served);
   }
 
-  /** Lets the reads give up that have their read index, but wait for entries that a stalled disk holds back. */
+  /**
+   * Called while this member's disk is stalled. The confirmed reads then wait for entries that the member cannot apply, so this
+   * ends those whose waiter has `onStalled`. Their clients can retry, and be served by another member.
+   */
   onStalled(): void {
     for (const { batch } of this.#confirmed) {
       const { waiters } = batch;
@@ -143,6 +149,7 @@ export class LinearizableReads {
     }
   }
 
+  /** Fails the batches that have no read index by their deadline, and counts the slow ones. */
   expire(now: number): void {
     for (const [request, batches] of this.#asked.entries()) {
       const left = batches.filter((batch) => this.#keepUnlessLate(batch, now));

@@ -1,7 +1,8 @@
 /**
- * Tracks how far archives, standby clusters, and read replicas have read the log. The log keeps the entries that a named reader
- * has not acknowledged. It does so only for a limited time after the reader's last message, so that a reader that is gone for
- * good does not fill the disk. node/member/log-retention.ts has the other limits.
+ * Tracks the readers of the log, which are archives, standby clusters, and read replicas. Each reader receives the log on a
+ * stream. A reader that gives a name is also remembered between its streams, and the log keeps the entries that such a named
+ * reader has not acknowledged. It does so only for a limited time after the reader's last message, so that a reader that is gone
+ * for good does not fill the disk. node/member/log-retention.ts has the other limits.
  */
 
 /** A named reader is forgotten after it has sent nothing for this long. */
@@ -32,7 +33,8 @@ export interface LogStream {
   /** Called when the member has recorded a mark, which says which entry was the last one at a point in time. */
   onMark(): void;
   /**
-   * Called when any reader's ping is answered with the index of the last applied entry. That reader then waits for the entries.
+   * Called when the member has answered a ping of any reader. The answer has the index of the last applied entry, and that reader
+   * then waits for the entries up to that index.
    */
   onPing(): void;
 }

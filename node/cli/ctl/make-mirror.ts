@@ -116,6 +116,7 @@ class Mirror {
     }
   }
 
+  /** Writes the changes of one revision, in one transaction unless they exceed --max-txn-ops. */
   async #write(events: readonly WatchEvent[]): Promise<void> {
     const { flags, unlimited } = this.#ctl;
     const limit = flags["max-txn-ops"];
@@ -150,7 +151,8 @@ export const MAKE_MIRROR_COMMAND = command({
         "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
       );
     await using destination = await openDestination(ctl, endpoint);
-    // Read from the destination now, to detect a wrong address. Later writes have no timeout, and would wait forever.
+    // Read from the destination now, to detect a wrong address. The later writes use `ctl.unlimited`, which turns off their
+    // timeout, so they would wait forever. Even "permission denied" shows that the address is right.
     await destination.kv.count("make-mirror", { serializable: true }).catch((thrown: unknown) => {
       if (!(thrown instanceof ClientError && thrown.is("permissionDenied"))) throw thrown;
     });

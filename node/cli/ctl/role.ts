@@ -33,6 +33,7 @@ export function roleText(role: string, answer: AuthRoleGetResponse, isHex: boole
   };
 }
 
+/** Formats a role as etcdctl does. Keys need not be UTF-8, so the result is latin1 text, with one character for each byte. */
 function simpleRole(role: string, permissions: readonly Permission[]): string {
   const begin = latin(`Role ${role}\n`);
   if (role === ROOT && permissions.length === 0)
@@ -48,6 +49,7 @@ function simpleRole(role: string, permissions: readonly Permission[]): string {
 
 function rangeText({ key, rangeEnd }: Permission): string {
   const [from, end] = [key, rangeEnd].map((bytes) => Buffer.from(bytes).toString("latin1"));
+  // In etcd's API, an empty range end means a single key, and a zero byte means all keys from `key` on.
   if (rangeEnd.length === 0) return from ?? "";
   const range = end === "\0" ? `[${from}, <open ended>` : `[${from}, ${end})`;
   const isPrefix =
@@ -59,6 +61,7 @@ function rangeText({ key, rangeEnd }: Permission): string {
 function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string[]): WireRange {
   const [key = "", end] = args;
   const [isPrefix, isFrom] = [ctl.flags.prefix, ctl.flags["from-key"]];
+  // If both a key and a range end are given, the next check reports the error instead.
   if (isPrefix && isFrom && (key === "" || end === undefined))
     throw badArgs("--from-key and --prefix flags are mutually exclusive");
   if (key !== "" && end !== undefined) {

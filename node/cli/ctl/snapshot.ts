@@ -1,4 +1,4 @@
-/** The command snapshot save. The file appears once it is complete. */
+/** Implements `quorate ctl snapshot save`. The file appears once it is complete. */
 import { TransferError } from "../../../src/backup/transfer/result.ts";
 import { DIGEST_BYTES } from "../../../src/backup/transfer/streams.ts";
 import { timeoutSignal } from "../../../src/base/timer.ts";
@@ -41,6 +41,8 @@ export const SNAPSHOT_COMMAND = command({
   async run(ctl, [path]) {
     const endpoints = await ctl.endpoints();
     try {
+      // Several endpoints are an error only on the command line. If they come from elsewhere, such as an environment variable,
+      // `chooseMember` picks the member with the newest data.
       if (endpoints.length !== 1 && ctl.isOnLine("endpoints")) {
         const all = endpoints.join(" ");
         throw new Error(`snapshot must be requested to one selected node, not multiple [${all}]`);

@@ -1,4 +1,7 @@
-/** Finds the command that the arguments name, and writes the help texts, for `quorate ctl`, `etcdctl` and `etcdutl`. */
+/**
+ * Finds the command that the arguments name, and writes the help texts, for `quorate ctl`, `etcdctl` and `etcdutl`. A command's
+ * name may have several words, as `member add` does. The leading words name its group, and "" is the top-level group.
+ */
 import {
   commandHelp,
   commandLines,
@@ -56,6 +59,7 @@ export function findCommand(tool: Tool, args: readonly string[]): Found | string
     return typeof found === "string" ? found : helpOf(tool, found.command);
   }
   if (word !== undefined && word !== "options") return descend(tool, "", word, rest);
+  // The result is not needed. Parsing rejects an invalid flag before the help is printed.
   parseLine({ ...HELP_FLAG, ...tool.flags }, rest);
   if (word === "options")
     return `The following options can be passed to any command:\n\n${flagLines(tool.flags)}`;
@@ -88,7 +92,8 @@ function descend(tool: Tool, group: string, word: string, args: readonly string[
   const abbreviated = nextWords(tool.abbreviated, group).filter((one) => one.startsWith(word));
   const [name, other] = names.includes(word) ? [word] : abbreviated;
   if (name === undefined || other !== undefined) {
-    // Fail even within a group. There, etcdctl prints the help and exits with 0, which a script mistakes for success.
+    // The word matches no command, or several. This is an error even within a group, where etcdctl prints the help and exits with
+    // 0, which a script mistakes for success.
     const parent = `${tool.name} ${group}`.trim();
     const guess = meantBy(`${group} ${word}`.trim()) ?? similar(word, names);
     throw new CtlError(

@@ -1,4 +1,7 @@
-/** The command watch. Prints changes, runs a program for each, or reads further watches from standard input. */
+/**
+ * Implements `quorate ctl watch`, which prints changes and can run a program for each. With --interactive, it reads the watches
+ * to start from standard input.
+ */
 import type { WatchResponse } from "../../../src/api/gen/watch.ts";
 import { EventType } from "../../../src/api/gen/mvcc.ts";
 import type { Event, KeyValue as WireKeyValue } from "../../../src/api/gen/mvcc.ts";
@@ -49,7 +52,7 @@ function argumentsOf(line: Line<typeof WATCH_FLAGS>, given: readonly string[]): 
   return { range: end === undefined ? key : { from: key, end }, program };
 }
 
-function begin(client: Client, range: KeyRange, { flags }: Line<typeof WATCH_FLAGS>): Watch {
+function startWatch(client: Client, range: KeyRange, { flags }: Line<typeof WATCH_FLAGS>): Watch {
   return client.watch(range, {
     fromRevision: flags.rev,
     previous: flags["prev-kv"],
@@ -57,8 +60,12 @@ function begin(client: Client, range: KeyRange, { flags }: Line<typeof WATCH_FLA
   });
 }
 
-/** Prints until the watch ends. */
-async function follow(ctl: Context, watched: Watch, program: readonly string[]): Promise<void> {
+/** Prints the changes until the watch ends, and runs `program` for each of them unless `program` is empty. */
+async function printChanges(
+  ctl: Context,
+  watched: Watch,
+  program: readonly string[],
+): Promise<void> {
   const stop = (): void => void watched.close();
   ctl.io.signal.addEventListener("abort", stop, { once: true });
   try {
@@ -132,6 +139,7 @@ async function runForEach(
     if (code === 0) continue;
     const words = program.map((word) => quote(word)).join(" ");
     ctl.warn(`command [${words}] error (${state})`);
+    // The message is empty, because the warning has already reported the failure.
     throw new CtlError(Exit.error, "");
   }
 }
@@ -155,9 +163,9 @@ async function interact(ctl: Context, given: readonly string[]): Promise<number>
     else {
       const parsed = parseLine(WATCH_FLAGS, args);
       const { range, program } = argumentsOf(parsed, given);
-      const one = begin(client, range, parsed);
+      const one = startWatch(client, range, parsed);
       watches.push(one);
-      void follow(ctl, one, program);
+      void printChanges(ctl, one, program);
       // Wait until the watch has started, because the next line may request its progress.
       await one.started.catch(() => {});
     }
@@ -180,7 +188,7 @@ export const WATCH_COMMAND = command({
     if (ctl.flags.interactive) return await interact(ctl, given);
     const { range, program } = argumentsOf(ctl, given);
     const client = await ctl.client();
-    await follow(ctl, begin(client, range, ctl), program);
+    await printChanges(ctl, startWatch(client, range, ctl), program);
     throw new CtlError(Exit.interrupted, "watch is canceled by the server");
   },
 });

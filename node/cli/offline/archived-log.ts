@@ -1,7 +1,9 @@
 /**
- * Reads the log that follows a snapshot from a folder of archived parts, which are also called segments. The needed parts are
- * verified before any entry is used. Besides entries, a part has marks. A mark records the cluster's last entry and revision at
- * one point in time.
+ * Reads the log that follows a snapshot from a folder of archived segments. A segment is a file with consecutive log entries, and
+ * with marks. A mark records the cluster's last entry and revision at one point in time, so the marks tell at which entry a
+ * restore to a given time or revision (the target) ends.
+ *
+ * The needed segments are read twice: `open` verifies them before any entry is used, and `parts` yields their entries.
  */
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, statSync } from "node:fs";
@@ -33,6 +35,7 @@ interface SegmentFile extends IndexRange {
   readonly bytes: number;
 }
 
+/** The last entry and the last revision of the snapshot. */
 type Base = Pick<EtcdFacts, "index" | "term" | "revision">;
 
 export class ArchivedLog {
@@ -49,7 +52,7 @@ export class ArchivedLog {
 
   /**
    * Finds and checks the entries that lead from the snapshot `base` to the target. If the log does not reach the target, rejects
-   * with a "configuration" error that says what can be restored. Rejects with "corruption" if a needed part is damaged.
+   * with a "configuration" error that says what can be restored. Rejects with "corruption" if a needed segment is damaged.
    */
   static async open(
     folder: string,
@@ -68,6 +71,8 @@ export class ArchivedLog {
     using progress = new Progress(io, "checking the log", bytesOf(files));
     const used: SegmentFile[] = [];
     for (const file of files) {
+      // `point` follows the marks. It is "passed" once a mark lies beyond the target. Until it is also "settled", later segments
+      // are read only to check that mark's time. The restore does not need their entries, so damage in them is no error.
       if (point.isSettled) break;
       const isNeeded = !point.isPassed;
       try {
@@ -82,6 +87,7 @@ export class ArchivedLog {
     const tail = point.isPassed ? null : await readTail(join(folder, TAIL_NAME), chain);
     if (tail !== null) point.add(tail);
     const { index } = chain.position;
+    // A segment that begins after the next entry means that the log has a gap.
     const next = all.find(({ first }) => first > index + 1) ?? null;
     const shortfall = point.shortfall(next !== null);
     if (shortfall !== null) throw usageError(await explain(shortfall, target, point, index, next));
@@ -105,7 +111,10 @@ export class ArchivedLog {
     this.digest = createHash("sha256").update(end).digest();
   }
 
-  /** Yields the entries after the snapshot, in order. The last part may have more entries than are needed. */
+  /**
+   * Yields the entries and marks after the snapshot, one segment at a time. The last segment may have more entries than are
+   * needed.
+   */
   async *parts(): AsyncGenerator<Continuation, void, undefined> {
     const chain = new SegmentChain(this.#base.index, this.#base.term);
     using progress = new Progress(this.#io, "applying the log", bytesOf(this.#files));
@@ -166,7 +175,7 @@ async function readSegment(path: string): Promise<Segment> {
   }
 }
 
-/** Reads the next part of the log. If the part is damaged, the error also says up to which time a restore is still possible. */
+/** Reads the next segment. If it is damaged, the error also says up to which time a restore is still possible. */
 async function readNext(
   { path }: SegmentFile,
   chain: SegmentChain,
@@ -187,7 +196,7 @@ function named(path: string, error: unknown, more = ""): QuorateError {
 }
 
 /**
- * Reads the tail, a part without entries. Its marks show until when the archive's last entry stayed the cluster's last entry.
+ * Reads the tail, a segment without entries. Its marks show how long the cluster stayed idle after the archive's last entry.
  * Returns null if there is no tail, or if the tail is out of date because further entries were archived after it.
  */
 async function readTail(path: string, chain: SegmentChain): Promise<Continuation | null> {
@@ -202,8 +211,8 @@ async function readTail(path: string, chain: SegmentChain): Promise<Continuation
 }
 
 /**
- * Explains why the target cannot be restored. `index` is the last entry that was read. `next` is the first part after the missing
- * entries that follow `index`, or null if the log ends at `index`.
+ * Explains why the target cannot be restored. `index` is the last entry that was read. If the log has a gap after `index`, `next`
+ * is the first segment after that gap. If the log ends at `index`, `next` is null.
  */
 async function explain(
   shortfall: Shortfall,

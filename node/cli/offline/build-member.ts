@@ -16,7 +16,8 @@ export interface MemberSource {
   /** Sources with different data have different digests. */
   readonly digest: Buffer;
   /**
-   * The format of the store, if `fill` copies an existing one. Other sources write format 1, which older releases can open too.
+   * The format of the store, if `fill` copies an existing store. Format 1 keeps all records in LevelDB, and format 2 also has
+   * value files. Without this field, the store gets format 1, which older releases can open too.
    */
   readonly storeFormat?: StoreFormat;
   /**
@@ -40,6 +41,8 @@ export interface BuildOptions {
 export async function buildMember(options: BuildOptions): Promise<number> {
   const { source, config, bootstrap, bump } = options;
   const dataDir = new DataDir(config.dataDir, config.walDir);
+  // The directories must be empty, unless they hold what an interrupted restore left behind, which is deleted below. `unfinished`
+  // is the WAL directory of that restore, or null if no restore was interrupted.
   const unfinished = unfinishedLog(dataDir);
   if (unfinished === null) assertEmpty("data-dir", dataDir.root);
   if (config.walDir !== null && unfinished !== resolve(config.walDir))
@@ -53,6 +56,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
       beginRestore(dataDir);
       dataDir.writeStoreFormat(source.storeFormat ?? 1);
       await source.fill(dataDir.storePath(), bootstrap.members ?? [], bump);
+      // `failed` rejects if the disk fails in the background.
       const { options: quiet, failed } = quietOptions(config);
       const revision = await Promise.race([
         createMember(quiet, dataDir, bootstrap.identity),

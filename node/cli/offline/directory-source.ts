@@ -79,15 +79,15 @@ export class DirectorySource implements MemberSource {
     await mkdir(path, { mode: 0o700 });
     await copyStore(this.#dataDir.storePath(), path);
     const { options, failed } = quietOptions(this.#config);
-    await Promise.race([this.#renew(options, path, member, bump), failed]);
+    await Promise.race([this.#convertCopy(options, path, member, bump), failed]);
   }
 
   async close(): Promise<void> {
     await this.#unlock();
   }
 
-  /** Applies the log to the copied store, and replaces the members in it. */
-  async #renew(
+  /** Applies the log to the copied store, and makes `member` its only member. */
+  async #convertCopy(
     options: Parameters<typeof openStateMachine>[0],
     path: string,
     member: Member,
@@ -103,6 +103,8 @@ export class DirectorySource implements MemberSource {
       }
       await replayWholeLog(machine, this.#log, this.#io.signal);
       if (bump > 0) bumpRevision(machine.buffer, machine.store.revision, bump);
+      // The new cluster starts after the last index and term of the old one. `thaw` clears the alarm that keeps a frozen cluster
+      // from accepting writes, because that alarm does not apply to a new cluster.
       const term = Math.max(this.#log.highestTerm, machine.appliedTerm) + 1;
       machine.alarms.thaw();
       machine.keepOnly([member], machine.appliedIndex + 1, term as Term);
@@ -126,8 +128,11 @@ function assertWhole(dataDir: DataDir): void {
       `${dataDir.wal} holds no log: the directory must contain the member's write-ahead log, too`,
     );
   }
-  const isHalf = (["REPAIR", "FORCE"] as const).some((name) => dataDir.readText(name) !== null);
-  if (isHalf) {
+  // These files exist while a member is rebuilt from its peers, or is turned into a new cluster by force.
+  const isBeingReplaced = (["REPAIR", "FORCE"] as const).some(
+    (name) => dataDir.readText(name) !== null,
+  );
+  if (isBeingReplaced) {
     throw new QuorateError(
       "corruption",
       `${root} belongs to a member whose data was being replaced: use another member's, or an earlier copy`,

@@ -81,6 +81,10 @@ export class FileSource implements MemberSource {
     }
   }
 
+  /**
+   * Adapts the snapshot's records to the new cluster. `following` makes the cluster follow the one that the snapshot comes from.
+   * Otherwise, `bumped` raises the revision, and `thawed` removes the alarm that keeps a frozen cluster from accepting writes.
+   */
   #prepare(reading: EtcdReading, bump: number): AsyncIterable<readonly ImportedRecord[]> {
     if (this.#follow !== null) return following(reading, this.#follow);
     return thawed(bump === 0 ? reading.records() : bumped(reading, bump));

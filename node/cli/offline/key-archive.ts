@@ -1,4 +1,12 @@
-/** Reads the history of a key from an archive. Each period that is read is first restored into a temporary folder. */
+/**
+ * Reads the past changes of a key from an archive, by restoring parts of the archive into a temporary folder.
+ *
+ * The archive is kept in an object store, and has these levels:
+ * - A history is the log of one cluster. One cluster ID can have several histories, in which the same revision may mean different
+ *   data.
+ * - A span is a period of a history that can be restored without a gap. Its `run` lists its snapshots, which are called bases.
+ * - A stretch is one of those snapshots with the log up to the next snapshot. It is the unit that is restored.
+ */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -28,7 +36,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
   readonly clusterId: string | null;
   readonly sinceUnixMs: number;
   readonly #archive: ArchiveStore;
-  readonly #store: Disposable;
+  readonly #objectStore: Disposable;
   readonly #io: CommandIo;
 
   static async open(flags: Flags, io: CommandIo): Promise<RestoringArchive> {
@@ -40,14 +48,15 @@ export class RestoringArchive implements KeyArchive, Disposable {
     this.clusterId = flags["cluster-id"];
     this.sinceUnixMs = flags.since;
     this.#archive = archive;
-    this.#store = store;
+    this.#objectStore = store;
     this.#io = io;
   }
 
+  /** Yields the stretches of the cluster's newest history, the newest first. */
   async *stretches(clusterId: string): AsyncGenerator<Stretch, void, undefined> {
     const [archive, { signal }] = [this.#archive, this.#io];
     const all = await archive.inventory(signal);
-    // An archive can hold several histories of one cluster. Only the newest one leads to the cluster's present data.
+    // Only the newest history leads to the cluster's present data.
     const own = all.filter((history) => history.clusterId === clusterId);
     const newest = own.toSorted((a, b) => a.number - b.number).slice(-1);
     const spans = await restorableSpans(archive, newest, signal);
@@ -58,6 +67,8 @@ export class RestoringArchive implements KeyArchive, Disposable {
         const manifest = await readManifest(archive.objects, base.folder, signal).catch(
           nullIfDamaged,
         );
+        // Skip a snapshot whose manifest is damaged, or that is newer than the end of the log. The stretch of the snapshot before
+        // it then covers its period.
         if (manifest === null || manifest.revision > end.lastRevision) continue;
         const read = (query: ChangeQuery): Promise<Changes | string> =>
           this.#read({ span, base, manifest }, query);
@@ -68,17 +79,20 @@ export class RestoringArchive implements KeyArchive, Disposable {
     }
   }
 
+  /** Returns the key's last change up to `point`, or null if none is known. */
   async changeAt(clusterId: string, key: Uint8Array, point: HistoryPoint): Promise<Change | null> {
     if (point.kind === "time") {
-      // A time may be looked up in an earlier history of the cluster too. A revision may not, because it may mean other data
-      // there.
-      const found = await findRestore({ ...this.#wanted(point), clusterId });
+      // A time is unambiguous, so it is looked up in all histories of the cluster. A revision is looked up only in the newest
+      // one.
+      const found = await findRestore({ ...this.#fetchOptions(point), clusterId });
       const query = { key, before: Number.POSITIVE_INFINITY, count: 1 };
       return (await this.#replay(found, point, query)).changes[0] ?? null;
     }
     const { revision } = point;
     for await (const stretch of this.stretches(clusterId)) {
       if (revision > stretch.lastRevision) break;
+      // An earlier revision belongs to an older stretch. But the first snapshot of a span has no log before it, so the revision
+      // is looked up in the old versions that the snapshot itself contains.
       if (revision < stretch.snapshotRevision && !stretch.isFirst) continue;
       const read = await stretch.read({ key, before: revision + 1, count: 1 });
       if (typeof read === "string") throw new TransferError("SnapshotDamaged", read);
@@ -91,13 +105,14 @@ export class RestoringArchive implements KeyArchive, Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#store[Symbol.dispose]();
+    this.#objectStore[Symbol.dispose]();
   }
 
   get #uri(): string {
     return this.#archive.objects.uri(this.#archive.folder);
   }
 
+  /** Reads the key's changes in one stretch. Resolves with a message instead if the stretch is damaged. */
   async #read(found: Found, query: ChangeQuery): Promise<Changes | string> {
     const revision = Math.max(query.before - 1, found.manifest.revision);
     try {
@@ -109,10 +124,17 @@ export class RestoringArchive implements KeyArchive, Disposable {
     }
   }
 
+  /**
+   * Downloads a snapshot and its log, restores them up to `target`, and returns the changes of the key that were seen on the way.
+   */
   async #replay(found: Found, target: HistoryPoint, query: ChangeQuery): Promise<Changes> {
     const folder = await mkdtemp(join(tmpdir(), "quorate-history-"));
     try {
-      const { base, log } = await fetchFound(found, this.#wanted(target), join(folder, "archive"));
+      const { base, log } = await fetchFound(
+        found,
+        this.#fetchOptions(target),
+        join(folder, "archive"),
+      );
       const observer = new KeyReplay(query);
       const source = await LogSource.open(base, {
         folder: log,
@@ -122,6 +144,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
         io: this.#io,
         observer,
       });
+      // A store needs a member, so the temporary store gets a placeholder with the ID 1. The 0 leaves the revision as it is.
       await source
         .fill(join(folder, "store"), [storedMember({ id: 1n })], 0)
         .finally(() => source.close());
@@ -131,7 +154,7 @@ export class RestoringArchive implements KeyArchive, Disposable {
     }
   }
 
-  #wanted(target: HistoryPoint): FetchOptions {
+  #fetchOptions(target: HistoryPoint): FetchOptions {
     const { signal, stderr, isTerminal } = this.#io;
     const log = (line: string): void => void (isTerminal && stderr.write(`${line}\n`));
     return { archive: this.#archive, target, signal, log };

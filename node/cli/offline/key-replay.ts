@@ -1,6 +1,6 @@
 /**
  * Records the changes of one key while a snapshot and the log after it are restored. Only a replay shows which entries took
- * effect.
+ * effect. The times of the changes come from the log's marks. A mark records the cluster's revision at one point in time.
  */
 import { decodeCommand } from "../../../src/api/gen/command.ts";
 import { decodeKeyValue, type KeyValue, keyValue } from "../../../src/api/gen/mvcc.ts";
@@ -45,6 +45,7 @@ export class KeyReplay implements ReplayObserver {
     const { before, count } = this.#query;
     this.#snapshotRevision = store.revision;
     this.#compactRevision = store.compactRevision;
+    // `main` is the revision of a version.
     this.#current = store.current(this.#key)?.main ?? 0;
     this.#changes = store
       .pastChanges(this.#key, before, count)
@@ -70,16 +71,23 @@ export class KeyReplay implements ReplayObserver {
     return decodeKeyValue(copyBytes(store.recordSync(version)));
   }
 
+  /**
+   * Returns the period in which a change was made, from `earliestUnixMs` to `unixMs`. A bound is 0 if it is unknown. The period
+   * ends at the first mark that includes the change and has a usable time.
+   */
   #timesOf({ modRevision }: KeyValue): Pick<Change, "unixMs" | "earliestUnixMs"> {
     const marks = this.#marks;
     const first = marks.findIndex(({ revision }) => revision >= modRevision);
-    // A mark records the cluster's revision at one point in time. A mark that repeats the previous mark's time has no usable
-    // time, because earlier releases wrote such marks when a clock went back.
+    // A mark that repeats the previous mark's time has no usable time, because earlier releases wrote such marks when a clock
+    // went back.
     const hasTime = ({ isUntimed, unixMs }: Mark, at: number): boolean =>
       isUntimed !== true && marks[at - 1]?.unixMs !== unixMs;
     const next = marks.findIndex((mark, at) => first >= 0 && at >= first && hasTime(mark, at));
     const unixMs = marks[next]?.unixMs ?? 0;
+    // A change that the snapshot already has may be of any age.
     if (unixMs === 0 || modRevision <= this.#snapshotRevision) return { unixMs, earliestUnixMs: 0 };
+    // If the first mark after a change has a usable time, it was made within `MARK_DELAY_MS_MAX` of the change. Otherwise the
+    // period begins at the last usable mark before the change.
     if (next === first) return { unixMs, earliestUnixMs: unixMs - MARK_DELAY_MS_MAX };
     const previous = marks.findLast((mark, at) => at < first && hasTime(mark, at));
     return { unixMs, earliestUnixMs: previous?.unixMs ?? 0 };

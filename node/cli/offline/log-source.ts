@@ -1,4 +1,8 @@
-/** Uses a snapshot file and the archived log after it as the data of a new member. */
+/**
+ * Uses a snapshot file (the base) and the archived log after it as the data of a new member. The log is applied up to a target: a
+ * time, a revision, or its end. The log comes in parts, which have entries and marks. A mark records the cluster's last entry and
+ * revision at one point in time.
+ */
 import { createHash } from "node:crypto";
 import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
 import type { ArchivedEntry, Continuation } from "../../../src/archive/chain.ts";
@@ -41,7 +45,7 @@ export interface LogSourceOptions {
 export interface ReplayObserver {
   /** Called before the first entry. */
   onSnapshot(store: Store): void;
-  /** Called before the entries of each part of the log, with the part's marks, which record the cluster's revision over time. */
+  /** Called before the entries of each part of the log, with the part's marks. */
   onMarks(marks: readonly Mark[]): void;
   onApplied(store: Store, entry: ArchivedEntry): void;
 }
@@ -89,7 +93,7 @@ export class LogSource implements MemberSource {
     try {
       await Promise.race([this.#replay(machine), failed]);
       if (bump > 0) bumpRevision(machine.buffer, machine.store.revision, bump);
-      // A downgrade that the old cluster had begun does not carry over to the new cluster.
+      // The new cluster inherits neither a downgrade that the old cluster had begun, nor its frozen state, nor its members.
       machine.versions.setDowngrade({ enabled: false, targetVersion: "" });
       machine.alarms.thaw();
       machine.keepOnly(members, machine.appliedIndex + 1, machine.appliedTerm + 1);
@@ -120,7 +124,9 @@ export class LogSource implements MemberSource {
     }
   }
 
+  /** Applies the log up to the target. Rejects if the target turns out not to be restorable. */
   async #replay(machine: StateMachine): Promise<void> {
+    // When the cluster was frozen, according to the first mark at or after `#frozenIndex`. Null while it is not frozen.
     let frozenMs: number | null = null;
     this.#options.observer?.onSnapshot(machine.store);
     for await (const part of this.#log.parts()) {
@@ -132,8 +138,8 @@ export class LogSource implements MemberSource {
     }
     const { target } = this.#options;
     // Earlier releases kept archiving a frozen cluster after the switch. Such an archive looks as if nothing was written,
-    // although the writes went to the cluster that took over. So a later time is rejected, unless the frozen cluster took writes
-    // again.
+    // although the writes went to the cluster that took over. So a time after the freeze is rejected, unless the frozen cluster
+    // later accepted writes again.
     const isAfterFreeze =
       target.kind === "time" && frozenMs !== null && target.unixMs > frozenMs + MARK_DELAY_MS_MAX;
     if (isAfterFreeze && !this.#log.isWrittenLater)

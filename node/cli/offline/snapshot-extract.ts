@@ -42,6 +42,7 @@ export const COMMAND = command({
     const folder = await mkdtemp(join(tmpdir(), "quorate-extract-"));
     try {
       const path = join(folder, "store");
+      // Restore into a temporary store. A store needs a member, so it gets a placeholder. The 0 leaves the revision as it is.
       const member = storedMember({ id: 1n });
       await source.fill(path, [member], 0);
       const { options, failed } = quietOptions(config);
@@ -62,6 +63,7 @@ async function print(store: Store, prefix: Key, io: CommandIo): Promise<void> {
   const end = prefixEnd(prefix) ?? OPEN_END;
   for (let from: Key = prefix, more = true; more;) {
     io.signal.throwIfAborted();
+    // Revision 0 means the newest revision, which is always readable.
     const found = await store.range(plainQuery(from, end, 0, ROWS));
     if (found.kind !== "rows") throw new QuorateError("internal", "the newest revision is there");
     if (from === prefix && found.rows.length === 0) io.stderr.write("no keys found\n");

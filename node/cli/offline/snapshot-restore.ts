@@ -33,7 +33,7 @@ export async function restore(
   io: CommandIo,
 ): Promise<{ readonly report: string; readonly result: Result }> {
   const bump = bumpOf(flags["bump-revision"] ?? 0, flags["mark-compacted"]);
-  const fence = Math.max(1, flags.incarnation);
+  const recoveryEpoch = Math.max(1, flags.incarnation);
   const given = Object.entries(flags).filter(
     ([name, value]) => name in MEMBER_FLAGS && value !== null,
   );
@@ -44,8 +44,8 @@ export async function restore(
   await checkAdvertised(config, null);
   const source = await openRestoreSource(path, flags, config, io);
   try {
-    const incarnation = incarnationOf(source.digest, bump, fence);
-    const bootstrap = withEpoch(bootstrapNew(config, incarnation), fence);
+    const idSeed = idSeedOf(source.digest, bump, recoveryEpoch);
+    const bootstrap = withEpoch(bootstrapNew(config, idSeed), recoveryEpoch);
     const revision = await buildMember({ source, config, bootstrap, bump });
     const { clusterId, memberId } = bootstrap.identity;
     const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
@@ -70,17 +70,21 @@ function bumpOf(revisions: number, isMarked: boolean): number {
   return revisions;
 }
 
-/** Sets the member's recovery epoch (`--incarnation`). The operator fences members with an older one. */
+/**
+ * Sets the member's recovery epoch (`--incarnation`), which increases with each recovery of a cluster. The operator fences a
+ * member with a lower epoch, so that the member serves nothing.
+ */
 function withEpoch(bootstrap: Bootstrap, fenceIncarnation: number): Bootstrap {
   return { ...bootstrap, identity: { ...bootstrap.identity, fenceIncarnation } };
 }
 
 /**
- * Returns the number from which the ids of the cluster and its members are derived. All members that are restored from one file
+ * Returns the number from which the IDs of the cluster and its members are derived. All members that are restored from one file
  * get the same number. Other restores and the original cluster have other numbers, so their members never connect to each other.
+ * `bootstrapNew` calls this number `incarnation`, but it is not the recovery epoch that `--incarnation` sets.
  */
-function incarnationOf(digest: Buffer, bump: number, fence: number): bigint {
+function idSeedOf(digest: Buffer, bump: number, recoveryEpoch: number): bigint {
   const hash = createHash("sha256").update(digest).update(String(bump));
-  if (fence > 1) hash.update(`#${fence}`); // differs from an earlier restore of the same file
+  if (recoveryEpoch > 1) hash.update(`#${recoveryEpoch}`); // differs from an earlier restore of the same file
   return hash.digest().readBigUInt64BE() | 2n; // never 1, the number of a cluster that was not restored
 }

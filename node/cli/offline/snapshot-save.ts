@@ -72,7 +72,9 @@ export const COMMAND = command({
  */
 function remoteOf(flags: RemoteFlags, isOnLine: (name: string) => boolean): RemoteFlags {
   const { endpoints, user, password, cacert, cert, key } = flags;
+  // --user=NAME:PASSWORD on the command line overrides a password from the environment.
   const hasOwnPassword = isOnLine("user") && user?.includes(":") === true && !isOnLine("password");
+  // An endpoint whose scheme has no TLS overrides certificates from the environment.
   const isPlain =
     /^(http:\/\/|unix:)/i.test(endpoints) && !["cacert", "cert", "key"].some(isOnLine);
   const files = isPlain ? { cacert: null, cert: null, key: null } : { cacert, cert, key };
@@ -104,7 +106,8 @@ async function save(flags: RemoteFlags, path: string, io: CommandIo): Promise<Sa
       throw new QuorateError("corruption", "the snapshot was damaged in transit: try again");
     if (!(error instanceof ClientError)) throw explainFile(error, path);
     const { code, endpoint, message, cause } = error;
-    // Report the cause, which names the member and says why no connection was made before the deadline.
+    // A deadline error without an endpoint means that no connection was made in time. Report its cause, which names the member
+    // and says why.
     if (code === "deadlineExceeded" && endpoint === null && cause instanceof ClientError)
       throw new QuorateError("unavailable", cause.message, error);
     // The client cancels the stream of a member that has gone silent.
@@ -151,7 +154,8 @@ function connectionOf(flags: RemoteFlags): ClientOptions {
     return { endpoints: [flags.endpoints] };
   if ((key === undefined) !== (cert === undefined))
     throw usageError("--cert and --key must be used together: add the missing one");
-  // Unlike in `quorate ctl`, a certificate turns on TLS whatever the scheme is.
+  // Unlike in `quorate ctl`, a certificate turns on TLS whatever the scheme is: `http` becomes `https`, and `unix` becomes
+  // `unixs`.
   const endpoint = flags.endpoints.replace(/^(?:http(?=:\/\/)|unix(?=:))/, "$&s");
   const named = flags.endpoints.startsWith("unix:") ? { serverName: "localhost" } : {};
   return { endpoints: [endpoint], tls: { ca: ca ?? machineAuthorities(), cert, key, ...named } };

@@ -52,6 +52,7 @@ async function count(file: EtcdFile, options: UsageOptions, io: CommandIo): Prom
   const endOf = (prefix: Key): Key => prefixEnd(prefix) ?? OPEN_END;
   const query = await usageQuery(options, (prefix) => index.countLive(prefix, endOf(prefix)));
   const tally = tallyFor(query);
+  // A snapshot has no rate of writes to report, so `writes` is an empty range of revisions.
   const walk = { end: endOf(query.prefix), writes: { after: Infinity, upTo: 0 }, visit: tally.add };
   for (let from: Key | null = query.prefix; from !== null;) {
     const slice = measureSlice(index, { ...walk, from });

@@ -54,7 +54,8 @@ export const COMMAND = command({
 });
 
 /**
- * Throws if entries are missing from the log. A gap is harmless if the store has applied everything before the rest of the log.
+ * Throws if the log has a gap, unless the gap is harmless. `map.first` is the first entry after the gap. If the store has applied
+ * all entries before that one, the missing entries are no longer needed.
  */
 async function checkGap(dataDir: DataDir, { gap, map }: Recovered): Promise<void> {
   if (gap === null) return;

@@ -1,4 +1,8 @@
-/** Compares a range of keys at a past revision with the same range now, and decides what `undo` does with each key. */
+/**
+ * Compares a range of keys at the target revision (the past) with the same range now (the present), and decides what `undo` does
+ * with each key. The planner first lists both sides without values. It then reads the values, a group of keys at a time, for the
+ * keys that differ.
+ */
 import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
 import { assert } from "../../../../src/base/assert.ts";
 import { toKey } from "../../../../src/base/bytes.ts";
@@ -28,6 +32,7 @@ export interface Step {
   readonly pastRevision: number;
 }
 
+/** A key that `undo` leaves as it is. `action` gives the reason. */
 export interface Skip {
   readonly action: "same" | "keepChanged" | "keepNew" | "leaseEnded" | "lock";
   readonly key: Uint8Array;
@@ -57,10 +62,14 @@ export function isStep(decision: Decision): decision is Step {
 
 export class Planner {
   readonly #scope: Scope;
+  /** The target revision. The present revision is `#scope.revision`. */
   readonly #revision: number;
   readonly #choices: Choices;
+  /** A cache of whether each lease still exists. */
   readonly #leases = new Map<bigint, Promise<boolean>>();
+  /** The number of keys in the next group. */
   #readKeys = READ_KEYS_FIRST;
+  /** The last key that has a decision. */
   #lastKey: Uint8Array | null = null;
   /** The last key that the plan covers, if a compaction interrupted the planning. Otherwise null. */
   cutAfter: Uint8Array | null = null;
@@ -72,8 +81,8 @@ export class Planner {
   }
 
   /**
-   * Yields a decision for each key, in key order. If a compaction interrupts the reads, the decisions so far remain valid,
-   * because they may hold the last copy of their values.
+   * Yields a decision for each key, in key order. If a compaction interrupts the reads, this sets `cutAfter` and ends without an
+   * error. The decisions so far are kept, because they may hold the last copy of their values.
    */
   async *decisions(): AsyncGenerator<Decision, void, undefined> {
     try {
@@ -96,6 +105,7 @@ export class Planner {
     const rowsAt = (at: number): AsyncGenerator<KeyValue, void, undefined> =>
       client.kv.rows(range, { revision: at, keysOnly: true, signal });
     const { deletion } = this.#choices;
+    // With --deletion, the past has only the keys that existed just before that revision, and no longer exist at that revision.
     await using pastRows =
       deletion === null ? rowsAt(this.#revision) : without(rowsAt(deletion - 1), rowsAt(deletion));
     await using presentRows = rowsAt(revision);
@@ -103,6 +113,8 @@ export class Planner {
       (await rows.next()).value ?? undefined;
     let [past, present] = [await next(pastRows), await next(presentRows)];
     for (let row = past ?? present; row !== undefined; row = past ?? present) {
+      // Merge the two sorted lists. `order` is negative if the next key exists only in the past, positive if it exists only in
+      // the present, and 0 if it exists in both. With --deletion, keys that exist only in the present are left out.
       const order = past && present ? Buffer.compare(past.key, present.key) : past ? -1 : 1;
       if (deletion === null || order <= 0)
         yield {
@@ -115,6 +127,7 @@ export class Planner {
     }
   }
 
+  /** Reads the values that the decisions for this group need, and returns those decisions. */
   async #decideAll(group: readonly Pair[]): Promise<Decision[]> {
     const differing = group.filter(({ past, present }) => past && !isSameVersion(past, present));
     const replaced = differing.filter(({ present }) => present !== undefined);
@@ -129,6 +142,7 @@ export class Planner {
     );
     const sizes = [...past.values(), ...present.values()].map(({ value }) => value.length);
     if (sizes.length > 0) {
+      // The next group may be twice as large, as long as values of the largest size seen here add up to about `READ_BYTES`.
       const fitting = Math.ceil(READ_BYTES / Math.max(1, ...sizes));
       this.#readKeys = Math.min(READ_KEYS_MAX, 2 * this.#readKeys, fitting);
     }
@@ -151,7 +165,7 @@ export class Planner {
     if (first === undefined || last === undefined) return new Map();
     const { client, signal } = this.#scope;
     const range = first === last ? first.key : { from: first.key, end: keyAfter(last.key) };
-    // For a single deletion, read each key separately, because any number of unrelated keys may lie between the deleted keys.
+    // With --deletion, read each key separately, because any number of unrelated keys may lie between the deleted keys.
     const ranges = this.#choices.deletion === null ? [range] : pairs.map(({ key }) => key);
     const reads = await Promise.all(
       ranges.map((each) => client.kv.range(each, { revision, signal })),
@@ -176,15 +190,17 @@ export class Planner {
         : { action: "keepNew", key };
     if (isSameVersion(past, present)) return { action: "same", key };
     if (present === undefined && isLock(past) && !retakesLocks) return { action: "lock", key };
-    const hasEnded = past.lease !== 0n && !(await this.#lives(past.lease));
+    const hasLeaseEnded = past.lease !== 0n && !(await this.#leaseExists(past.lease));
     if (present !== undefined) {
       const isEqual = Buffer.compare(past.value, present.value) === 0;
-      if (isEqual && (hasEnded || past.lease === present.lease)) return { action: "same", key };
+      // A different lease counts as a change only if the past lease still exists, so that the key could get it back.
+      if (isEqual && (hasLeaseEnded || past.lease === present.lease))
+        return { action: "same", key };
       if (!overwrites && !this.#isTheMistake(past, present)) return { action: "keepChanged", key };
     }
-    if (hasEnded && !dropsLeases) return { action: "leaseEnded", key };
+    if (hasLeaseEnded && !dropsLeases) return { action: "leaseEnded", key };
     const action = present === undefined ? "recreate" : "overwrite";
-    const lease = hasEnded ? 0n : past.lease;
+    const lease = hasLeaseEnded ? 0n : past.lease;
     return { action, key, value: past.value, lease, modRevision, pastRevision: past.modRevision };
   }
 
@@ -198,7 +214,7 @@ export class Planner {
     return isNext && !("prefix" in this.#scope.range);
   }
 
-  #lives(lease: bigint): Promise<boolean> {
+  #leaseExists(lease: bigint): Promise<boolean> {
     const { client, signal } = this.#scope;
     if (this.#leases.size >= KNOWN_LEASES_MAX) this.#leases.clear();
     const lives =

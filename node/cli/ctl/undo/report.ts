@@ -132,6 +132,7 @@ export function planText(report: UndoPlan): string {
 export function resultText({ revision, plan, isPrefix }: UndoPlan, result: UndoResult): string {
   const done = countOf(result.outcomes, "done");
   const planned = countOf(plan, "recreate", "overwrite", "delete");
+  // These flags make a second undo reverse this one.
   const flags = [
     `--revision=${result.revisionBefore}`,
     ...(plan.overwrite ? ["--overwrite"] : []),
@@ -155,6 +156,7 @@ function deletionLines(report: UndoPlan): (string | null)[] {
     earlierDeletions: earlier,
     searchedFrom,
   } = report;
+  // If the larger deletion is the only earlier one, one line describes it, and the line about earlier deletions is left out.
   const isOnlyLarger = larger !== null && earlier?.count === 1;
   return [
     deletion && `The latest deletion is ${deletionText(deletion)}.`,

@@ -1,4 +1,9 @@
-/** Runs `quorate ctl undo`: finds the target revision, makes the plan, asks for confirmation, and writes the keys. */
+/**
+ * Runs `quorate ctl undo`: finds the target revision, makes the plan, asks for confirmation, and writes the keys.
+ *
+ * A compaction can remove the old values at any time. So the planned writes, called steps, are kept with their values in a
+ * `Spool`, and the values that cannot be written are saved in a file by `Leftovers`.
+ */
 import { columnsOf } from "../../../../src/base/terminal-text.ts";
 import { ClientError, CompactedError } from "../../../../src/client/client.ts";
 import { isStreamRetryable } from "../../../../src/client/retry.ts";
@@ -50,6 +55,7 @@ type Target = Pick<
   | "searchedFrom"
 >;
 
+/** The fields of a `Target` that has no other deletions to report. */
 const NO_OTHERS = {
   onlyDeletion: null,
   deletions: [],
@@ -110,6 +116,7 @@ async function findTarget(
   const { first, largest, latest, recent, count, keys, searchedFrom } = found;
   const target = { revision: latest.revision - 1, deletion: await showDeletion(scope, latest) };
   if (!("prefix" in scope.range)) return { ...target, ...NO_OTHERS };
+  // If there are several deletions, offer the recent ones and the largest one, latest first.
   const isListed = recent.some(({ revision }) => revision === largest.revision);
   const choices = count === 1 ? [] : [...(isListed ? [] : [largest]), ...recent].toReversed();
   return {
@@ -199,6 +206,8 @@ async function makePlan(
 async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise<void> {
   const { flags, io } = ctl;
   const { deletion, deletions } = plan;
+  // Without a target, undo picks the latest deletion. If an earlier deletion is at least as large, the user may have meant that
+  // one instead, so --yes is not enough.
   const rival =
     plan.largerDeletion ??
     deletions.find(
@@ -241,6 +250,7 @@ async function write(
       if (outcome !== "tooLarge" && outcome !== "noSpace") unwritten.delete(key);
     };
     const options = { client, signal, onOutcome, dropsLeases: ctl.flags["drop-leases"] };
+    // After a failure, nothing more is written, but the loop goes on to save the remaining values.
     if (failures.length === 0)
       await writeSteps(options, steps).catch((thrown: unknown) => failures.push(thrown));
     await leftovers.add([...unwritten.values()]);
@@ -282,7 +292,8 @@ function isComplete(
   const kept =
     countOf(plan, "keepChanged", "leaseEnded") + (isPrefix ? 0 : countOf(plan, "keepNew"));
   const isAllDone = Object.keys(result?.outcomes ?? {}).every((outcome) => outcome === "done");
-  // If the deletion only released locks, the user must have meant a different deletion.
+  // If a deletion was to be undone, and nothing was written because its keys were locks, the user must have meant a different
+  // deletion.
   const isMistaken =
     plan.lock !== undefined && result === null && (deletion ?? onlyDeletion) !== null;
   // If a compaction interrupted the planning, the plan lacks the keys after `cutAfter`.

@@ -11,7 +11,7 @@ import { CtlError, Exit, messageOf } from "../exit.ts";
 import type { Step } from "./plan.ts";
 
 const MEMORY_BYTES_MAX = 32 * 1024 * 1024;
-/** A batch fits into a transaction under the default limits. */
+/** With these two limits, a batch fits into one transaction under a member's default limits. */
 const BATCH_STEPS_MAX = 128;
 const BATCH_BYTES_MAX = 1024 * 1024;
 
@@ -20,16 +20,17 @@ export class Spool implements AsyncDisposable {
   readonly #batches: (Buffer | number)[] = [];
   #bytes = 0;
   #file: FileHandle | null = null;
-  #open: Step[] = [];
-  #openBytes = 0;
+  /** The batch that is still being filled. It is not in `#batches` yet. */
+  #current: Step[] = [];
+  #currentBytes = 0;
 
   async add(step: Step): Promise<void> {
     // A transaction has each key twice: in the comparison and in the write.
     const bytes = 2 * step.key.length + step.value.length;
-    if (this.#open.length === BATCH_STEPS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX)
-      await this.#store();
-    this.#open.push(step);
-    this.#openBytes += bytes;
+    if (this.#current.length === BATCH_STEPS_MAX || this.#currentBytes + bytes > BATCH_BYTES_MAX)
+      await this.#finishBatch();
+    this.#current.push(step);
+    this.#currentBytes += bytes;
   }
 
   async *batches(): AsyncGenerator<readonly Step[], void, undefined> {
@@ -42,18 +43,18 @@ export class Spool implements AsyncDisposable {
       }
       yield deserialize(bytes) as Step[];
     }
-    if (this.#open.length > 0) yield this.#open;
+    if (this.#current.length > 0) yield this.#current;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#file?.close();
   }
 
-  async #store(): Promise<void> {
-    if (this.#open.length === 0) return;
-    const bytes = serialize(this.#open);
-    this.#open = [];
-    this.#openBytes = 0;
+  async #finishBatch(): Promise<void> {
+    if (this.#current.length === 0) return;
+    const bytes = serialize(this.#current);
+    this.#current = [];
+    this.#currentBytes = 0;
     this.#bytes += bytes.length;
     if (this.#bytes <= MEMORY_BYTES_MAX) {
       this.#batches.push(bytes);

@@ -38,12 +38,14 @@ export async function writeSteps(options: WriteOptions, steps: readonly Step[]):
     } catch (thrown) {
       if (!(thrown instanceof ClientError)) throw thrown;
       if (await isDueToSomeSteps(options.client, thrown))
-        return await writeApart(options, pending, thrown);
+        return await writeInHalves(options, pending, thrown);
       if (!thrown.outcomeUnknown && !thrown.is("tooManyRequests")) throw thrown;
       failure = thrown;
       await sleep(retryPauseMs(attempt));
     }
-    const left = await settle(options, pending);
+    // A comparison failed, the member was overloaded, or it is unknown whether the transaction was applied. Read the keys to find
+    // out which steps remain. Any progress restarts the count of attempts.
+    const left = await reportChanged(options, pending);
     if (left.length < pending.length) attempt = 0;
     if (attempt === ATTEMPTS_MAX) throw failure;
     pending = left;
@@ -59,6 +61,9 @@ async function commit(client: Client, steps: readonly Step[]): Promise<boolean> 
   return (await txn.do(...ops).commit()).succeeded;
 }
 
+/**
+ * Returns whether the error may be due to only some of the steps, or to their number, so that a smaller transaction may succeed.
+ */
 async function isDueToSomeSteps(client: Client, error: ClientError): Promise<boolean> {
   if (!error.is("noSpace"))
     return isTooLarge(error) || error.is("tooManyOps") || error.is("leaseNotFound");
@@ -69,7 +74,7 @@ async function isDueToSomeSteps(client: Client, error: ClientError): Promise<boo
 }
 
 /** Halves a rejected transaction until its parts are accepted, or the step that causes the error is alone. */
-async function writeApart(
+async function writeInHalves(
   options: WriteOptions,
   steps: readonly Step[],
   error: ClientError,
@@ -87,7 +92,7 @@ async function writeApart(
 }
 
 /** Reports the steps whose keys have changed since the plan, and returns the others. */
-async function settle(options: WriteOptions, steps: readonly Step[]): Promise<Step[]> {
+async function reportChanged(options: WriteOptions, steps: readonly Step[]): Promise<Step[]> {
   const left: Step[] = [];
   for (let from = 0; from < steps.length; from += PARALLEL_READS) {
     const some = steps.slice(from, from + PARALLEL_READS);
