@@ -1,11 +1,13 @@
 /**
- * Tracks proposals, which are writes that wait until their log entry is applied. If the leader is lost after a proposal was
- * submitted to Raft, the client gets an error. The exception is a leadership transfer: the proposal is then submitted again, once
- * it is certain that the old leader has dropped it.
+ * Tracks proposals, which are writes that wait until their log entry is applied. A proposal comes from a client or from the
+ * member itself. It is first held here, and then submitted to Raft. "Sent" in a name means submitted, and a submitted proposal is
+ * in flight until it is applied or fails.
  *
- * A proposal is held, instead of submitted, while there is no leader. Clients' proposals are also held while their bytes in
- * flight exceed a share of the budget (--proposal-budget-bytes), so that the member's own proposals never queue behind all of
- * them.
+ * If the leader is lost while a proposal is in flight, the client gets an error. The exception is a leadership transfer: the
+ * proposal is then submitted again, once it is certain that the old leader has dropped it.
+ *
+ * All proposals stay held while there is no leader. Clients' proposals also stay held while their bytes in flight exceed a share
+ * of the budget (--proposal-budget-bytes), so that the member's own proposals never queue behind all of them.
  */
 import { NumberMap } from "../../src/base/number-map.ts";
 import { EntryKind } from "../../src/raft/types.ts";
@@ -64,24 +66,23 @@ export class Proposals {
   readonly #waiting = new NumberMap<Waiting>();
   readonly #bytesMax: number;
   readonly #timeoutMs: number;
-  /** The member's own proposals that are not yet submitted. */
-  #internal: Waiting[] = [];
-  #unsent: Waiting[] = [];
+  /** The held proposals of the member itself. This queue and the next may still list proposals that have timed out. */
+  #heldOwn: Waiting[] = [];
+  /** The held proposals of clients, in the order in which they will be submitted. */
+  #heldOfClients: Waiting[] = [];
+  /** Size of all proposals, held or in flight. */
   #bytes = 0;
   /** Size of the clients' proposals in flight. */
   #sentBytes = 0;
   /** When clients' proposals were last submitted. */
-  #offeredAtMs = Number.NEGATIVE_INFINITY;
-  /**
-   * Whether an entry was applied or stored since the last call of `expire`. `#movedAtMs` is when `expire` last found this true.
-   */
-  #hasMoved = false;
-  #movedAtMs = Number.NEGATIVE_INFINITY;
-  /**
-   * Whether Raft rejected the last submission. Those proposals then wait for the next turn of the loop instead of causing one.
-   */
+  #submittedAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether a proposal was applied, or the store has written data, since the last call of `expire`. */
+  #hasProgress = false;
+  /** When `expire` last found `#hasProgress` true. */
+  #progressAtMs = Number.NEGATIVE_INFINITY;
+  /** Whether Raft rejected the last submission. `isDue` is then false, so the Raft loop does not retry in a busy loop. */
   #wasRejected = false;
-  /** The term for which proposals are being taken. */
+  /** The Raft term that the last call of `takeUnsent` was given. */
   #term = 0;
   #stopped = false;
   failedCount = 0;
@@ -104,9 +105,9 @@ export class Proposals {
     return this.#bytesMax * ROOM_SHARE - this.#bytes;
   }
 
-  /** Whether held proposals can be submitted now. */
+  /** Whether a client's held proposal can be submitted now. The Raft loop then schedules a turn. */
   get isDue(): boolean {
-    const [next] = this.#unsent;
+    const [next] = this.#heldOfClients;
     return next !== undefined && !this.#wasRejected && this.#fits(next.proposal);
   }
 
@@ -122,8 +123,8 @@ export class Proposals {
     }
     const waiting: Waiting = { proposal, sinceMs: now, deadline: now + this.#timeoutMs, term: 0 };
     this.#waiting.set(proposal.sequence, waiting);
-    if (proposal.mayWait === true) this.#unsent.push(waiting);
-    else this.#internal.push(waiting);
+    if (proposal.mayWait === true) this.#heldOfClients.push(waiting);
+    else this.#heldOwn.push(waiting);
     this.#bytes += proposal.data.length;
     return true;
   }
@@ -136,32 +137,33 @@ export class Proposals {
     const taken: Proposal[] = [];
     this.#term = term;
     this.#wasRejected = false;
-    for (const waiting of this.#internal) {
-      if (!this.#isHeld(waiting)) continue;
+    for (const waiting of this.#heldOwn) {
+      if (!this.#isStillWaiting(waiting)) continue;
       if (waiting.proposal.isAbandoned === true) this.#fail(waiting, "leaderChanged");
       else this.#take(waiting, now, taken);
     }
-    if (this.#internal.length > 0) this.#internal = [];
-    if (!withClients || this.#unsent.length === 0) return taken;
+    if (this.#heldOwn.length > 0) this.#heldOwn = [];
+    if (!withClients || this.#heldOfClients.length === 0) return taken;
     let at = 0;
-    for (const waiting of this.#unsent) {
+    for (const waiting of this.#heldOfClients) {
       const { proposal } = waiting;
-      if (this.#isHeld(waiting)) {
+      if (this.#isStillWaiting(waiting)) {
         if (!this.#fits(proposal)) break;
-        // The time that the proposal was held for lack of budget does not count toward its timeout.
-        if (waiting.sinceMs < this.#offeredAtMs) waiting.deadline = now + this.#timeoutMs;
+        // If an earlier submission left this proposal behind, it was held for lack of budget. That time does not count toward its
+        // timeout.
+        if (waiting.sinceMs < this.#submittedAtMs) waiting.deadline = now + this.#timeoutMs;
         if (proposal.isAbandoned === true) this.#fail(waiting, "timedOut");
         else this.#take(waiting, now, taken);
       }
       at++;
     }
-    if (at > 0) this.#offeredAtMs = now;
-    this.#unsent = at === this.#unsent.length ? [] : this.#unsent.slice(at);
+    if (at > 0) this.#submittedAtMs = now;
+    this.#heldOfClients = at === this.#heldOfClients.length ? [] : this.#heldOfClients.slice(at);
     return taken;
   }
 
   /** Returns whether a queued proposal is still waiting. It is not if it has timed out while it was held. */
-  #isHeld(waiting: Waiting): boolean {
+  #isStillWaiting(waiting: Waiting): boolean {
     return this.#waiting.get(waiting.proposal.sequence) === waiting;
   }
 
@@ -193,9 +195,9 @@ export class Proposals {
       if (outcome === "membershipPending" && proposal.kind === EntryKind.membership)
         this.#fail(waiting, "membershipPending");
       else if (proposal.mayWait === true) held.push(waiting);
-      else this.#internal.push(waiting);
+      else this.#heldOwn.push(waiting);
     }
-    if (held.length > 0) this.#unsent = [...held, ...this.#unsent];
+    if (held.length > 0) this.#heldOfClients = [...held, ...this.#heldOfClients];
     this.#wasRejected = true;
   }
 
@@ -215,7 +217,7 @@ export class Proposals {
     const waiting = this.#waiting.get(sequence);
     if (waiting === undefined) return;
     this.#forget(waiting);
-    this.#hasMoved = true;
+    this.#hasProgress = true;
     waiting.proposal.index = index;
     waiting.proposal.onReply(reply);
   }
@@ -240,8 +242,8 @@ export class Proposals {
 
   /**
    * Holds the clients' proposals of earlier terms again, so that they are resubmitted. Called when an entry of `term` was
-   * applied. A leader takes only proposals of its own term, and no entry of an earlier term can follow the applied one. So any
-   * proposal of an earlier term that still waits was dropped.
+   * applied. A leader accepts only proposals that were submitted in its own term, and no entry of an earlier term can follow the
+   * applied one. So any proposal of an earlier term that is still in flight was dropped.
    */
   resubmitBefore(term: number): void {
     const dropped = [...this.#waiting.values()].filter(
@@ -249,22 +251,25 @@ export class Proposals {
         proposal.mayWait === true && proposal.sentAtMs >= 0 && sentIn < term,
     );
     for (const { proposal } of dropped) this.#unsend(proposal);
-    this.#unsent = [...dropped, ...this.#unsent];
+    this.#heldOfClients = [...dropped, ...this.#heldOfClients];
   }
 
-  /** The store has written data, so held proposals may continue soon. */
+  /**
+   * Records that the store has written data. That counts as progress, because proposals are also held while the store is behind.
+   */
   onStored(): void {
-    this.#hasMoved = true;
+    this.#hasProgress = true;
   }
 
+  /** Fails the proposals whose deadlines have passed. */
   expire(now: number, noLeader: boolean): void {
-    if (this.#hasMoved) this.#movedAtMs = now;
-    this.#hasMoved = false;
+    if (this.#hasProgress) this.#progressAtMs = now;
+    this.#hasProgress = false;
     for (const waiting of this.#waiting.values()) {
       if (waiting.deadline > now) continue;
       // A held proposal does not time out while other proposals make progress, because it only waits for its share of the budget.
-      const isMoving = !noLeader && this.#movedAtMs + this.#timeoutMs > now;
-      if (waiting.proposal.sentAtMs < 0 && isMoving) continue;
+      const hasRecentProgress = !noLeader && this.#progressAtMs + this.#timeoutMs > now;
+      if (waiting.proposal.sentAtMs < 0 && hasRecentProgress) continue;
       this.#fail(waiting, noLeader ? "timedOutNoLeader" : "timedOut");
     }
   }

@@ -54,8 +54,8 @@ export function corruptError(context: Pick<Replica, "machine" | "identity">): Ap
 
 /**
  * Returns an error if a linearizable read could miss the writes of another cluster, and null otherwise. That is the case if this
- * cluster is frozen, because another one may have taken over. It is also the case if this cluster follows another one, unless the
- * read has waited for the followed cluster (`isFresh`).
+ * cluster is frozen, because another one may have taken over. It is also the case if this cluster follows another one, unless
+ * `isFresh` says that the read has waited until this cluster had all writes of the followed cluster.
  */
 export function takeoverError(
   { machine }: Pick<Replica, "machine">,
@@ -68,7 +68,7 @@ export function takeoverError(
 /** Ends a call with the reply of its applied entry. It is not called for replies that are errors. */
 export type Answer<Context> = (context: Context, call: UnaryCall, reply: Reply) => void;
 
-/** A client's write that waits for its entry. */
+/** A client's write that waits for its entry. It is also the call's trace, which describes the write and where its time went. */
 export class ProposalCall<Context> implements Proposal, Trace {
   readonly sequence: number;
   readonly kind: EntryKind;

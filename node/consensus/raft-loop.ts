@@ -1,9 +1,13 @@
 /**
- * The Raft loop. Each turn passes received messages and requests to Raft, then persists, sends and applies what Raft
- * returns.
+ * The Raft loop, which runs in turns. Each turn passes received messages and requests to Raft, and then persists, sends, and
+ * applies what Raft returns.
  *
- * A turn takes everything that arrived since the last one, so that many requests share one log write, one message to
- * each peer and one write to each client socket. A turn never waits: slow work schedules another turn when it is done.
+ * A turn takes everything that arrived since the last one, so that many requests share one disk write, one message to each peer,
+ * and one write to each client socket. A turn never waits: slow work schedules another turn when it is done. An entry that takes
+ * long to apply is applied in parts, over several turns.
+ *
+ * Waiting for a batch only delays a lone proposal, which is one with no other proposals in flight. So the turns for a lone
+ * proposal run at once, before the remaining sockets are read.
  */
 import { assert } from "../../src/base/assert.ts";
 import type { Message } from "../../src/raft/message.ts";
@@ -25,7 +29,7 @@ import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
 import { Timeline } from "../stats/log-timeline.ts";
 
 /** A turn applies entries for this long at most. */
-const APPLY_SLICE_MS = 8;
+const TURN_APPLY_MS = 8;
 /** With more committed entries waiting to be applied, clients' proposals wait. */
 const APPLY_BACKLOG_MAX = 5_000;
 /**
@@ -39,16 +43,16 @@ const BYTES_PER_CLOCK_READ = 16_384;
  * writes while the remaining entries are applied. Flushing the replies within the turn would not work, because a TLS socket takes
  * only one write in each iteration of the event loop.
  */
-const APPLY_SLICE_BYTES = 65_536;
+const TURN_APPLY_BYTES = 65_536;
 /**
- * `APPLY_SLICE_BYTES` does not end a turn while the entries being applied were committed more than this long ago. A follower with
+ * `TURN_APPLY_BYTES` does not end a turn while the entries being applied were committed more than this long ago. A follower with
  * long turns would otherwise never catch up.
  */
 const APPLY_LAG_MS = 100;
 /**
- * A lone proposal, one with no other writes in flight, normally starts a turn at once. But every Nth one first waits until all
- * sockets are read, with N being this number. A single member with a fast disk completes a write before it reads the next socket.
- * Without the wait, the writes of many concurrent clients would all seem alone, and each would get its own sync.
+ * One in this many lone proposals waits until all sockets are read, to find out whether it really is alone. A single member with
+ * a fast disk completes a proposal before it reads the next socket. Without the wait, the proposals of many concurrent clients
+ * would all seem alone, and each would get its own sync.
  */
 const LONE_PROPOSALS_PER_WAIT = 8;
 /** A new commit index is normally written with the next entries. If none follow within this time, it is written by itself. */
@@ -65,7 +69,7 @@ export class RaftLoop {
   /** Called when the known leader changes, or is lost. */
   readonly leaderWatchers: Set<() => void> = new Set();
   turns = 0;
-  /** Counts the parts of entries that were applied in several turns. */
+  /** Counts how often an entry was applied only in part, and had to be continued in a later turn. */
   slices = 0;
   /** The latest term whose election was started by a leadership transfer, as far as this member knows; 0 if there was none. */
   transferTerm = 0;
@@ -88,11 +92,12 @@ export class RaftLoop {
   #applySinceMs = 0;
   #applySinceIndex = 0;
   #applied: Index;
-  /** The index of the last entry that was appended to the log, if it was the only entry of its write. Otherwise 0. */
+  /** The index of the last entry that was appended to the log, if it was the only entry of its disk write. Otherwise 0. */
   #loneIndex = 0;
   #softState: SoftState = NO_SOFT_STATE;
-  /** The newest hard state in which only `commit` moved. It is written together with the next entries. */
+  /** A hard state in which only `commit` has changed. It is not written yet, but waits for the next entries. */
   #lazyHardState: HardState | null = null;
+  /** When `#lazyHardState` last changed. */
   #lazySinceMs = 0;
   #hardState: HardState;
   /** The highest commit index on disk: a restarted member knows that the entries up to it are committed. */
@@ -143,6 +148,7 @@ export class RaftLoop {
     return this.#raft.termAt(index);
   }
 
+  /** The index that a suspended member (see `setSuspended`) must apply before it votes again; null if that is not known yet. */
   reinstatementOf(member: MemberId): Index | null {
     return this.#raft.reinstatementOf(member);
   }
@@ -158,6 +164,7 @@ export class RaftLoop {
     this.#maybeContinue();
   }
 
+  /** Schedules a turn if a client's held proposal can be submitted now. */
   #maybeContinue(): void {
     if (this.#softState.leader === NO_MEMBER) return;
     if (this.proposals.isDue && !this.#isBehind()) this.schedule();
@@ -180,14 +187,14 @@ export class RaftLoop {
       if (contradiction !== null)
         return this.#options.events.onContradiction(message.from, contradiction);
     } catch (error) {
-      // End the process. If the error were thrown, the caller would only fail one stream or transfer, and the member would serve
-      // on.
+      // End the process. A thrown error would fail only one stream or transfer, and the member would keep serving.
       return this.#options.onFatal(error);
     }
     const { kind } = message;
     if (kind === "append" || kind === "heartbeat") this.leaderMessages++;
     else if (kind === "timeoutNow") this.transferTerm = message.term + 1;
     else if (kind === "vote" && message.transfer) this.transferTerm = message.term;
+    // A heartbeat has a context if the leader is confirming its leadership for a linearizable read.
     if (kind === "readIndex" || (kind === "heartbeat" && message.context > 0))
       this.#options.stats.readActivity++;
     if (kind === "append" || kind === "appendReply" || kind === "propose") this.#scheduleWrite();
@@ -197,13 +204,15 @@ export class RaftLoop {
   /** Queues a command. If it is rejected, its `onFailure` is called before this returns. */
   propose(proposal: Proposal): void {
     if (!this.proposals.add(proposal, this.#options.clock.now())) return;
+    // The remainder is also 0 if the last proposal was not alone. In both cases, the turn waits until all sockets are read.
     if (this.#loneIndex % LONE_PROPOSALS_PER_WAIT === 0) this.schedule();
     else this.#scheduleWrite();
   }
 
   /**
-   * Schedules the turn for the next step of a write. The turn normally waits until all sockets are read, so that writes are
-   * batched. If this write is the only one in flight, and the previous write was alone too, the turn runs at once.
+   * Schedules the turn for the next step of a proposal. The turn normally waits until all sockets are read, so that proposals are
+   * batched. The turn runs at once if the last entry was appended alone, no entry before it waits to be applied, and this member
+   * has at most one proposal.
    */
   #scheduleWrite(): void {
     const isAlone = this.#loneIndex > 0 && this.#loneIndex - this.#applied <= 1;
@@ -235,8 +244,9 @@ export class RaftLoop {
   }
 
   /**
-   * Tells Raft whether a member's vote is suspended. The resulting messages are sent with the next turn. No turn is scheduled
-   * here, because this member may not have started yet.
+   * Tells Raft whether a member is suspended. A suspended member has lost votes or entries from its disk, so it counts toward a
+   * quorum only if all voters agree. The resulting messages are sent with the next turn. No turn is scheduled here, because this
+   * member may not have started yet.
    */
   setSuspended(member: MemberId, isSuspended: boolean): void {
     this.#raft.step({ kind: "suspension", member, isSuspended });
@@ -248,6 +258,7 @@ export class RaftLoop {
     this.schedule();
   }
 
+  /** Tells Raft that no connection to `peer` is left, and that the last `refusals` attempts to connect were refused. */
   onDisconnected(peer: MemberId, refusals: number): void {
     this.#raft.step({ kind: "disconnected", peer, refusals });
     this.schedule();
@@ -258,6 +269,7 @@ export class RaftLoop {
     this.schedule();
   }
 
+  /** Schedules a turn. It runs after all ready sockets are read or, with `atOnce`, right after the current callback. */
   schedule(atOnce: boolean = false): void {
     if (this.#turnDue || this.#stopped) return;
     this.#turnDue = true;
@@ -311,8 +323,9 @@ export class RaftLoop {
     return this.applyBacklog > APPLY_BACKLOG_MAX || this.#options.isStoreFull();
   }
 
+  /** Handles Raft's output and applies committed entries, until nothing is left to do or this turn has applied enough. */
   #drive(now: number): void {
-    const until = now + APPLY_SLICE_MS;
+    const until = now + TURN_APPLY_MS;
     for (;;) {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
       const before = this.#applied;
@@ -350,7 +363,10 @@ export class RaftLoop {
     if (appended !== null) this.#options.stats.commits.observe((now - appended) / 1000);
   }
 
-  /** Writes the entries of a `Ready`. The acknowledgements in it are sent once the write is durable. */
+  /**
+   * Writes the entries and the hard state of a `Ready`, and sends its acknowledgements once that disk write is durable. If only
+   * the commit index has changed, the disk write is usually put off.
+   */
   #persist(ready: Ready, now: number): void {
     const { append, sendAfterSync } = ready;
     const hardState = ready.hardState ?? this.#lazyHardState;
@@ -404,10 +420,7 @@ export class RaftLoop {
     await new Promise<void>((resolve) => this.#options.log.afterAppends(resolve));
   }
 
-  /**
-   * Sends messages that must follow earlier writes but need none of their own, such as the answer to a new commit
-   * index.
-   */
+  /** Sends messages that must follow earlier disk writes but need none of their own, such as the reply to a new commit index. */
   #sendAfterAppends(messages: readonly Message[]): void {
     this.#options.log.afterAppends(() => {
       if (this.#stopped) return;
@@ -416,13 +429,17 @@ export class RaftLoop {
     });
   }
 
-  /** Runs the next turn before the sockets are read, so that what this write committed is answered without delay. */
+  /** Runs the next turn before the sockets are read, so that entries that the disk write has committed get prompt replies. */
   #afterDurable(): void {
     if (this.#turnDue && !this.#inTurn) return;
     this.#turnDue = true;
     queueMicrotask(this.#turn);
   }
 
+  /**
+   * Replaces the store and the log with a received snapshot. Proposals in flight fail, because the snapshot may include their
+   * entries, which this member will then never apply.
+   */
   #installSnapshot(mark: SnapshotMark): void {
     assert(mark.index > this.#applied, "an installed snapshot is newer than the store");
     this.#committed = [];
@@ -467,31 +484,33 @@ export class RaftLoop {
   #applyUntil(until: number): boolean {
     if (this.#committedAt === this.#committed.length || this.#loading !== null) return false;
     const machine = this.#options.machine();
-    let sinceClock = 0;
+    let entriesSinceClock = 0;
     let bytes = 0;
-    let sliceBytes = 0;
+    let turnBytes = 0;
     if (!this.#applying) this.#beginApply(this.#options.clock.now());
     while (this.#committedAt < this.#committed.length) {
       const entry = this.#committed[this.#committedAt];
       assert(entry !== undefined, "the queue of committed entries has no hole");
+      // The next turn continues a partly applied entry. If the entry needs a disk read first, that read schedules the turn.
       if (!this.#applyOne(machine, entry)) return !this.#maybeLoad(machine);
       bytes += entry.data.length;
-      if (++sinceClock >= ENTRIES_PER_CLOCK_READ || bytes >= BYTES_PER_CLOCK_READ) {
-        sliceBytes += bytes;
-        sinceClock = 0;
+      if (++entriesSinceClock >= ENTRIES_PER_CLOCK_READ || bytes >= BYTES_PER_CLOCK_READ) {
+        turnBytes += bytes;
+        entriesSinceClock = 0;
         bytes = 0;
         const now = this.#options.clock.now();
         this.#endApply(now);
         if (now >= until) break;
-        if (sliceBytes < APPLY_SLICE_BYTES) continue;
+        if (turnBytes < TURN_APPLY_BYTES) continue;
         if (!this.#isLagging(now)) break;
-        sliceBytes = 0;
+        turnBytes = 0;
       }
     }
-    if (sinceClock > 0) this.#endApply(this.#options.clock.now());
+    if (entriesSinceClock > 0) this.#endApply(this.#options.clock.now());
     return this.applyBacklog > 0;
   }
 
+  /** Whether the last applied entry was committed more than `APPLY_LAG_MS` ago, or at an unknown time. */
   #isLagging(now: number): boolean {
     const committedAtMs = this.timeline.committed.passedAt(this.#applied);
     return committedAtMs === null || now - committedAtMs > APPLY_LAG_MS;

@@ -1,4 +1,8 @@
-/** Gives Raft access to the entries in the WAL, and to the membership and snapshots of the state machine. */
+/**
+ * Gives Raft access to the entries in the WAL, and to the membership and snapshots of the state machine. Raft's calls are
+ * synchronous and must not wait for the disk. So entries that are not in memory are read in the background, and Raft asks for
+ * them again.
+ */
 import type { RaftStorage } from "../../src/raft/storage.ts";
 import type {
   Entry,
@@ -25,7 +29,8 @@ export class MemberRaftStorage implements RaftStorage {
   /** The first indexes of the reads in progress. */
   readonly #loading = new Set<Index>();
   /**
-   * The results of finished reads by first index, oldest first. They are kept here, since the page cache may drop what was read.
+   * The results of finished reads by first index, oldest first. They are kept here, because the page cache may drop the entries
+   * before Raft asks again.
    */
   readonly #loaded = new Map<Index, PromiseSettledResult<readonly Entry[]>>();
   /** Index of the last membership change. */
@@ -55,6 +60,10 @@ export class MemberRaftStorage implements RaftStorage {
     return this.#wal.term(index);
   }
 
+  /**
+   * Returns entries from `from` on, or null if the log no longer has that entry. An empty list means that the entries must be
+   * read from the disk first. `onLoaded` is called when that read has finished.
+   */
   entries(
     from: Index,
     end: Index,
@@ -89,6 +98,7 @@ export class MemberRaftStorage implements RaftStorage {
     this.#loaded.delete(from);
     if (result.status === "rejected") throw result.reason;
     // The entries may have been loaded with other limits, or before another leader replaced them. So check both again.
+    // The first entry is returned whatever its size.
     let bytes = 0;
     const entries = result.value.filter(({ index, data }) => {
       bytes += data.length;
@@ -98,12 +108,16 @@ export class MemberRaftStorage implements RaftStorage {
     return last !== undefined && this.#wal.term(last.index) === last.term ? entries : null;
   }
 
-  /** Describes the store as a snapshot; null while it does not contain the last membership change yet. */
+  /**
+   * Describes the store as a snapshot. Applied entries reach the store later, through a write buffer. Returns null while the last
+   * membership change is still in that buffer.
+   */
   snapshot(): SnapshotMark | null {
     const machine = this.#machine();
+    // This is not Raft's commit index, but the last entry that the buffer has written to the store.
     const index = machine.buffer.committedIndex as Index;
     if (index < this.membershipIndex) {
-      // Commit the store now, because a new member waits for the snapshot. If the commit fails, the buffer reports that as fatal.
+      // Write the buffer to the store now, because a new member waits for the snapshot. The buffer reports a failure as fatal.
       machine.buffer.drain().catch(() => {});
       return null;
     }

@@ -1,6 +1,6 @@
 /**
- * A member as a participant in Raft: who it is, who leads, and how to read and change the replicated state. A part that needs
- * more of the member extends this interface in its own folder.
+ * A member as a participant in Raft: who it is, who leads, and how to read and change the replicated state. Code that needs more
+ * of the member extends the interface `Replica` in its own folder.
  */
 import type { Impairment } from "../../src/api/impairments.ts";
 import type { CallHandling, MemberState } from "../../src/api/member-states.ts";
@@ -14,7 +14,7 @@ import type { Identity } from "../storage/data-dir.ts";
 import type { RaftLoop } from "./raft-loop.ts";
 import type { RequestIds } from "./request-ids.ts";
 
-/** See `health-monitor.ts`. */
+/** Whether this member or a peer is too slow. `health-monitor.ts` measures that. */
 export interface Health {
   readonly impairment: Impairment | null;
   /** Whether the impairment makes requests wait for more than an election timeout. */
@@ -24,12 +24,15 @@ export interface Health {
   isPeerImpaired(peer: MemberId): boolean;
 }
 
-/** See `src/api/member-states.ts`. */
+/** The state of each member, such as "serving" or "behind". `src/api/member-states.ts` lists the states and their effects. */
 export interface States {
   readonly own: MemberState;
   /** Why this member is not ready, for people; empty if it is ready. */
   readonly reason: string;
-  /** What this member does with calls now. This is "steer" if the state says "forward" but no peer can take the calls. */
+  /**
+   * What this member does with clients' calls now, as its state prescribes. If the state says "forward" but no peer can take the
+   * calls, this is "steer": the member serves the calls slowly, and asks the clients to use another member.
+   */
   readonly calls: CallHandling;
   /** The peer to which calls go; null unless they are forwarded. */
   readonly standIn: MemberId | null;

@@ -1,6 +1,8 @@
 /**
  * The strict reconfiguration check rejects a membership change that would cost the cluster its quorum, before the change is
- * proposed. As in etcd, the member that received the request decides by its own connections, even if it is a follower.
+ * proposed. As in etcd, the member that received the request decides by its own connections, even if it is a follower. A member
+ * counts toward the quorum if it is connected and its state allows that. For example, a member that is stopping or far behind
+ * does not count.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { MEMBER_STATES, type MemberState } from "../../src/api/member-states.ts";
@@ -50,8 +52,9 @@ export function isQuorumConnected(observed: ObservedMembership): boolean {
 }
 
 /**
- * The new member counts as down, since it has not started yet. As in etcd, a learner counts too, since it will become a
- * voter. A cluster of one member may always grow.
+ * Checks that the present voters would form a quorum of the larger cluster. The new member counts as down, since it has not
+ * started yet. As in etcd, a new learner also raises the quorum, since it will become a voter. A cluster of one member may always
+ * grow.
  */
 function addError(
   change: "addVoter" | "addLearner",
@@ -60,8 +63,8 @@ function addError(
   const voters = votersOf(observed);
   const quorum = majority(voters.length + 1);
   const started = voters.filter(isStarted).length;
-  const isFirstToStart = voters.length === 1 && started === 1;
-  if (change === "addVoter" && !isFirstToStart && started < quorum)
+  const isOnlyVoterStarted = voters.length === 1 && started === 1;
+  if (change === "addVoter" && !isOnlyVoterStarted && started < quorum)
     return API_ERRORS.notEnoughStarted;
   if (voters.length === 1) return null;
   return countConnected(voters, observed, STABLE_MS) < quorum ? API_ERRORS.unhealthy : null;
@@ -93,8 +96,10 @@ function removeError(id: MemberId, observed: ObservedMembership): ApiError | nul
   const rest = voters.filter((member) => member.id !== id);
   if (rest.filter(isStarted).length < majority(rest.length)) return API_ERRORS.notEnoughStarted;
   const { calls, counts } = MEMBER_STATES[observed.stateOf(id)];
+  // "withhold" means that the member serves nothing, because its disk lacks data or has another history.
   if (calls === "withhold" || (id !== observed.self && observed.connectedMs(id) === null))
     return null;
+  // `voters` includes the member to remove, so subtract that member if its state counts.
   const connected = countConnected(voters, observed, STABLE_MS) - Number(counts);
   return connected < majority(rest.length) ? API_ERRORS.unhealthy : null;
 }
@@ -104,7 +109,7 @@ function votersOf({ members }: ObservedMembership): readonly Member[] {
 }
 
 /**
- * Counts the `members` that are in a state that counts and have been connected for at least `stableMs`. `self` is always
+ * Counts the `members` whose state counts toward a quorum, and that have been connected for at least `stableMs`. `self` is always
  * connected.
  */
 function countConnected(
@@ -114,7 +119,7 @@ function countConnected(
 ): number {
   return members.filter(({ id }) => {
     const state = stateOf(id as MemberId);
-    // A learner is counted only for its own promotion.
+    // The state "learner" does not count by itself. But `members` has a learner only if that learner is about to be promoted.
     if (!MEMBER_STATES[state].counts && state !== "learner") return false;
     if (id === self) return true;
     const forMs = connectedMs(id as MemberId);

@@ -32,7 +32,10 @@ export interface Viewer {
   readonly tls: TlsOptions | undefined;
   readonly user: string | null;
   readonly showsSecrets: boolean;
-  /** Returns the shell command that gives a key the value that it had at a revision. `key` is the key's printable text. */
+  /**
+   * Returns the shell command that gives a key the value that it had at a revision. `key` is the key's printable text. With
+   * `overwrites`, the command may replace a current value.
+   */
   readonly undoCommand: (key: string, revision: number, overwrites: boolean) => string;
 }
 
@@ -99,6 +102,10 @@ export async function answer(
   return await ANSWERS[name]({ ...sources, signal }, new Query(query));
 }
 
+/**
+ * Returns one page of a key's versions, newest first. Each version has a command that restores it. The command of a deletion
+ * restores the version before the deletion.
+ */
 async function listVersions(
   { client, undoCommand, signal }: Request,
   key: Uint8Array,
@@ -107,19 +114,20 @@ async function listVersions(
   const bounds = { limit: VERSIONS_MAX, bytesMax: VERSIONS_BYTES_MAX, omitsValues: true };
   const report = await readHistory(client, { key, beforeRevision, ...bounds, signal });
   const versions = report.versions.map(({ value: _value, diff: _diff, ...version }, at) => {
-    // The undo command names the last revision before the version was replaced or deleted. The revision at which the version was
-    // written may already be compacted.
+    // `endedAt` is the revision that replaced or deleted the version to restore, and is null for the current version. The command
+    // names the revision just before it, because the revision at which the version was written may already be compacted.
     const isDeletion = version.kind === "deleted";
-    const ended = isDeletion
+    const endedAt = isDeletion
       ? version.revision
       : (report.versions[at - 1]?.revision ?? beforeRevision);
     const isStillDeleted = isDeletion && at === 0 && beforeRevision === null;
+    // If a deletion is the oldest change that is left, the version before it was compacted.
     const isLost =
       isDeletion && at === report.versions.length - 1 && report.nextBeforeRevision === null;
     return {
       ...version,
       undoCommand:
-        ended && !isLost ? undoCommand(report.key.text, ended - 1, !isStillDeleted) : null,
+        endedAt && !isLost ? undoCommand(report.key.text, endedAt - 1, !isStillDeleted) : null,
     };
   });
   return { ...report, versions };

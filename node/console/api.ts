@@ -31,7 +31,7 @@ export interface Routes {
   readonly history: Route<{ key: string; before?: number }, Versions>;
   /** Null if the version was compacted. */
   readonly version: Route<{ key: string; revision: number }, OpenedVersion | null>;
-  /** Null if the member cannot count. */
+  /** The keys and bytes below a prefix, as a member has counted them. Null for etcd and older releases, which cannot count. */
   readonly usage: Route<{ prefix: string; by?: UsageBy; since?: number }, UsageReport | null>;
   /** Reads all keys if the member cannot count them. That is costly, so a page may ask for it only when the user clicks. */
   readonly usageScan: Route<{ prefix: string; by?: UsageBy }, UsageReport>;
@@ -57,7 +57,10 @@ export interface Versions extends Omit<HistoryReport, "versions"> {
 }
 
 export interface ListedVersion extends Omit<KeyVersion, "value" | "diff"> {
-  /** The shell command that brings this version back, or for a deletion, the one before it. Null if it is the current one. */
+  /**
+   * The shell command that restores this version or, for a deletion, the version before it. Null for the current version, and if
+   * the version to restore was compacted.
+   */
   readonly undoCommand: string | null;
 }
 

@@ -21,6 +21,9 @@ const SHELL = `<!doctype html>
 </html>
 `;
 
+/**
+ * Reads a file that the build has produced. The standalone program, a single executable application (SEA), contains its files.
+ */
 async function readBuilt(name: string): Promise<string> {
   return isSea() ? getAsset(name, "utf8") : await readFile(new URL(name, import.meta.url), "utf8");
 }

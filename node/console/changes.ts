@@ -48,10 +48,11 @@ export async function sendChanges(
   await Promise.race([receiving, send()]);
 }
 
+/** Returns the newest changes that fit into one line, by their number and by the size of their keys. */
 function newestOf(changes: readonly Received[]): Received[] {
   let bytes = 0;
-  const last = changes.findLastIndex(({ key }) => (bytes += key.length) > KEY_BYTES_PER_LINE);
-  return changes.slice(Math.max(0, last, changes.length - CHANGES_PER_LINE));
+  const exceedsAt = changes.findLastIndex(({ key }) => (bytes += key.length) > KEY_BYTES_PER_LINE);
+  return changes.slice(Math.max(0, exceedsAt, changes.length - CHANGES_PER_LINE));
 }
 
 function receivedOf({ kind, isCreate, row }: WatchEvent): Received {

@@ -82,6 +82,7 @@ export class ConsoleServer implements AsyncDisposable {
     if (url?.pathname.startsWith(API) !== true) return fail(response, 404, "no such page");
     if (!this.#isAuthorized(authorization))
       return fail(response, 401, "open the address that the console printed when it started");
+    // Stops the work on the answer once the browser has left.
     const left = new AbortController();
     response.once("close", () => left.abort());
     try {
@@ -135,6 +136,7 @@ function statusOf(thrown: unknown): number {
   return toClientError(thrown).is("permissionDenied") ? 403 : 502;
 }
 
+/** Sends an error. If a stream of changes has already begun, the error becomes its last line. */
 function fail(response: ServerResponse, status: number, error: string): void {
   const failure: Failure = { error };
   if (response.headersSent) response.end(`${JSON.stringify(failure)}\n`);

@@ -9,7 +9,7 @@ import { readStored } from "../../src/reports/key-changes.ts";
 import type { OpenedVersion, StoredValue } from "./api.ts";
 import type { ValueTask } from "./value-thread.ts";
 
-/** Values larger than this are decoded in a second thread, so that small values never wait for them. */
+/** There is one thread for values up to this size and one for larger values, so that small values never wait for large ones. */
 const SMALL_BYTES_MAX = 64 * 1024;
 const DECODING_MS_MAX = 45_000;
 const HEAP_MIB_MAX = 1024;
@@ -64,6 +64,7 @@ export class Values implements AsyncDisposable {
     const lastBefore = async (before: number) =>
       (await readStored(this.#client, { key, before, count: 1, signal })).changes[0]?.kv;
     const row = await lastBefore(revision + 1);
+    // Version 0 is a deletion, and version 1 has no previous value.
     if (row?.modRevision !== revision || row.version === 0) return null;
     const previous = row.version === 1 ? undefined : await lastBefore(revision);
     return await this.#open(row, previous?.value ?? null, signal);

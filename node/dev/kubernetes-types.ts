@@ -1,7 +1,10 @@
 /**
- * `node node/dev/kubernetes-types.ts`: derives the table of Kubernetes' stored types from the Go module k8s.io/api. Its
- * struct tags have both the protobuf number and the JSON name of a field, which neither generated.proto nor OpenAPI has.
- * Needs Go.
+ * `node node/dev/kubernetes-types.ts` generates the table with which Quorate decodes the protobuf that Kubernetes stores. It
+ * reads the Go module k8s.io/api, whose struct tags have both the protobuf number and the JSON name of a field. Neither
+ * generated.proto nor OpenAPI has both. Needs Go.
+ *
+ * The table has a row for each message, which lists its fields as `NUMBER NAME TYPE`. A `?` after NAME means that JSON omits a
+ * zero value. `[]` before a type is a list, `{}` is a map, and a leading dot stands for the message's own API version.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, globSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
@@ -65,6 +68,7 @@ class Table {
     if (wrapper !== undefined) return `{}${this.add(inner, user).replace("[]string", "Strings")}`;
     const [name = "", from] = written.split(".").toReversed();
     const home = from === undefined ? user.home : (user.imports.get(from) ?? from);
+    // Leaf types, such as Time, have a special JSON form. The decoder knows them, so they need no row.
     if (home.startsWith("k8s.io/apimachinery/") && LEAF_TYPES.includes(name)) return name;
     const type = this.typesOf(home).get(name);
     if (type === undefined) throw new Error(`${user.home} uses the unknown type ${written}`);
@@ -78,6 +82,7 @@ class Table {
     return id;
   }
 
+  /** Returns a struct's row, which lists the fields that have a protobuf tag. */
   #fieldsOf(type: GoType): string {
     const lines = type.body.matchAll(/^\t(?:\w+ +)?([^\s/]+) +`(.*protobuf:"\w+,(\d+).*)`/gm);
     const fields = [...lines].map(([, written = "", tags = "", number]) => {
@@ -90,6 +95,7 @@ class Table {
   }
 }
 
+/** Returns the types that a Go package declares, by name. Skips generated files and tests. */
 function readPackage(home: string, folder: string): ReadonlyMap<string, GoType> {
   const types = new Map<string, GoType>();
   for (const file of readdirSync(folder)) {

@@ -1,4 +1,7 @@
-/** Discovery by a service: each member of a new cluster registers itself, and waits until all members have. */
+/**
+ * Discovery by a service, the registry: each member of a new cluster registers itself, and waits until all members have. The
+ * cluster's keys in the registry are below its discovery token. The user writes the number of members there beforehand.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -43,6 +46,7 @@ export async function joinRegistry(
   if (known < 0 && before.length < size) await retry(() => registry.register(own), logger);
   let seen = -1;
   for (;;) {
+    // More members than `size` may register at the same time. The first ones form the cluster.
     const members = (await retry(() => registry.members(), logger)).slice(0, size);
     if (members.length === size && !members.some(({ id }) => id === own.id)) {
       reject(`${size} other members have registered: the cluster is full`);

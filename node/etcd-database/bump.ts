@@ -10,9 +10,9 @@ import { MetaKey } from "./layout.ts";
 const SCHEDULED = toRecordKey(Bucket.meta, Buffer.from(MetaKey.scheduled));
 
 /**
- * Yields the records of `reading`, and two more. An empty record raises the last revision by `revisions`. etcd writes that record
- * too, and HashKV includes it. The other record schedules a compaction at the new revision, so that watches that continue from
- * the old cluster fail as compacted.
+ * Yields the records of `reading`, and two more. The first is an empty record that raises the last revision by `revisions`.
+ * etcd's restore writes that record too, and HashKV includes it. The second schedules a compaction at the new revision, in place
+ * of the one that the database had scheduled. Watches that continue from the old cluster then fail as compacted.
  */
 export async function* bumped(
   reading: EtcdReading,
@@ -29,8 +29,8 @@ export async function* bumped(
 }
 
 /**
- * Writes the two records of `bumped` into a store whose last revision is `revision`. The caller must seal the write buffer, so
- * that they are committed.
+ * Writes the two records of `bumped` into a store whose last revision is `revision`. The caller must then seal the store's write
+ * buffer, which marks the records as ready to be written to disk.
  */
 export function bump(writer: BucketWriter, revision: number, revisions: number): void {
   const raised = raisedKey(revision + revisions);
@@ -38,6 +38,7 @@ export function bump(writer: BucketWriter, revision: number, revisions: number):
   writer.put(Bucket.meta, Buffer.from(MetaKey.scheduled), raised.subarray(0, 8));
 }
 
+/** Returns the key of the first change in the revision `main`. The key's first 8 bytes are that revision. */
 function raisedKey(main: number): Uint8Array {
   return toRevisionKey(main as Revision, 0, false);
 }

@@ -1,4 +1,9 @@
-/** Converts a snapshot of a member's store to etcd's buckets. Checks each record, and the totals of each bucket. */
+/**
+ * Converts a snapshot of a member's store to etcd's buckets. Checks each record, and the totals of each bucket.
+ *
+ * The store has buckets too. The key of a record there begins with one byte that names its bucket, and the value ends with a CRC.
+ * The store also keeps totals for each bucket, such as the number and size of its records, which reveal a missing record.
+ */
 import { decodeStoredMember, encodeStoredLease } from "../../src/api/gen/command.ts";
 import { decodeDowngradeInfo } from "../../src/api/gen/maintenance.ts";
 import type { BackendRow, ValueRead } from "../../src/backend/backend.ts";
@@ -29,8 +34,8 @@ import {
 const ROWS_MAX = 2_000;
 const BYTES_MAX = 128 * 1024;
 /**
- * How many bytes larger a revision's record is in etcd's database than in the store. etcd's record has one more separator byte,
- * but no bucket prefix and no CRC.
+ * The size of a revision's record in etcd's database, minus its size in the store. etcd's record has a separator (1 byte), but no
+ * bucket prefix (1 byte) and no CRC (4 bytes).
  */
 const REVISION_EXTRA_BYTES = -4;
 const EMPTY_VALUE: Buffer = Buffer.alloc(0);
@@ -44,9 +49,10 @@ export class EtcdExport {
   readonly #members: readonly Member[];
 
   /**
-   * Starts an export of `sealed`, which the caller closes after the last row. `storageVersion` is `major.minor.patch`, or empty
-   * for a database of etcd before 3.6, which has no such entry. If it is null, the database has no cluster version either, so
-   * that any etcd starts on it.
+   * Starts an export of the snapshot `sealed`, which the caller closes after the last row. `storageVersion` is one of these:
+   * - `major.minor.patch`, which is written to the database.
+   * - Empty, for etcd before 3.6, whose database has no storage version.
+   * - Null, to leave out the cluster version too, so that any etcd starts on the database.
    */
   static async open(sealed: SealedView, storageVersion: string | null): Promise<EtcdExport> {
     const members: Member[] = [];
@@ -66,7 +72,7 @@ export class EtcdExport {
     this.#members = members;
   }
 
-  /** The size of a bucket. Reads the whole bucket, except for the history, whose size the store knows. */
+  /** Returns the size of a bucket. Reads the whole bucket, except for the bucket of keys, whose size follows from the totals. */
   async plan(name: EtcdBucket): Promise<BucketPlan> {
     if (name === EtcdBucket.key) {
       const { count, bytes } = totalsOf(this.#sealed.totals, Bucket.keys);
@@ -122,6 +128,7 @@ export class EtcdExport {
     if (name !== EtcdBucket.key) return yield* this.rows(name);
     yield* checkedRows(this.#sealed, Bucket.keys, true, (recordKey, value, counted) => {
       const key = recordKey.subarray(1);
+      // For a record in a value file, LevelDB has only a summary with its size. Null means that `value` is the record itself.
       const summary = countRow(counted, recordKey, value);
       if (summary === null)
         return [
@@ -177,6 +184,7 @@ export class EtcdExport {
     if (this.#storageVersion !== null && this.#storageVersion !== "") {
       rows.push([Buffer.from(MetaKey.storageVersion), Buffer.from(this.#storageVersion)]);
     }
+    // Of the store's own metadata, etcd needs only the revisions of the scheduled and the finished compaction.
     const marks = new Set<string>([MetaKey.scheduled, MetaKey.finished]);
     for await (const own of records(this.#sealed, Bucket.meta)) {
       for (const [key, payload] of own) {
@@ -217,8 +225,9 @@ function records(sealed: SealedView, bucket: Bucket): AsyncGenerator<readonly Ba
 }
 
 /**
- * Yields the rows of a bucket, each converted by `open`. `open` must also check the row and add it to `counted`. Rejects with
- * "corruption" if a row is damaged, or at the end if the totals differ from those that the store has counted.
+ * Yields the rows of a bucket, each converted by `open`. `open` must also check the row and add it to `counted`. With
+ * `summaries`, records in value files are not read, and `open` gets their summaries. Rejects with "corruption" if a row is
+ * damaged, or at the end if the totals differ from those that the store has counted.
  */
 async function* checkedRows<Row>(
   { view, totals }: SealedView,

@@ -29,13 +29,14 @@ export class Fields {
     return this.#values.map(([field]) => field);
   }
 
-  /** The values of a repeated field that is not packed. */
+  /** Returns the values of a repeated number field that is not packed, with all 64 bits, as IDs need. */
   ids(field: number): bigint[] {
     return this.#values.flatMap(([at, value]) =>
       at === field && typeof value === "bigint" ? [value] : [],
     );
   }
 
+  /** Returns a number field with all 64 bits, or 0 if the field is absent. */
   id(field: number): bigint {
     const value = this.#last(field);
     return typeof value === "bigint" ? value : 0n;

@@ -1,4 +1,4 @@
-/** Prepares a snapshot for a new cluster that will follow the cluster from which the snapshot was taken. */
+/** Prepares a snapshot for a new cluster that will follow the source, which is the cluster from which the snapshot was taken. */
 import {
   encodeStoredFollow,
   FollowSource,
@@ -13,8 +13,9 @@ import { FOLLOW_KEY } from "../../src/state-machine/following.ts";
 import type { EtcdReading, ImportedRecord } from "./import.ts";
 
 /**
- * Yields the records of `reading` without its alarms, and then a record that makes the new cluster follow the source. If the
- * source is a Quorate cluster, that last record has the snapshot's position in the source's log, and the source's alarms.
+ * Yields the records of `reading` without its alarms, and then a record that makes the new cluster follow the source. `source` is
+ * a `FollowSource`, which says whether the source is etcd or Quorate. For Quorate, the last record also has the snapshot's
+ * position in the source's log, and the source's alarms.
  */
 export async function* following(
   reading: EtcdReading,

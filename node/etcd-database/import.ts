@@ -178,15 +178,21 @@ export class EtcdReading {
     const { main, tombstone } = readRevisionKey(revisionKey);
     const reader = this.#reader;
     reader.read(value);
+    // A tombstone has only a key. Any other record is a version of a key, or the empty record with which a restore has raised the
+    // revision.
     const isWhole = tombstone
       ? reader.keyEnd === value.length && value.length > 0
       : value.length === 0 || isVersionAt(main, reader);
     if (!isWhole) throw new Error("no version of a key at this revision");
-    reader.lease(value);
+    reader.lease(value); // throws if the lease ID is damaged
     this.#revision = main;
     return { recordKey: toRecordKey(Bucket.keys, revisionKey), payload: value };
   }
 
+  /**
+   * Notes the facts in a row of the bucket `meta`. Returns a record only for the two compaction marks, which are the revisions of
+   * the scheduled and the finished compaction.
+   */
   #metaRecord(key: Buffer, value: Buffer): ImportedRecord | null {
     const name = key.toString("latin1");
     if (name === MetaKey.storageVersion) {
@@ -210,6 +216,7 @@ function numberOf(value: Buffer): number {
   return number;
 }
 
+/** Whether the record is a valid version of a key that was written at the revision `main`. */
 function isVersionAt(main: number, { create, mod, version }: RecordReader): boolean {
   return mod === main && create > 0 && create <= main && version > 0;
 }

@@ -16,6 +16,7 @@ export async function indexOf(reading: EtcdReading): Promise<TreeIndex> {
       reader.read(payload);
       const { main, sub, tombstone } = readRevisionKey(recordKey.subarray(1));
       const key = reader.key(payload);
+      // The empty record with which a restore has raised the revision has no create revision, so `main` takes its place.
       if (!tombstone) index.restorePut(key, main, sub, reader.create || main, reader.version);
       else if (!index.restoreTombstone(key, main, sub)) {
         const text = `the database is damaged: revision ${main} deletes a deleted key`;

@@ -1,5 +1,6 @@
 /**
- * What etcd (3.6 and 3.7) keeps in its database: buckets by name, each with keys and values of its own making.
+ * The buckets in the database of etcd 3.6 and 3.7, with the format of their keys and values. `main` is a revision, and `sub`
+ * numbers the changes within that revision.
  *
  * ```
  * key              main, 8 bytes big-endian | '_' | sub, 8 bytes big-endian | 't' if a tombstone -> mvccpb.KeyValue

@@ -1,4 +1,9 @@
-/** Reads the members of an etcd cluster from etcd's files. */
+/**
+ * Reads the members of an etcd cluster from etcd's files. etcd records its members in three places, which may disagree:
+ * - The database. etcd 3.6 and later start with the members in it.
+ * - The v2 store, a tree of keys in the last snapshot file. etcd up to 3.5 starts with the members in it.
+ * - The WAL, which has the membership changes, and the member IDs at each snapshot.
+ */
 import { MembershipChangeKind, storedMember } from "../../src/api/gen/command.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import type { BoltRow } from "../../src/bbolt/reader.ts";
@@ -12,7 +17,7 @@ const CONF_CHANGE = { type: 2, id: 3, context: 4 } as const;
 const { addVoter, addLearner, promote, remove, update } = MembershipChangeKind;
 /** In the order of `raftpb.ConfChangeType`. */
 const KINDS = [addVoter, remove, update, addLearner] as const;
-/** No leader ever has this term. The entries of this term add the first members. */
+/** etcd writes the entries that add the first members with this term. The first leader has a later one. */
 const FIRST_TERM = 1;
 const TREE_PATH = /^\/0\/(members|removed_members)\/([0-9a-f]+)(\/\w+)?$/;
 
@@ -37,8 +42,9 @@ export function isFreshlyRestored({ entries, lastIndex, snapshot }: EtcdLog): bo
 }
 
 /**
- * Returns the members as of the entry `index`. `v2` is null for etcd 3.6 and later, which read their members from the database.
- * In that case, `index` must not be before `stored.appliedIndex`. Throws if a record is invalid.
+ * Returns the members as of the entry `index`. Starts with the members in the v2 store or the database, and applies the later
+ * changes in the WAL. `v2` is null for etcd 3.6 and later. In that case, `index` must not be before `stored.appliedIndex`. Throws
+ * if a record is invalid.
  */
 export function membersAt(
   stored: StoredMembers,
@@ -50,6 +56,7 @@ export function membersAt(
   const recorded = stored.present.map(([key, value]) => memberOf(idOf(key), value.toString()));
   const removed = stored.removed.map(([key]) => idOf(key));
   const applied = changes.filter((change) => change.index <= stored.appliedIndex);
+  // The members are needed only in memory, so their writes are discarded.
   const members = new Members({ put() {}, delete() {} });
   members.bootstrap(v2 === null ? appliedMembers(recorded, log, applied) : membersOfTree(v2));
 
@@ -86,8 +93,10 @@ function membersOfTree({ values }: V2Store): Member[] {
 
 /**
  * Returns the database's members, corrected by the WAL. The database keeps any wrong records that etcd 3.5 left in it, so the WAL
- * decides where it can, as it does for etcd's own elections. A later entry that adds a member proves nothing by itself, because
- * the addition may have failed.
+ * decides where it can, as it does for etcd's own elections.
+ *
+ * The members of the WAL's last snapshot, or else the cluster's first members, are certain. A member that a later entry adds
+ * counts only if the database has it too, because the addition may have failed.
  */
 function appliedMembers(stored: Member[], log: MemberLog, applied: readonly Change[]): Member[] {
   const base = log.snapshot !== null && log.snapshot.ids.length > 0 ? log.snapshot : null;

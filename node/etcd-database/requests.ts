@@ -1,6 +1,7 @@
 /**
  * Translates the requests in etcd's log into Quorate's commands. A command has the same effect as its request, even if the
- * request failed in etcd.
+ * request failed in etcd. When Quorate adopts the data directory of a stopped etcd, it uses these commands to apply the entries
+ * that etcd's database lacks.
  */
 import {
   type Command,
@@ -71,12 +72,14 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
   if (type === EntryType.confChange || data.length === 0) return EMPTY;
   if (type !== EntryType.normal) throw new Error(`its type ${type} is unknown`);
   const request = new Fields(data);
-  // The user has agreed to drop the keys of the v2 API, if there are any.
+  // Skip a request of the v2 API. If there are v2 keys, the user has agreed to drop them before the directory is adopted.
   if (request.present.includes(V2_REQUEST.method)) return EMPTY;
   const [field = 0] = request.present.filter((at) => at !== REQUEST.id && at !== REQUEST.header);
   if (WITHOUT_EFFECT.has(field)) return EMPTY;
-  const own = COMMANDS[field];
-  const { kind } = decodeCommand(encodeFields(own ? { [own]: request.bytes(field) } : {}));
+  const commandField = COMMANDS[field];
+  const { kind } = decodeCommand(
+    encodeFields(commandField ? { [commandField]: request.bytes(field) } : {}),
+  );
   if (kind === null) throw new Error(`its kind of request (${field}) is unknown`);
   const header = new Fields(request.bytes(REQUEST.header));
   const user = header.text(HEADER.user);
@@ -84,6 +87,7 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
     requestId: 0n,
     user,
     authRevision: header.number(HEADER.authRevision),
+    // A command with `own` is applied without a permission check.
     own: !isChecked(kind, user, replay.machine),
     kind,
   };
@@ -97,14 +101,15 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
 
 /** Whether etcd checks permissions when it applies the entry. etcd checks those of other requests before it proposes them. */
 function isChecked(kind: CommandKind, user: string, { auth, lessor }: StateMachine): boolean {
+  // A revocation needs a check only if the user is not root, and the lease has keys.
   if (kind.kind === "leaseRevoke")
     return auth.rootError(user) !== null && (lessor.keysOf(kind.value.id)?.length ?? 0) > 0;
   return ["put", "deleteRange", "txn"].includes(kind.kind) || kind.kind.startsWith("auth");
 }
 
 /**
- * Returns why etcd may have acknowledged a request that Quorate would not apply, or null if there is no such doubt. The doubt
- * remains because etcd's files do not name its patch release.
+ * Returns why etcd may have acknowledged a request that Quorate would not apply, or null if there is no such doubt. Releases of
+ * etcd differ in which requests they accept, and etcd's files do not say which patch release wrote them.
  */
 function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | null {
   const { alarms, auth, authorizer } = replay.machine;

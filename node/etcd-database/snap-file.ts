@@ -1,5 +1,6 @@
 /**
- * Reads the `.snap` file that describes etcd's last snapshot. Up to 3.5, etcd takes its members from the v2 tree in that file.
+ * Reads and writes the `.snap` file that describes etcd's last snapshot. The file contains the v2 store, a tree of keys in JSON.
+ * Up to 3.5, etcd takes its members from that tree.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -39,6 +40,7 @@ export function buildSnapFile(
     raftAttributes: JSON.stringify({ peerURLs: peerUrls }),
     attributes: JSON.stringify({ name, clientURLs: clientUrls }),
   };
+  // etcd keeps its members below /0, and users' keys below /1.
   const root = nodeOf("/", { 0: { members: { [id.toString(16)]: member } }, 1: {} });
   const data = encodeFields({
     [SNAPSHOT.data]: Buffer.from(JSON.stringify({ Root: root, CurrentVersion: 2 })),
@@ -61,7 +63,7 @@ export function readV2Store(directory: string, snapshots: readonly WalSnapshot[]
       const { Root } = JSON.parse(new Fields(data).text(SNAPSHOT.data)) as { Root: V2Node };
       return { index: snapshot.index, values: new Map(valuesOf(Root)) };
     } catch (error) {
-      // An error without a code means that the content is damaged.
+      // Try the previous snapshot if the file is missing or damaged. Damage causes an error without a code.
       if ((codeOf(error) ?? "ENOENT") !== "ENOENT") throw error;
     }
   }

@@ -1,4 +1,4 @@
-/** Reads the files of a stopped etcd without changing them. */
+/** Reads the files of a stopped etcd without changing them, so that Quorate can adopt its data directory. */
 import { mkdirSync, rmSync, symlinkSync } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
@@ -69,12 +69,14 @@ export async function openStoppedEtcd(
   const isSince36 = meta.some(([key]) => key.toString() === MetaKey.storageVersion);
   const v2 = isSince36 ? null : v2StoreOf(dirname(paths.database), log);
   const members = membersAt(stored, log, v2, lastIndex);
-  // The removal of another voter counts only if it is known to be committed.
+  // The member is alone if there is no other member after the last entry, and no other voter at the commit index. The second test
+  // is needed because the removal of a voter may not be committed.
   const voters = membersAt(stored, log, v2, log.commit)
     .list()
     .filter(({ isLearner }) => !isLearner);
   const isAlone = [...voters, ...members.list()].every(({ id }) => id === log.memberId);
   const isVoter = members.get(log.memberId)?.isLearner === false;
+  // After `etcdutl snapshot restore`, all members have the same entries until one of them writes a new one.
   const isComplete = isVoter && (isAlone || isFreshlyRestored(log));
   const later = log.entries
     .filter((entry) => entry.type === EntryType.normal && entry.index > (v2?.index ?? 0))
@@ -83,7 +85,10 @@ export async function openStoppedEtcd(
   return { database, log, appliedIndex, pending, members, isComplete, v2Keys };
 }
 
-/** Returns the v2 store that etcd up to 3.5 starts with, or null if etcd could not start because its snapshot file is lost. */
+/**
+ * Returns the v2 store, the tree of keys from which etcd up to 3.5 takes its members when it starts. Without a snapshot file, the
+ * v2 store is empty if the WAL has all entries. Otherwise etcd could not start, and the result is null.
+ */
 function v2StoreOf(directory: string, log: EtcdLog): V2Store | null {
   const isFromStart = log.hasAllEntries && log.entries[0]?.index === 1;
   const empty = isFromStart ? { index: 0, values: new Map<string, string>() } : null;

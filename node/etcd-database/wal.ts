@@ -113,6 +113,7 @@ export class EtcdLog {
       const mark = file.readUInt8(start - 1);
       const end = start + length + (mark >= PADDED ? mark & 7 : 0);
       const record = end > file.length ? null : this.#checked(file.subarray(start, start + length));
+      // A crash may leave a half-written frame at the end of the last file. The log ends there.
       if (record === null && isLast && isTorn(file, start, end)) return;
       try {
         if (record === null) throw new Error("its checksum is wrong");
@@ -130,7 +131,8 @@ export class EtcdLog {
     try {
       const record = new Fields(bytes);
       const stored = record.number(RECORD.crc);
-      // etcd deletes old files, so the running checksum starts from the value in the oldest remaining file.
+      // Each file begins with a record of the running checksum. etcd deletes old files, so the first such record cannot be
+      // checked.
       const isFirst = record.number(RECORD.type) === RecordType.crc && this.#crc === 0;
       if (!isFirst && stored !== crc32c(record.bytes(RECORD.data), this.#crc)) return null;
       this.#crc = stored;
@@ -220,6 +222,7 @@ export function buildWalFile({ clusterId, memberId, index, term }: EtcdPosition)
   const frames = records.map(([type, data]) => {
     crc = crc32c(data, crc);
     const record = encodeFields({ [RECORD.type]: type, [RECORD.crc]: crc, [RECORD.data]: data });
+    // The number of bytes up to the next multiple of 8.
     const padding = -record.length & 7;
     const frame = Buffer.alloc(HEADER_BYTES + record.length + padding);
     frame.writeUInt32LE(record.length);

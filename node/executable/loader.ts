@@ -1,6 +1,7 @@
 /**
- * The first script in each thread of the standalone program. It makes all later modules load from the program's assets, and never
- * from the disk. Otherwise Node would look for an optional package in every folder above the program, even in /tmp.
+ * The first script in each thread of the standalone program, which is one executable file with the modules embedded as assets.
+ * The script makes all later modules load from those assets, and never from the disk. Otherwise Node would look for an optional
+ * package in every folder above the program, even in /tmp.
  */
 import { ADDONS, START, assetOfPackage } from "./names.ts";
 
@@ -28,7 +29,10 @@ function linkOf(path: string): string | null {
   }
 }
 
-/** Writes the addon to the file in memory that the program's prologue has created for it, and returns that file's path. */
+/**
+ * Writes a native addon to a file in memory, and returns that file's path. Linux loads an addon only from a file, and the disk
+ * may be read-only. The program's first machine instructions have created the empty file (see node/build/executable/prologue.ts).
+ */
 function unpack(addon: string): string {
   const descriptors = fs.existsSync(DESCRIPTORS) ? fs.readdirSync(DESCRIPTORS) : [];
   const found = descriptors.find(

@@ -32,6 +32,7 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     throw preconditionError(
       "no cluster has taken over from this one by a switch, which would have frozen it",
     );
+  // The members whose release cannot follow a cluster. With `true`, this includes members whose release is unknown.
   const lacking = membersWithout(context, ENTRY_RULES.follow, true);
   if (lacking.length > 0)
     throw preconditionError(
@@ -43,19 +44,20 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     if (status === null)
       throw preconditionError("--follow-endpoints points to etcd, or to an older Quorate release");
     const { follow, header } = status;
-    const taken = follow ?? storedFollow();
-    const reason = differenceFrom(context, taken);
+    // The other cluster's record of its takeover. The `ended…` fields say where in its own log it stopped following this cluster.
+    const takeover = follow ?? storedFollow();
+    const reason = differenceFrom(context, takeover);
     if (reason !== null) throw preconditionError(reason);
     const begin = storedFollow({
       source: FollowSource.quorate,
       clusterId: header?.clusterId ?? 0n,
-      index: taken.endedIndex,
-      term: taken.endedTerm,
-      sourceVersion: taken.sourceVersion,
-      alarms: taken.alarms,
+      index: takeover.endedIndex,
+      term: takeover.endedTerm,
+      sourceVersion: takeover.sourceVersion,
+      alarms: takeover.alarms,
     });
     await assertReadable(context, client, begin);
-    const { freezeId } = taken;
+    const { freezeId } = takeover;
     await proposeChange(context, { action: FollowAction.begin, freezeId, begin });
   } finally {
     client.close();
@@ -65,27 +67,29 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
 /** Returns why this cluster cannot follow the other one from the point of the takeover, or null if it can. */
 function differenceFrom(
   { identity, machine }: Pick<StandbyContext, "identity" | "machine">,
-  taken: StoredFollow,
+  takeover: StoredFollow,
 ): string | null {
   const own = identity.clusterId.toString(16);
-  if (taken.state !== FollowState.off)
+  if (takeover.state !== FollowState.off)
     return "the other cluster follows another one itself: switch to it first";
-  if (taken.clusterId !== identity.clusterId)
-    return taken.clusterId === 0n
+  if (takeover.clusterId !== identity.clusterId)
+    return takeover.clusterId === 0n
       ? "the cluster at --follow-endpoints has never taken over from another one"
-      : `the cluster at --follow-endpoints has taken over from ${taken.clusterId.toString(16)}, and not from this one, ${own}`;
-  if (taken.freezeId === 0n)
+      : `the cluster at --follow-endpoints has taken over from ${takeover.clusterId.toString(16)}, and not from this one, ${own}`;
+  if (takeover.freezeId === 0n)
     return `the other cluster was promoted without a switch, so this one may have writes that it lacks: ${CREATE_AGAIN}`;
-  if (!machine.alarms.isCorrupt(taken.freezeId))
+  // A freeze is a CORRUPT alarm whose member ID identifies the switch.
+  if (!machine.alarms.isCorrupt(takeover.freezeId))
     return `the other cluster took over in a different switch from the one that froze this cluster: ${CREATE_AGAIN}`;
-  if (taken.source !== FollowSource.quorate)
+  if (takeover.source !== FollowSource.quorate)
     return `the other cluster followed this one with --follow=etcd, so users and leases may differ: ${CREATE_AGAIN}`;
   const { revision } = machine.store;
-  if (taken.endedRevision !== revision)
-    return `the other cluster has taken over at revision ${taken.endedRevision}, and this one has revision ${revision}: ${CREATE_AGAIN}`;
+  if (takeover.endedRevision !== revision)
+    return `the other cluster has taken over at revision ${takeover.endedRevision}, and this one has revision ${revision}: ${CREATE_AGAIN}`;
   return null;
 }
 
+/** Rejects if the other cluster no longer has the log entries after `index`. */
 async function assertReadable(
   { identity }: Pick<StandbyContext, "identity">,
   client: Client,

@@ -2,6 +2,8 @@
  * Runs one connection to the source, the cluster that this one follows. The connection reads the source's changes, measures how
  * far this cluster is behind, and compares the data of both clusters. It also looks for a freeze: the alarm with which a cluster
  * that takes over stops the source's writes.
+ *
+ * A position in the source is a revision if the source is etcd, and a log index if it is Quorate.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { FollowAction, storedFollow } from "../../src/api/gen/command.ts";
@@ -27,6 +29,7 @@ import type { Staleness } from "./staleness.ts";
 const TIMEOUT_MS = 5_000;
 const ASK_EVERY_MS = 1_000;
 const LOOK_FOR_FREEZES_EVERY_MS = 10_000;
+/** The pause after a comparison, by its result. `unfit` means that the clusters could not be compared. */
 const COMPARE_AGAIN_MS = { equal: 600_000, different: 60_000, unfit: 10_000 } as const;
 
 export interface ConnectionOptions {
@@ -42,6 +45,7 @@ export interface ConnectionOptions {
 export class Connection {
   readonly client: Client;
   readonly source: Source;
+  /** Proposes the source's changes to this cluster's log. */
   readonly log: Pipeline;
   readonly #options: ConnectionOptions;
   /** Requests for the source's position. The linearizable reads of all members share these requests. */
@@ -101,8 +105,9 @@ export class Connection {
   }
 
   /**
-   * Records in the log that the source has another history. This must be stored, because once the source has passed this
-   * cluster's position again, the source's writes would look like a continuation.
+   * Records in the log that the source has another history: it was emptied or restored, and lacks changes that this cluster has.
+   * This must be stored, because once the source has passed this cluster's position again, the source's writes would look like a
+   * continuation.
    */
   async #diverge(reason: string, signal: AbortSignal): Promise<void> {
     const { context } = this.#options;
@@ -176,6 +181,9 @@ export class Connection {
     return here < there ? differentRevisions(here, there) : null;
   }
 
+  /**
+   * Returns the source's position, and records it with the time of the request. The age of this cluster's data follows from that.
+   */
   async #ask(signal: AbortSignal): Promise<number> {
     const askedAtMs = performance.now();
     const position = await this.source.position(signal);
@@ -197,6 +205,7 @@ export class Connection {
   }
 }
 
+/** Rejects if the client has reached another cluster than the source. At the first contact, stores the source's cluster ID. */
 async function identify(context: Replica, client: Client, signal: AbortSignal): Promise<void> {
   const { header } = await client.maintenance.status({ signal });
   const found = header?.clusterId ?? 0n;

@@ -17,7 +17,10 @@ export interface LeaseDifference {
 
 /** The most requests that are sent to etcd at a time. */
 const QUESTIONS_MAX = 64;
-/** The TTL for a lease that has already ended in etcd. One of the next revisions deletes the keys of such a lease. */
+/**
+ * The TTL, in seconds, for a lease that an event names but that has already ended in etcd. The value hardly matters, because one
+ * of the next revisions deletes the keys of such a lease.
+ */
 const ENDED_TTL = 60;
 
 export class EtcdLeases {
@@ -80,6 +83,9 @@ export class EtcdLeases {
     }
   }
 
+  /**
+   * Asks etcd for the TTLs of the leases that are neither here nor proposed. Returns those leases, and marks them as proposed.
+   */
   async #describe(ids: readonly bigint[], signal: AbortSignal): Promise<Map<bigint, StoredLease>> {
     const { lessor } = this.#context.machine;
     const unknown = [...new Set(ids)].filter((id) => !lessor.has(id) && !this.#coming.has(id));

@@ -21,7 +21,10 @@ export async function thawSource(client: Client, id: bigint, signal: AbortSignal
   await setAlarm(client, AlarmAction.deactivate, id, signal);
 }
 
-/** Raises or clears the alarm. Both actions are safe to repeat, unlike other writes, so the call is retried like a read. */
+/**
+ * Raises or clears the alarm. A freeze is etcd's CORRUPT alarm, with the ID of the switch in place of a member ID. Both actions
+ * are safe to repeat, unlike other writes, so the call is retried like a read.
+ */
 async function setAlarm(
   client: Client,
   action: number,
@@ -43,6 +46,7 @@ export async function clearAbandonedFreeze(
     context.logger.warn({}, "a switch was interrupted: the followed cluster takes writes again");
     await proposeChange(context, { action: FollowAction.thaw, freezeId });
   }
+  // `thaws` means that the last switch was given up, so its alarm must be cleared.
   if (context.machine.following.record.thaws) await thawSource(client, freezeId, signal);
 }
 

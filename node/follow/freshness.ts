@@ -14,8 +14,8 @@ import type { Replica } from "../consensus/replica.ts";
 import { SharedAnswers } from "./shared-answers.ts";
 
 /**
- * Watches end this long after changes have stopped arriving. The delay keeps watches open if a takeover is given up quickly, and
- * gives slow watchers time to get the last changes.
+ * Watches end this long after it is known that no more changes will arrive. The delay keeps watches open if a takeover is given
+ * up quickly, and gives slow watchers time to get the last changes.
  */
 const WATCH_GRACE_MS = 3_000;
 /** Errors of `confirm` that say that no further change will arrive. */
@@ -33,7 +33,7 @@ export class Freshness {
   #isAsking = false;
   /** The last of FINAL_ERRORS with which `confirm` failed; null if there was none, or if `confirm` has succeeded since. */
   #finalError: ApiError | null = null;
-  /** When `tick` first found that no changes arrive; Infinity while they do. */
+  /** When `tick` first found that no more changes will arrive; Infinity while changes can arrive. */
   #cutOffAtMs = Number.POSITIVE_INFINITY;
 
   /** `catchUp` asks the leader to fetch everything that the followed cluster has acknowledged. */
@@ -70,16 +70,18 @@ export class Freshness {
     return this.#answers.get();
   }
 
-  /** Called once a second. */
+  /** Ends the watches if that is due, and measures the age of the data again. Called once a second. */
   tick(): void {
     const { authenticator, machine } = this.#context;
     if (!machine.following.isActive) this.#finalError = null;
     if (this.#cutOffError() === null) this.#cutOffAtMs = Number.POSITIVE_INFINITY;
     else this.#cutOffAtMs = Math.min(this.#cutOffAtMs, performance.now());
+    // A watch stream that is rechecked finds `watchError`, and ends with it.
     if (this.watchError !== null) authenticator.openStreams.recheck();
     this.#maybeAsk();
   }
 
+  /** Returns why no more changes will arrive, or null if they still can. */
   #cutOffError(): ApiError | null {
     const { alarms, following } = this.#context.machine;
     if (alarms.isFrozen) return FOLLOW_ERRORS.frozen;

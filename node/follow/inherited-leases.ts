@@ -1,8 +1,8 @@
 /**
- * Keeps inherited leases alive after this cluster has taken over from etcd. The takeover stops etcd's writes, but etcd still
- * renews leases, so a client that has not moved yet believes that it holds its locks. If the same lease expired here, another
- * client could get the lock. So for as long as etcd answers, the leader renews each lease that is about to expire here and has
- * more time left in etcd.
+ * Keeps the leases that were copied from etcd alive after this cluster has taken over from it. The takeover stops etcd's writes,
+ * but etcd still renews leases, so a client that has not moved yet believes that it holds its locks. If the same lease expired
+ * here, another client could get the lock. So for as long as etcd answers, the leader renews each lease that is about to expire
+ * here and has more time left in etcd.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { Lease } from "../../src/api/gen/methods.ts";
@@ -37,6 +37,7 @@ export async function keepInheritedLeases(
 
 async function keep(context: StandbyContext, client: Client, signal: AbortSignal): Promise<void> {
   const { header, leases } = await client.call(Lease.leaseLeases, {}, "read", { signal });
+  // Stop if the endpoints now belong to another cluster than the etcd that was followed.
   if (header?.clusterId !== context.machine.following.record.clusterId) return;
   /** When to look at each lease next. */
   const dueAtMs = new Map(leases.map(({ id }) => [id, 0]));
@@ -71,6 +72,7 @@ async function maybeRenew(
   signal: AbortSignal,
 ): Promise<void> {
   const there = (await client.leases.timeToLive(id, { signal })).ttl;
+  // A lease that has ended here in the meantime gets Infinity, so that it is not renewed.
   const here = context.machine.lessor.timeToLive(id, performance.now())?.ttl ?? Infinity;
   // Both TTLs are rounded down, so the lease may last longer in etcd even if the numbers are equal.
   if (there > 0 && there >= here) await context.leases.renew(id);

@@ -38,10 +38,12 @@ export async function promote(
   wasReplaced: boolean,
 ): Promise<Pick<FollowPromoteResponse, "revision" | "raisedRevision" | "warnings">> {
   if (connection !== null) await assertNoRival(context, connection);
+  // The followed cluster's ID is stored at the first contact.
   const isIdentified = context.machine.following.record.clusterId !== 0n;
   const warnings = [isIdentified ? UNFROZEN : UNIDENTIFIED, ...(wasReplaced ? [REPLACED] : [])];
-  // Members that are down do not count, so that they cannot prevent the raise of the revision. If such a member returns with an
-  // older release, it is rejected until it is upgraded.
+  // An older release cannot apply the entry that raises the revision, so look for members that run one. Members whose release is
+  // unknown because they are down do not count, so that they cannot prevent the raise. If such a member returns with an older
+  // release, it is rejected until it is upgraded.
   const lacking = membersWithout(context, ENTRY_RULES.promotion, false);
   if (lacking.length > 0) {
     await proposeChange(context, { action: FollowAction.end });

@@ -1,6 +1,10 @@
 /**
  * Builds the role that a cluster reports to another cluster with the same history: whether it takes writes, and from which
  * cluster it has taken over. Also compares two roles, to find out whether both clusters take writes, and which one should.
+ *
+ * A `StoredFollow` is a cluster's record of the cluster that it follows or last followed. After a takeover, `clusterId` names
+ * that predecessor, `index` is the last entry read from the predecessor's log, and `endedIndex` is the entry of the takeover in
+ * the cluster's own log.
  */
 import { FollowState, type StoredFollow } from "../../src/api/gen/command.ts";
 import { followRoleResponse, type FollowRoleResponse } from "../../src/api/gen/follow.ts";

@@ -60,10 +60,12 @@ export class EtcdSource implements Source {
     return this.#revision;
   }
 
+  /** Returns etcd's current revision. Rejects if that is lower than this cluster's revision. */
   async position(signal: AbortSignal): Promise<number> {
     const { applied } = this;
     let revision = await this.#readRevision(signal);
-    // Ask again: an OtherHistoryError ends the following for good, so a single stale answer must not cause it.
+    // An etcd that is behind this cluster was emptied or restored. But ask again first: an OtherHistoryError ends the following
+    // for good, so a single stale answer must not cause it.
     if (revision < applied) revision = await this.#readRevision(signal);
     if (revision >= applied) return revision;
     throw new OtherHistoryError(
@@ -87,6 +89,7 @@ export class EtcdSource implements Source {
     ]);
   }
 
+  /** Returns the last changes to leases, which no event reports. Called during a takeover, once etcd takes no more writes. */
   async remainder(signal: AbortSignal): Promise<readonly FollowedCommand[]> {
     // Copying the users now would take too long, because neither cluster takes writes at this point of a takeover.
     if (await this.#users.haveChanged(signal))
@@ -97,6 +100,9 @@ export class EtcdSource implements Source {
     return await this.#leaseChange(signal, true);
   }
 
+  /**
+   * Returns a command that makes the leases here match etcd's, if they differ. `exactly` asks only a member that has caught up.
+   */
   async #leaseChange(signal: AbortSignal, exactly: boolean): Promise<readonly FollowedCommand[]> {
     const difference = await this.#leases.difference(signal, exactly);
     const isEqual = difference.leases.length + difference.revokedLeases.length === 0;
@@ -109,6 +115,7 @@ export class EtcdSource implements Source {
       // Read first, because a read fails at once if the revision was compacted. A watch would start, and only then end.
       if ((await this.position(signal)) >= next) {
         const { version } = await this.#client.maintenance.status({ signal });
+        // If such an etcd was compacted exactly at `next`, that revision may lack deletions. So the one before it must exist too.
         const revision = DROPS_DELETIONS.test(version) ? next - 1 : next;
         await this.#client.kv.range("\0", { revision, countOnly: true, signal });
       }

@@ -1,6 +1,6 @@
 /**
- * Follows a Quorate cluster by reading its log. Each entry is applied here as it was there, so this cluster has the same keys,
- * history, leases, and users. StateMachine skips the entries that concern only the followed cluster.
+ * Follows a Quorate cluster, the source, by reading its log. Each entry is applied here as it was there, so this cluster has the
+ * same keys, history, leases, and users. StateMachine skips the entries that concern only the source.
  */
 import { type Command, decodeCommand, encodeFollowedEntry } from "../../src/api/gen/command.ts";
 import type { LogRecord } from "../../src/api/gen/log.ts";
@@ -59,7 +59,8 @@ export class QuorateSource implements Source {
       log.onReading();
       await runTogether(signal, (any) => [
         this.#readEntries(reader, log),
-        // Acknowledging is safe, because whatever is applied here is in the logs of a majority of this cluster.
+        // An acknowledgement lets the source delete its log up to that entry. That is safe, because whatever is applied here is
+        // in the logs of a majority of this cluster.
         repeat(ACKNOWLEDGE_EVERY_MS, any, async () => reader.ack(this.applied)),
       ]);
     } catch (error) {
@@ -68,6 +69,7 @@ export class QuorateSource implements Source {
     }
   }
 
+  /** Returns no commands, because the source's log has all changes. Only a followed etcd has others to copy at a takeover. */
   remainder(): Promise<readonly FollowedCommand[]> {
     return Promise.resolve([]);
   }
@@ -90,6 +92,7 @@ export class QuorateSource implements Source {
         for (const [at, { term, data }] of entries.entries()) {
           const index = firstIndex + at;
           const command = decodeEntry(data, index);
+          // A denied command had no effect in the source. It becomes an empty entry, so that the position still advances.
           const isVoid = changesAlarms(command) && (await this.#wasDenied(command, log));
           await log.add([toCommand({ term, data: isVoid ? EMPTY : data }, index)]);
         }
@@ -135,6 +138,7 @@ function toCommand({ term, data }: LogRecord, index: number): FollowedCommand {
   return { field: CommandField.followedEntry, body };
 }
 
+/** Converts an error of the source's log stream into one that says what to do. Returns other errors unchanged. */
 function explain(error: unknown, applied: number): unknown {
   if (isOtherHistory(error)) return new OtherHistoryError(QuorateError.from(error).message, error);
   if (error instanceof LogGoneError)

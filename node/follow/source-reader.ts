@@ -26,19 +26,22 @@ import { SourceGoneError } from "./source.ts";
 import { Staleness } from "./staleness.ts";
 
 const RETRY_MS = 1_000;
-/** The pause between attempts after a SourceGoneError, which only an administrator can resolve. */
+/** The pause between attempts if the source no longer has the changes that this cluster needs. Only an administrator can help. */
 const RETRY_GONE_MS = 10_000;
 /** A switch waits at most this long for the connection to the source. */
 const CONNECT_MS_MAX = 5_000;
 const LOOK_EVERY_MS = 50;
-/** A linearizable read waits at most this long for the source. The other members wait five seconds for the leader's answer. */
+/**
+ * A linearizable read waits at most this long for the source. Other members pass such reads to the leader and wait five seconds,
+ * so this limit must be shorter.
+ */
 const CATCH_UP_MS_MAX = 4_000;
 /** A status waits at most this long for the newest data. */
 const STATUS_MS_MAX = 500;
 /** A longer lag is reported as "behind". The alert on quorate_follow_lag_seconds has the same threshold. */
 const BEHIND_MS = 60_000;
 
-/** Every member has a SourceReader, but only the leader's can answer requests. Its responses have no header. */
+/** Every member has a SourceReader, but only the leader's can answer requests. The caller adds the header to its responses. */
 export class SourceReader {
   readonly #context: StandbyContext;
   /** Aborts the reading; null while this member does not read the source. */
@@ -63,7 +66,7 @@ export class SourceReader {
     this.#context = context;
   }
 
-  /** Called when an entry of the log has changed how this cluster follows. */
+  /** Logs a change in how this cluster follows, and starts or stops the reading. Called when an entry has made such a change. */
   onChange({ clusterId, state, reason }: Readonly<StoredFollow>): void {
     const { logger } = this.#context;
     const source = clusterId.toString(16);
@@ -74,10 +77,14 @@ export class SourceReader {
     this.update();
   }
 
-  /** Called when this member begins or ceases to lead. */
+  /**
+   * Starts or stops the reading, so that only the leader of a following cluster reads. Called when either of these may have
+   * changed.
+   */
   update(): void {
     const { state, freezeId } = this.#context.machine.following.record;
-    // A cluster that has diverged reads no more. It still connects once, to clear the alarm that its last switch may have left.
+    // A cluster has diverged if the source has sent something that does not fit its data. Such a cluster reads no more. It still
+    // connects once, to clear the freeze that its last switch may have left.
     const mayHaveFrozen = state === FollowState.diverged && freezeId !== 0n;
     const isNeeded = this.#context.isLeader() && (state === FollowState.following || mayHaveFrozen);
     if (!isNeeded) this.stop();
@@ -112,8 +119,8 @@ export class SourceReader {
   }
 
   /**
-   * The cause of the problem that `status` reports, or "behind" for a long lag. Null if all is well, or if this member does not
-   * lead.
+   * The cause of the problem that `status` reports, or "behind" for a long lag. "outrun" means that the source no longer has the
+   * changes that this cluster needs. Null if all is well, or if this member does not lead.
    */
   get trouble(): EventCauses["following"] | null {
     const { state } = this.#context.machine.following.record;
@@ -126,6 +133,10 @@ export class SourceReader {
     return (this.lagMs ?? Infinity) > BEHIND_MS ? "behind" : null;
   }
 
+  /**
+   * Reports how the following goes. A `lagMs` of -1 means unknown. `needsSeed` means that this cluster must be created again from
+   * a snapshot of the source.
+   */
   async status(): Promise<FollowStatusResponse> {
     const follow = this.#context.machine.following.record;
     if (follow.state === FollowState.off) return followStatusResponse({ follow, lagMs: -1 });
@@ -174,6 +185,7 @@ export class SourceReader {
     if (!isActive) return;
     if (record.state === FollowState.diverged) throw toError(FOLLOW_ERRORS.diverged);
     const limit = AbortSignal.timeout(CATCH_UP_MS_MAX);
+    // True if this cluster has caught up, false if another cluster has frozen the source, and null if there was no answer.
     const isNewest = (await this.#connection?.catchUp(limit).catch(() => null)) ?? null;
     // A cluster that has just taken over no longer needs the source.
     if (isNewest === true || !this.#context.machine.following.isActive) return;
@@ -211,6 +223,7 @@ export class SourceReader {
     );
   }
 
+  /** Throws unless a switch or a promotion may start: this cluster must follow another one, and no switch may be running. */
   #assertMayEnd(): void {
     if (!this.#context.machine.following.isActive) throw toError(FOLLOW_ERRORS.notFollowing);
     if (this.#switching !== null) throw toError(FOLLOW_ERRORS.switching);

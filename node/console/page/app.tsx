@@ -24,6 +24,7 @@ const THEMES = ["system", "light", "dark"] as const;
 
 export function App(): VNode {
   const route = useRoute();
+  // The pulse has the members' status and the doctor's findings. Only the cluster page lets the user choose the findings' period.
   const pulse = usePulse(PERIOD_MS[chosen(PERIOD, route.page === "cluster" ? route.query : {})]);
   const health = healthOf(pulse);
   const main = useRef<HTMLElement>(null);

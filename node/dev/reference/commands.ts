@@ -19,6 +19,7 @@ export async function commandsPage(): Promise<string> {
     GENERATED,
     INTRODUCTION,
     ...(await loadCommands()).flatMap(({ about, ...command }) => {
+      // A command that parses its arguments itself, such as `ctl`, has no `about`.
       if (about === undefined) return [];
       const usage = `\`\`\`text\nquorate ${synopsis(command)}\n\`\`\``;
       return [`## quorate ${command.words}`, usage, about, ...flagTable(command)];

@@ -51,8 +51,8 @@ export function flagsPage(): string {
 }
 
 /**
- * Returns the source of a module that lists the flags that the operator owns. The operator needs this copy of their names,
- * because it may not import the member's code.
+ * Returns the source of a module that lists the flags that the operator owns, which users of the operator may not set. The
+ * operator needs this copy of their names, because it may not import the member's code.
  */
 export function ownedFlagsModule(): string {
   const owned = [...namesOf<MemberFlag>(FLAGS)].filter(([, { isOwned }]) => isOwned);
@@ -75,6 +75,7 @@ function sizeNote(name: string, fallback: string): string {
   if (!name.endsWith("-bytes") || size === 0) return "";
   let unit = "";
   for (const next of UNITS) {
+    // Use the next unit only if that gives a whole number or a half, such as 1.5 MiB.
     if ((size / 1024) % 0.5 !== 0) break;
     [size, unit] = [size / 1024, next];
   }

@@ -6,6 +6,7 @@ const INTRODUCTION = `What a call needs while authentication is enabled. [Users 
 permissions. The role \`root\` may call everything.`;
 
 export function permissionsPage(): string {
+  // Leave out the health checks and reflection, which are served to anyone. The last line of the page covers them.
   const rpcs = ALL_RPCS.filter(({ row }) => (row.always ?? row.alwaysOpen) === undefined);
   const services = Map.groupBy(rpcs, ({ spec }) => spec.service);
   return page(

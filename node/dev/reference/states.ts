@@ -14,6 +14,7 @@ function yesOrNo(value: boolean): string {
 }
 
 export function statesPage(): string {
+  // An RPC is portable if every member gives the same answer. A member's state affects only those RPCs.
   const portable = ALL_RPCS.filter(({ isPortable }) => isPortable);
   const services = new Set(portable.map(({ spec }) => code(spec.service.replace(/^.*\./, ""))));
   return page(

@@ -42,7 +42,9 @@ export function moment(unixMs: number): string {
   return isToday ? clock(unixMs) : `${DAY.format(unixMs)}, ${clock(unixMs)}`;
 }
 
-/** An error message as a sentence. */
+/**
+ * Turns an error message into a sentence. Capitalizes the first word if it has only lowercase letters, and adds a missing period.
+ */
 export function sentence(text: string): string {
   return text
     .replace(/^\p{Ll}(?=\p{Ll}* )/u, (first) => first.toUpperCase())

@@ -12,6 +12,7 @@ interface PrefixProps {
 
 /** A search box that navigates to the typed prefix when typing pauses. It adds no entries to the browser's history. */
 export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
+  // The draft is the typed text for as long as the URL has another prefix. It is null once the URL has caught up.
   const [draft, setDraft] = useState<string | null>(null);
   const timer = useRef(0);
   useEffect(() => () => clearTimeout(timer.current), []);
@@ -43,6 +44,7 @@ export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
 
 /** A link to each folder above the prefix. */
 export function Crumbs({ prefix, linkOf }: PrefixProps): VNode {
+  // Splits after each slash that ends a name: "/registry/pods/a" becomes "/registry/", "pods/", and "a".
   const names = prefix.match(/\/*[^/]+\/?|\/+/g) ?? [];
   return (
     <nav class="crumbs" aria-label="Path">

@@ -27,7 +27,7 @@ export class ServerError extends Error {
     this.status = status;
   }
 
-  /** Whether the same request may soon succeed. */
+  /** Whether the error is temporary, so that the same request may soon succeed. */
   get isPassing(): boolean {
     return this.status === 0 || this.status >= 500;
   }
@@ -45,6 +45,7 @@ export interface Asked<Data> extends Polled<Data> {
 }
 
 interface Received<Data> extends Polled<Data> {
+  /** Identifies the route and the query, so that the answer to an earlier query is never shown for a new one. */
   readonly id: string;
   /** When `data` arrived. This is wall-clock time, because timers stand still while the machine sleeps. */
   readonly unixMs: number;
@@ -52,9 +53,9 @@ interface Received<Data> extends Polled<Data> {
 }
 
 export interface PollOptions {
-  /** The time between two requests. If absent, a request is repeated only after an error that may pass. */
+  /** The time between two requests. If absent, a request is repeated only after a temporary error. */
   readonly everyMs?: number;
-  /** Keeps the pace even after a slow answer. For requests that cost little, and are slow only while a member is down. */
+  /** Skips the wait of `REST_FACTOR`. For requests that cost little, and are slow only while a member is down. */
   readonly isCheap?: boolean;
   /** How far the report reaches into the past. Each request sends the current time minus this as the parameter `since`. */
   readonly backMs?: number;
@@ -64,7 +65,7 @@ export interface PollOptions {
   readonly freshMs?: number;
 }
 
-/** Moves the token out of the address, so that links can be shared. */
+/** Moves the token that authorizes requests from the URL into the browser's storage, so that links can be shared. */
 export function adoptToken(): void {
   const token = new URLSearchParams(location.search).get("token");
   if (token === null) return;
@@ -72,6 +73,7 @@ export function adoptToken(): void {
   history.replaceState(null, "", location.pathname + location.hash);
 }
 
+/** Polls the server's route `name`, and returns the latest answer and error. */
 export function useAnswer<Name extends keyof Routes>(
   name: Name,
   query: QueryOf<Name>,
@@ -80,6 +82,7 @@ export function useAnswer<Name extends keyof Routes>(
   const id = JSON.stringify([name, query, backMs]);
   const waiting = { id, data: undefined, error: null, unixMs: 0, version };
   const [state, setState] = useState<Received<Answer<Name>>>(waiting);
+  // Sends one request. Returns the milliseconds until the next request, or undefined for no further request.
   const ask = async (signal: AbortSignal): Promise<number | undefined> => {
     const startedMs = performance.now();
     let waitMs = everyMs;

@@ -38,6 +38,7 @@ export function Table<Row>(props: {
   const [sortedBy, setSortedBy] = useState<string | null>(null);
   const columns = props.columns.filter(({ cell }) => props.rows.some((row) => cell(row) !== null));
   const number = columns.find(({ title }) => title === sortedBy)?.number;
+  // Rows without a number go last. With -Infinity, the difference between two such rows would be NaN.
   const rank = (row: Row): number => number?.(row) ?? -Number.MAX_VALUE;
   const rows = props.rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, ROWS_MAX);
 

@@ -6,6 +6,7 @@ import "uplot/dist/uPlot.min.css";
 import { clock, NONE } from "../base/format.ts";
 import { useSize } from "../base/size.ts";
 
+/** The time axis covers at least this long. */
 const SPAN_MS_MIN = 30_000;
 
 export interface Line {
@@ -19,6 +20,7 @@ export interface Unit {
   readonly format: (value: number) => string;
   /** The axis reaches at least this high, so that noise does not look like a peak. */
   readonly topMin: number;
+  /** The allowed distances between two labels of the axis. The default is uPlot's decimal steps. */
   readonly steps?: number[];
 }
 
@@ -34,6 +36,7 @@ export function Chart({ title, unit, times, lines }: ChartProps): VNode {
   const plot = useRef<Plot>(null);
   const [width, height] = useSize(box);
   const [pointed, setPointed] = useState<number | null>(null);
+  // The plot is created again only if this text changes, which means that the set of lines has changed.
   const names = JSON.stringify(lines.map(({ name, color }) => [name, color]));
   useEffect(() => {
     if (box.current === null) return undefined;
@@ -99,6 +102,7 @@ function optionsOf(
         size: 22,
         space: 80,
         grid: { show: false },
+        // A label near the right edge would be cut off, so it is left out.
         values: (plot, ticks) =>
           ticks.map((unixMs) =>
             plot.valToPos(unixMs, "x") > plot.width - 64 ? "" : clock(unixMs),
@@ -106,6 +110,7 @@ function optionsOf(
       },
       {
         ...axis,
+        // The axis is as wide as its longest label, at about 6.5 pixels for each character.
         size: (_, labels: string[] | null) =>
           12 + 6.5 * Math.max(3, ...(labels ?? []).map(({ length }) => length)),
         space: 26,

@@ -1,4 +1,7 @@
-/** Declares the charts of the cluster page, and computes each value from two consecutive samples. */
+/**
+ * Declares the charts of the cluster page, and computes each value from two consecutive samples. A sample has either the members'
+ * vitals (counters of calls, disk, and CPU) or the cluster's overview, with the status of each member.
+ */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { span } from "../../../../src/base/time-text.ts";
@@ -16,15 +19,18 @@ const ENTRIES: Unit = { format: rough, topMin: 10 };
 const TIME: Unit = { format: (ms) => span(Number(ms.toPrecision(2))), topMin: 1 };
 const SHARE: Unit = { format: percent, topMin: 0.1 };
 const BYTES: Unit = {
+  // Keeps the labels short: drops ".0", and the decimal of a number with two or more digits.
   format: (value) => bytes(value).replace(/\.0|(?<=\d\d)\.\d/, ""),
   topMin: 1024,
   steps: Array.from({ length: 44 }, (_, at) => 2 ** at),
 };
 
+/** The value of each line of a chart at one time. */
 type Point = readonly (readonly [line: string, value: number | null])[];
 type Report = Answer<"vitals">;
 type Traffic = Vitals["traffic"];
 
+/** The declaration of one chart. `point` computes its values from a sample and the previous one. */
 interface Figure<Data> {
   readonly title: string;
   readonly unit: Unit;
@@ -76,7 +82,7 @@ const VITAL_FIGURES: readonly Figure<Report>[] = [
 
 const LAG = statusFigure("Lag in entries", ENTRIES, "lag");
 
-/** The charts for etcd and older releases. These report only their status, and no vitals (counters of calls, disk, and CPU). */
+/** The charts for etcd and older releases, which report no vitals. */
 const STATUS_FIGURES: readonly Figure<Overview>[] = [
   {
     title: "Revisions per second",
@@ -122,12 +128,14 @@ function FigureChart<Data>(props: {
       const before = samples[at - 1];
       const isJoined = before !== undefined && unixMs - before.unixMs < HOLE_MS;
       const values = new Map(figure.point(data, isJoined ? before.data : undefined));
+      // After a hole, an extra point without values breaks the lines.
       return [...(isJoined ? [] : [{ unixMs: unixMs - 1, values: null }]), { unixMs, values }];
     });
     const names = new Set(points.flatMap(({ values }) => [...(values?.keys() ?? [])]));
     return {
       times: points.map(({ unixMs }) => unixMs),
       lines: [...names].map((name, at) => {
+        // A member's line has the same color in every chart, and in the table of members.
         const place = members.findIndex((member) => member.name === name);
         const color = name === "Failed" ? "#e5484d" : colorAt(place < 0 ? at : place);
         return { name, color, values: points.map(({ values }) => values?.get(name) ?? null) };

@@ -117,6 +117,7 @@ function Summary({
 
 type Vitals = Pulse["vitals"][number]["data"]["vitals"][number];
 
+/** Returns the member's latest counters of calls, disk, and CPU. Returns undefined if it does not respond or reports none. */
 function vitalsOf({ id, status }: Member, pulse: Pulse): Vitals | undefined {
   if (status === null) return undefined;
   return pulse.vitals.at(-1)?.data.vitals.find(({ memberId }) => memberId === id);
@@ -178,6 +179,9 @@ function Name({ member, color }: { readonly member: Member; readonly color: stri
   );
 }
 
+/**
+ * Returns the member's errors as sentences, or why it does not respond. An alarm such as `memberID:1 alarm:NOSPACE` is reworded.
+ */
 function problemOf({ status, reason }: Member): string {
   const errors = (status?.errors ?? [reason ?? "it does not respond"]).map((error) =>
     sentence(error.replace(/^.*\balarm:\s*(\w+).*/, "the cluster has a $1 alarm")),

@@ -61,6 +61,7 @@ export function Findings(props: {
     );
   }
   const isCurrent = error === null && !isStale && pulse.overview.error === null;
+  // A finding with the severity "ok" is the doctor's summary. It is hidden when out of date, because it may no longer be true.
   const passed = isCurrent ? data.findings.filter(({ severity }) => severity === "ok") : [];
   const tone = healthOf(pulse).tone === "ok" ? "ok" : "info";
   const note = (

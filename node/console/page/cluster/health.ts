@@ -23,6 +23,7 @@ export function troublesOf({ diagnosis }: Pulse): Finding[] {
 export function healthOf(pulse: Pulse): Health {
   const { overview, diagnosis } = pulse;
   if (overview.error !== null) {
+    // Status 0 means that the console's server did not answer, and 401 that it rejected the token. Neither concerns the cluster.
     return [0, 401].includes(overview.error.status)
       ? { tone: "warning", title: "Disconnected", note: "No contact with the console's server" }
       : { tone: "problem", title: "Unreachable", note: "Could not get the list of members" };

@@ -1,6 +1,7 @@
 /**
- * Collects the findings, and the members' figures of the last minutes. This runs on every page, so that each page can show
- * problems, and the charts have no gaps.
+ * Collects the cluster's pulse: the findings of `quorate ctl doctor`, and recent samples of the overview (each member's status)
+ * and of the vitals (each member's counters). This runs on every page, so that each page can show problems, and the charts have
+ * no gaps.
  */
 import { useMemo, useRef } from "preact/hooks";
 import { type Answer, type Asked, type Polled, useAnswer } from "../base/server.ts";
@@ -8,6 +9,7 @@ import { type Answer, type Asked, type Polled, useAnswer } from "../base/server.
 const EVERY_MS = 2_000;
 const FINDINGS_EVERY_MS = 15_000;
 const FINDINGS_FRESH_MS = 3 * FINDINGS_EVERY_MS;
+/** Samples are kept for this long. */
 export const WINDOW_MS = 600_000;
 
 export type Overview = Answer<"overview">;
@@ -31,7 +33,7 @@ export interface Pulse {
   readonly vitals: readonly Sample<Answer<"vitals">>[];
 }
 
-/** Polls the cluster's overview, its members' figures, and the findings. The findings reach `backMs` into the past. */
+/** Polls the cluster's overview, its members' vitals, and the findings. The findings reach `backMs` into the past. */
 export function usePulse(backMs: number): Pulse {
   const overview = useAnswer("overview", {}, { everyMs: EVERY_MS, isCheap: true });
   const vitals = useAnswer("vitals", {}, { everyMs: EVERY_MS, isCheap: true });

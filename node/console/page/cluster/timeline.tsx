@@ -71,7 +71,9 @@ function Lanes(
 ): VNode {
   const { events, members, backMs } = props;
   const endMs = Date.now();
+  // The lanes begin 3% before the first event, so that it does not touch the edge.
   const spanMs = Math.min(backMs, Math.max(SPAN_MS_MIN, (endMs - (events[0]?.unixMs ?? 0)) * 1.03));
+  // Returns a time's position in a lane, from 0 at the left edge to 1 for now.
   const share = (unixMs: number): number => Math.max(0, Math.min(1, 1 - (endMs - unixMs) / spanMs));
   const reveal = (event: MemberEvent): void => document.getElementById(idOf(event))?.focus();
   return (

@@ -17,6 +17,7 @@ type Version = Answer<"history">["versions"][number];
 
 interface DetailProps {
   readonly name: string;
+  /** Only versions before this revision are listed. Undefined lists the newest versions. */
   readonly before: number | undefined;
 }
 
@@ -91,6 +92,7 @@ function Facts({
   );
 }
 
+/** Lists the key's versions. `newest` is the revision of its current value. */
 function Versions({
   name,
   before,
@@ -100,6 +102,7 @@ function Versions({
   // The list stops following new versions once the user clicks in it or pages back. Otherwise a busy key's list would keep
   // moving.
   const isFollowing = before === undefined && !isHeld;
+  // The value of `newest` for which the list was loaded. Changing it loads the list again.
   const [followed, setFollowed] = useState(newest);
   const history = useAnswer("history", { key: name, before }, { version: followed });
   if (isFollowing && history.data !== undefined && followed !== newest) setFollowed(newest);
@@ -148,9 +151,11 @@ function VersionRow({
   isFirst,
 }: VersionProps & { readonly isFirst: boolean }): VNode {
   const { revision, kind, unixMs, isTimeVague, by, undoCommand } = version;
+  // Whether the user has opened or closed the row; null before the first click.
   const [choice, setChoice] = useState<boolean | null>(null);
   const isDeletion = kind === "deleted";
   const isEmpty = isDeletion && undoCommand === null;
+  // The first row starts open to show its change, unless that change created the key.
   const isOpen = !isEmpty && (choice ?? (isFirst && kind !== "created"));
   return (
     <li>

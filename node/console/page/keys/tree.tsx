@@ -26,6 +26,10 @@ interface Place {
   readonly depth: number;
 }
 
+/**
+ * Shows the entries below `prefix`, starting at the key `from`. If the prefix does not end in a slash, it may be the name of a
+ * deleted key. So unless a current key has that name, a link offers to look for one.
+ */
 export function Tree(props: {
   readonly prefix: string;
   readonly from: string | undefined;

@@ -19,6 +19,7 @@ const NOT_STARTED = { data: undefined, error: null, isRunning: false };
 /** Returns the state of a scan, and a function that starts it. Leaving the page, or changing `prefix` or `by`, ends the scan. */
 export function useScan(prefix: string, by: UsageBy | undefined): Scan {
   const abort = useMemo(() => new AbortController(), [prefix, by]);
+  // `of` identifies the scan by its controller, so that the state of an earlier `prefix` or `by` is ignored.
   const [state, setState] = useState<Omit<Scan, "start"> & { of?: AbortController }>(NOT_STARTED);
   useEffect(() => () => abort.abort(), [abort]);
   const run = async (): Promise<void> => {

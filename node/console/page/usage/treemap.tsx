@@ -25,6 +25,7 @@ export interface Tile {
 export function Treemap({ tiles }: { readonly tiles: readonly Tile[] }): VNode {
   const box = useRef<HTMLDivElement>(null);
   const [width, height] = useSize(box);
+  // The layout needs a tree. Its root is null, and the tiles are the children of that root.
   const root = hierarchy<Tile | null>(null, (node) => (node === null ? tiles : null)).sum(
     (tile) => tile?.value ?? 0,
   );

@@ -1,4 +1,7 @@
-/** The usage page, which shows what fills the store. */
+/**
+ * The usage page, which shows what fills the store. A member normally counts the keys and bytes itself. etcd and older releases
+ * cannot, so their report is null, and the page offers a scan that reads all keys instead.
+ */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import { span } from "../../../../src/base/time-text.ts";
@@ -175,6 +178,7 @@ function Summary({ total, space, sinceUnixMs }: UsageReport): VNode {
   );
 }
 
+/** Returns the rows with their colors and links. A prefix links to its own usage, and a single key links to the keys page. */
 function rowsOf({ rows, other, prefix: { text: above } }: UsageReport): Row[] {
   const named = rows.map((row, at): Row => {
     const { prefix, key } = row;
