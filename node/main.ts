@@ -15,6 +15,7 @@ import { NO_WARNINGS, V8_FLAGS } from "./runtime/node-flags.ts";
 import { programOf } from "./runtime/program.ts";
 import { ownArguments } from "./runtime/restart-process.ts";
 
+/** The environment variable that marks a process which has already restarted itself. */
 const TUNED = "QUORATE_RUNTIME";
 /** The version of V8 in Node 24, which is known to have all of `V8_FLAGS`. */
 const KNOWN_V8 = "13.6.";
@@ -79,13 +80,15 @@ function nameProcess(): boolean {
 
 /**
  * Returns NODE_OPTIONS with a limit on V8's threads that leaves one processor to the main thread. The limit is not passed as a
- * flag, because the standalone program takes none. The user's options come last, so they win.
+ * flag, because the standalone executable, which has Node built in, takes no Node flags. The user's options come last, so they
+ * win.
  */
 function nodeOptions(): string {
   const threads = Math.min(V8_THREADS_MAX, Math.max(1, availableParallelism() - 1));
   return `--v8-pool-size=${threads} ${process.env["NODE_OPTIONS"] ?? ""}`;
 }
 
+/** Replaces this process with one that has the tuned settings. Returns only if that was done already, or if Node cannot do it. */
 function restartTuned(): void {
   if (process.env[TUNED] !== undefined || process.execve === undefined) return;
   rejectLostFiles();
@@ -101,7 +104,8 @@ function restartTuned(): void {
   const flags = process.execArgv.filter((flag) => flag !== NO_WARNINGS);
   process.execve(
     process.execPath,
-    // Without /proc, Node finds its own path only in this argument.
+    // The first argument is the name of the process. If naming the process failed, /proc may be missing, and Node then finds its
+    // own path only in this argument.
     [
       isNamed ? program : process.execPath,
       ...ownArguments([...supportedV8Flags(), NO_WARNINGS, ...flags]),

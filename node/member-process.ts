@@ -61,6 +61,7 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
   let running: Running | null = null;
   let stopping = false;
   const fatal = (error: unknown): never => {
+    // A finding is damage to this member's data. `restartToRebuild` returns only if the member cannot be rebuilt from its peers.
     const finding = findingOf(error);
     // A member that is being stopped is not rebuilt. The next start finds the damage again.
     if (finding !== null && !stopping) restartToRebuild(config, logger, finding);

@@ -1,9 +1,11 @@
 /**
  * Keeps two clusters with a common history from both taking writes. While this cluster takes writes, its leader regularly asks
- * the cluster at --follow-endpoints for its role. If that cluster has taken over, the leader freezes this one: it raises an alarm
- * that stops writes. This is needed if this cluster was unreachable during the takeover, or if its alarm was cleared afterward.
+ * the cluster at --follow-endpoints for its role. If that cluster is a successor, which means that it has taken over from this
+ * one, the leader freezes this cluster: it raises an alarm that stops writes. A switch freezes the old cluster by itself, but
+ * this cluster may have been unreachable during the takeover, or its alarm may have been cleared afterward.
  *
- * If the leader cannot decide, it reports a doubt in its log, in the status, and in a metric.
+ * If both clusters may be taking writes and the leader cannot resolve that, it reports a doubt in its log, in the status, and in
+ * a metric.
  */
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -46,7 +48,10 @@ export class SuccessorWatch {
     this.#context = context;
   }
 
-  /** Called when this member begins or ceases to lead, and when this cluster begins or ceases to follow another one. */
+  /**
+   * Starts or stops watching the other cluster. Only the leader watches, and only while this cluster follows none. Called when
+   * this member gains or loses leadership, and when this cluster starts or stops following.
+   */
   update(): void {
     const { config, machine } = this.#context;
     const hasOther = config.follow.endpoints.length > 0;
@@ -83,11 +88,13 @@ export class SuccessorWatch {
     }
   }
 
+  /** After a takeover from etcd, renews here the leases that clients still renew in etcd. */
   async #keepLeases(signal: AbortSignal): Promise<void> {
     const { keepInheritedLeases } = await import("./inherited-leases.ts");
     await keepInheritedLeases(this.#context, signal);
   }
 
+  /** Asks the other cluster once, and freezes this cluster if the other one is its successor. Returns the doubt, if any. */
   async #ask(signal: AbortSignal): Promise<Doubt | null> {
     const { config, identity } = this.#context;
     if (this.#context.machine.alarms.isFrozen) return null;
@@ -100,6 +107,7 @@ export class SuccessorWatch {
     // A takeover may have frozen this cluster meanwhile, and this cluster may already follow the other one.
     if (signal.aborted || alarms.isFrozen) return null;
     if (isSuccessor(other, identity.clusterId, following.record)) return await this.#freeze(other);
+    // A rival takes writes although this cluster has taken over from it, or although both took over from the same cluster.
     if (!isRival(other, identity.clusterId, following.record)) return null;
     const text = `the cluster ${other.clusterId.toString(16)} has the same history and takes writes, too: stop one of them`;
     return { kind: "writes", text };
@@ -107,12 +115,14 @@ export class SuccessorWatch {
 
   async #freeze(successor: FollowRoleResponse): Promise<Doubt | null> {
     const by = successor.clusterId.toString(16);
+    // Members of an older release do not know freezes.
     const lacking = membersWithout(this.#context, ENTRY_RULES.follow, false);
     if (lacking.length > 0) {
       const text = `the cluster ${by} has taken over from this one, whose members ${lacking.join(", ")} cannot be frozen: stop this cluster`;
       return { kind: "writes", text };
     }
-    // Reuse the alarm ID of the takeover, so that this cluster can still follow the other one if nothing was written here since.
+    // If the successor took over in a switch, reuse the ID of that switch's alarm. This cluster can then still follow the
+    // successor, provided that nothing was written here since.
     const id = isFreezeId(successor.freezeId) ? successor.freezeId : freezeId(randomInt(2 ** 32));
     await raiseAlarm(this.#context, AlarmType.corrupt, id);
     this.#context.logger.error(
@@ -122,11 +132,13 @@ export class SuccessorWatch {
     return null;
   }
 
+  /** Returns the doubt that results from a failed `#ask`. */
   #doubtOf(error: unknown): Doubt | null {
     const { code, message } = error instanceof ClientError ? error : QuorateError.from(error);
     const text = `cannot tell whether the cluster at --follow-endpoints takes writes, too: ${message}`;
     const { source, freezeId: id } = this.#context.machine.following.record;
-    // After a move from etcd, the flags may still be set although etcd is gone. That is no reason for doubt.
+    // A freeze ID other than 0 means that this cluster took over in a switch. After a switch from etcd, --follow-endpoints may
+    // still be set although etcd is gone. That is no reason for doubt.
     if (source === FollowSource.etcd && id !== 0n) return null;
     return { kind: isStreamRetryable(code) ? "unreachable" : "refused", text };
   }

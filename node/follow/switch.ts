@@ -23,23 +23,30 @@ import { preconditionError, proposeChange } from "./propose-change.ts";
 import { unlessAborted } from "./run-together.ts";
 import { statusOfOther } from "./successor.ts";
 
+/** A switch begins only if this cluster is at most this far behind the source. */
 const LAG_MS_MAX = 1_000;
 /** How many times a condition of the switch is checked before the switch is rejected. */
 const ATTEMPTS = 5;
 const COMPARE_AGAIN_MS = 500;
+/** For how long an earlier comparison that found equal data can replace one that is not possible now. */
 const EQUAL_MS_MAX = 3_600_000;
 const COMPARE_MS_MAX = 600_000;
 /** The hashes are compared again during the freeze only if the comparison before it took at most this share of `maxFreezeMs`. */
 const HASH_SHARE_MAX = 1 / 40;
 /** How long to wait for the source to list or clear alarms. If clearing the freeze times out, the next connection clears it. */
 const ANSWER_MS_MAX = 5_000;
-/** How long to wait for a rival switch to be given up. After this time, the rival has probably completed. */
+/** How long to wait for another standby to give up its switch. After this time, that switch has probably completed. */
 const RIVAL_MS_MAX = 2_000;
 const LOOK_EVERY_MS = 50;
 
 const ETCD_GOES_ON =
   "A frozen etcd still answers reads and watches with its old data, and renews leases. Those leases are kept alive here while this cluster reaches it. Stop the etcd as soon as its clients have moved.";
 
+/**
+ * Runs a switch, and rejects if the switch is not possible or was given up. `equal` says when the data of both clusters was last
+ * found equal; it is null if there is no such result. The switch is given up if it does not complete within `maxFreezeMs` of the
+ * freeze.
+ */
 export async function switchOver(
   context: Replica,
   connection: Connection,
@@ -52,8 +59,9 @@ export async function switchOver(
   await assertUpToDate(connection);
   const comparingAtMs = performance.now();
   await assertEqual(connection, equal);
+  // Whether to compare the hashes again during the freeze.
   const hashes = performance.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
-  await assertUpToDate(connection);
+  await assertUpToDate(connection); // again, because the comparison may have taken minutes
   const id = freezeId(randomInt(2 ** 32));
   await proposeChange(context, { action: FollowAction.freeze, freezeId: id });
   const frozenAtMs = performance.now();
@@ -71,6 +79,7 @@ export async function switchOver(
   return followSwitchResponse({ refusedMs, revision, warnings });
 }
 
+/** Freezes the source, applies its last changes, checks that both clusters have the same data, and ends the following. */
 async function takeOver(
   context: Replica,
   connection: Connection,
@@ -115,8 +124,9 @@ async function awaitOnlyFreeze(
 }
 
 /**
- * Rejects if the source itself follows a third cluster, whose writes the freeze would not stop. Only a Quorate cluster that is
- * followed with --follow=etcd needs this check: it stops serving its log when it begins to follow, but still sends watch events.
+ * Rejects if the source itself follows a third cluster, whose writes the freeze would not stop. A Quorate cluster that begins to
+ * follow stops serving its log, so a standby that reads the log needs no check. But with --follow=etcd, a standby reads watch
+ * events instead, and the source still sends those.
  */
 async function assertSourceIsOrigin(
   { machine }: Replica,
@@ -145,6 +155,7 @@ async function giveUp(
   try {
     await proposeChange(context, { action: FollowAction.thaw, freezeId: id });
   } catch (error) {
+    // The proposal also fails if the entry that ends the following was committed first.
     if (await hasHappened(context, id)) return;
     throw new QuorateError(
       "unavailable",
@@ -186,6 +197,7 @@ async function assertEqual(
   const wasEqual = equal !== null && Date.now() - equal.unixMs < EQUAL_MS_MAX;
   for (let attempt = 1; ; attempt++) {
     const comparison = await connection.compare(AbortSignal.timeout(COMPARE_MS_MAX));
+    // "unfit" means that the clusters cannot be compared now.
     if (comparison.kind === "equal" || (comparison.kind === "unfit" && wasEqual)) return;
     if (comparison.kind === "different" || attempt === ATTEMPTS)
       throw preconditionError(`the data differs or could not be compared: ${comparison.reason}`);

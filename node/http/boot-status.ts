@@ -104,7 +104,10 @@ export class BootStatus {
     this.#member = member;
   }
 
-  /** Call this before the member stops. From then on the report shows its last state, and why it stopped. */
+  /**
+   * Keeps the member's last state for the report, with the `reason` why the member stopped. Call this before the member stops. It
+   * is unrelated to the freeze of a cluster in a switch.
+   */
   freeze(reason: string): void {
     if (this.#member === null) return;
     this.#reason = reason;

@@ -11,10 +11,13 @@ import type { Credentials } from "../tls/credentials.ts";
 
 interface Listener {
   readonly url: HostUrl;
+  /** The host and port, or the path of a Unix socket. */
   readonly label: string;
   /** Whether it listens on all addresses of the machine. */
   readonly isGeneral: boolean;
+  /** Whether a URL with TLS names this address. */
   secure: boolean;
+  /** Whether a URL without TLS names this address. */
   plain: boolean;
 }
 
@@ -41,9 +44,9 @@ export async function listenAll(
 ): Promise<void> {
   for (const { url, label, isGeneral, secure, plain } of listenersOf(urls)) {
     const allowPlaintext = plain || credentials.settings.allowPlaintext;
-    const alone: Listen = async (at) =>
+    const exclusive: Listen = async (at) =>
       await server.listen(at, secure ? credentials.listenerOptions(server, allowPlaintext) : null);
-    const listen = reusePort === true && !isUnix(url) ? sharing(alone) : alone;
+    const listen = reusePort === true && !isUnix(url) ? sharing(exclusive) : exclusive;
     try {
       if (isUnix(url)) {
         removeSocket(label);
@@ -61,6 +64,7 @@ export async function listenAll(
   }
 }
 
+/** Makes `listen` share its port with other processes (SO_REUSEPORT), if the system supports that. */
 function sharing(listen: Listen): Listen {
   return async (at) => {
     try {

@@ -1,4 +1,7 @@
-/** Handles damage to a member's own data. The process stops serving at once, and restarts so that the member can be rebuilt. */
+/**
+ * Handles damage to a member's own data. The process stops serving at once, and restarts so that the member can be rebuilt: the
+ * next start replaces the damaged data with a snapshot from a peer (repair.ts).
+ */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Config } from "../config/config.ts";
 import { DataDir } from "../storage/data-dir.ts";
@@ -47,7 +50,7 @@ function hasIdentity(dataDir: DataDir): boolean {
 
 function hasPeers(config: Config): boolean {
   const dataDir = new DataDir(config.dataDir, config.walDir);
-  // Check this before the flags, which still name the first members after the cluster was reduced to this one member.
+  // Check this first, because --initial-cluster still names the original members after the cluster was reduced to this one.
   if (isAlone(dataDir)) return false;
   return readPeers(dataDir).length > 0 || config.initialCluster.size > 1;
 }
@@ -65,6 +68,7 @@ export function restartToRebuild(config: Config, logger: MemberLogger, finding: 
   if (!canRebuild(config)) return;
   const dataDir = new DataDir(config.dataDir, config.walDir);
   const request = planRebuildRequest(readRebuildRequest(dataDir), finding);
+  // Delete the record of this run, so that the next start does not take the restart for a crash.
   dataDir.writeLastRun(null);
   try {
     writeRebuildRequest(dataDir, request);

@@ -1,4 +1,4 @@
-/** Fetches a snapshot from a peer into a new store beside the one in use. */
+/** Fetches a snapshot from a peer, to rebuild a damaged member. The snapshot goes into a new store beside the one in use. */
 import { rm } from "node:fs/promises";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
 import { encodeRebuildRequest, rebuildRequest } from "../../src/api/gen/peer.ts";
@@ -17,9 +17,9 @@ import { SnapshotReceiver, type SnapshotTarget } from "../peer/snapshot-receiver
 
 export interface SnapshotRequest {
   readonly from: MemberId;
-  /** The snapshot must contain everything that this member may have acknowledged. */
+  /** Set if this member's log is lost. The snapshot must then contain everything that this member may have acknowledged. */
   readonly fence: boolean;
-  /** The snapshot must contain at least this entry. */
+  /** The snapshot must reach at least this log index, because this member's log begins right after it. */
   readonly least: number;
 }
 
@@ -83,6 +83,7 @@ class FetchTarget implements SnapshotTarget {
   constructor(parts: FetchParts, request: SnapshotRequest) {
     this.#parts = parts;
     this.#request = request;
+    // The promise may be rejected before anything awaits it, which must not count as an unhandled rejection.
     this.done.promise.catch(() => {});
   }
 
@@ -103,6 +104,7 @@ class FetchTarget implements SnapshotTarget {
   async open(): Promise<{ readonly backend: Backend; readonly path: string }> {
     const { dataDir } = this.#parts;
     const path = dataDir.createIncomingStore();
+    // In store format 2, large values are kept separately, in value files.
     return { path, backend: await openStore(path, { separates: dataDir.readStoreFormat() === 2 }) };
   }
 

@@ -1,6 +1,6 @@
 /**
- * Compares the histories of all members by their hashes, as etcd does. Each member compares before it serves. The leader compares
- * periodically, and also after compactions, because every member keeps a hash at the revision of a compaction.
+ * Compares the data of all members by the hashes of their key histories, as etcd does. Each member compares before it serves. The
+ * leader compares periodically, and also after compactions, because every member keeps a hash at the revision of a compaction.
  */
 import type { HashKVResponse } from "../../src/api/gen/maintenance.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -35,8 +35,9 @@ export interface HashCheckContext extends Replica {
 
 export class HashCheck {
   readonly #context: HashCheckContext;
-  /** The newest compaction for which all members had equal hashes. */
+  /** The newest compaction for which all members had equal hashes; -1 before the first. */
   #checkedRevision = -1;
+  /** The number of comparisons so far. */
   completed = 0;
 
   constructor(context: HashCheckContext) {
@@ -78,6 +79,7 @@ export class HashCheck {
       const answers = await this.#ask(own.revision, HASH_MS_MAX);
       const difference = this.#compare(own, answers);
       if (difference !== null) return difference;
+      // Some member has no comparable hash at this revision, so try the compaction before it.
       if (this.#comparable(own, answers).length < this.#context.machine.members.list().length)
         continue;
       this.#checkedRevision = own.revision;
@@ -109,17 +111,18 @@ export class HashCheck {
         }
       }),
     );
-    // Leave out peers that have, or may have, another history, because that is not damage. An alarm would stop the majority, and
-    // a rebuild would erase the other history.
+    // Leave out peers whose log has, or may have, other entries than this member's, as with a wrong disk. Their data differs, but
+    // is not damaged. An alarm would stop the majority, and a rebuild would erase the writes that only those peers have.
     return answers.filter((answer) => answer !== null).filter(({ id }) => !admission.isApart(id));
   }
 
+  /** Returns this member's hash, and the peers' hashes that cover the same revisions. */
   #comparable(own: HistoryHash, answers: readonly Answer[]): readonly MemberHash[] {
-    const equal = answers.filter(
+    const sameRange = answers.filter(
       ({ response }) =>
         response.compactRevision === own.compactRevision && response.hashRevision === own.revision,
     );
-    const theirs = equal.map(({ id, response }) => ({ id, hash: response.hash }));
+    const theirs = sameRange.map(({ id, response }) => ({ id, hash: response.hash }));
     return [{ id: this.#context.identity.memberId, hash: own.hash }, ...theirs];
   }
 

@@ -1,6 +1,10 @@
 /**
  * Looks for damage while a member runs, and reacts to it. The scrub reads all of this member's data from time to time, and the
- * hash checks compare the data with that of the peers. A damaged member is rebuilt from its peers if that is possible.
+ * hash checks compare the data with that of the peers. If possible, a damaged member is rebuilt: it restarts, and replaces its
+ * data with a snapshot from a peer.
+ *
+ * If hashes differ, the verdict is "minority" or "split". With "minority", a majority agrees, and the other members are
+ * divergent. With "split", no hash has a majority, so it is unknown which members are wrong.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { AlarmType } from "../../src/api/gen/maintenance.ts";
@@ -25,8 +29,8 @@ export interface IntegrityContext extends HashCheckContext, ScrubContext {
 }
 
 /** After this many rebuilds, a member that differs again gets the alarm CORRUPT instead. */
-const REPAIRS_MAX = 3;
-/** Delay before the restart, so that the leader receives the answer to its report. */
+const REBUILDS_MAX = 3;
+/** How long a divergent member waits before it restarts, so that the leader receives the answer to its report. */
 const REPORT_GRACE_MS = 100;
 
 export class Integrity {
@@ -36,9 +40,12 @@ export class Integrity {
   readonly checks: HashCheck;
   readonly #timers: Timer[] = [];
   /** How often this member, as the leader, has had each peer rebuilt. */
-  readonly #repairs = new Map<MemberId, number>();
+  readonly #rebuilds = new Map<MemberId, number>();
   #checking = false;
-  /** Whether this member may be about to stop because of damage. It then rejects `Describe`, so that no peer counts on it. */
+  /**
+   * Whether this member may be about to stop because of damage. It then rejects the peer call `Describe`, with which a damaged
+   * peer asks whether this member stays (see `#tryLeave`).
+   */
   isLeaving = false;
   /** Comparisons that found a difference. */
   differences = 0;
@@ -65,7 +72,9 @@ export class Integrity {
     if (!config.integrity.initialCheck) return;
     let difference = await this.checks.atStart();
     if (difference !== null) {
-      // Wait until each peer has connected, because its handshake shows whether it has another history.
+      // The difference may come from a peer whose log has other entries, as with a wrong disk. That is not damage, and the
+      // comparison leaves such a peer out once its handshake has revealed it. So wait until each peer has connected, and compare
+      // again.
       await sleep(2 * RETRY_MAX_MS);
       difference = await this.checks.atStart();
     }
@@ -121,9 +130,11 @@ export class Integrity {
   }
 
   /**
-   * Decides whether the damage that the scrub found stops this member. Damaged data in the store always does. With an unreadable
-   * sector or a damaged old log file, the member can still serve, but might not start again. In those cases it stops only if the
-   * cluster can do without it, and after a read error only if it will also be rebuilt.
+   * Decides whether the damage that the scrub found stops this member.
+   * - Wrong data in the store (the code "corruption" without a read error) always stops the member.
+   * - With a damaged old log file, the member can still serve, but might not start again. It stops only if the cluster can do
+   *   without it.
+   * - The same holds for an unreadable sector (a read error), but then the member stops only if it will also be rebuilt.
    */
   async #onScrubbed(damage: QuorateError): Promise<void> {
     const { config, logger } = this.#context;
@@ -145,6 +156,7 @@ export class Integrity {
   async #tryLeave(): Promise<boolean> {
     const { identity, links, peers, states } = this.#context;
     const { voters } = this.#context.raftStatus().membership;
+    // The connected voters in a state that a quorum can rely on.
     const others = voters.filter(
       (id) =>
         id !== identity.memberId &&
@@ -158,6 +170,7 @@ export class Integrity {
     return this.isLeaving;
   }
 
+  /** Runs `check` periodically. An interval of 0 turns the check off. */
   #every(milliseconds: number, check: () => Promise<Difference | null>): void {
     if (milliseconds === 0) return;
     const timer: Timer = new Timer(milliseconds, () => {
@@ -182,6 +195,9 @@ export class Integrity {
     }
   }
 
+  /**
+   * Starts a rebuild of each divergent member, this member last. Raises the alarm CORRUPT for a member that cannot be rebuilt.
+   */
   async #act(difference: Difference): Promise<void> {
     const { logger, identity } = this.#context;
     const { verdict, reason } = difference;
@@ -201,18 +217,19 @@ export class Integrity {
       await transferLeadershipAway(this.#context);
       this.#rebuildSelf(difference);
     }
+    // Reached only if the rebuild did not start, because a rebuild replaces the process.
     await this.#alarm(identity.memberId);
   }
 
   /** Reports to the member that it differs. Resolves true if the member will be rebuilt. */
   async #reportDivergence(id: MemberId, { verdict, reason }: Difference): Promise<boolean> {
     const { peers, identity, logger } = this.#context;
-    const times = (this.#repairs.get(id) ?? 0) + 1;
-    if (verdict.kind !== "minority" || times > REPAIRS_MAX) return false;
+    const times = (this.#rebuilds.get(id) ?? 0) + 1;
+    if (verdict.kind !== "minority" || times > REBUILDS_MAX) return false;
     try {
       const rebuilds = await peers.reportDivergence(identity, id, reason, verdict.divergent);
       if (!rebuilds) return false;
-      this.#repairs.set(id, times);
+      this.#rebuilds.set(id, times);
       logger.warn({ peer: id }, "divergent member is being rebuilt from its peers");
       return true;
     } catch (error) {
@@ -224,6 +241,7 @@ export class Integrity {
     }
   }
 
+  /** Restarts the process to rebuild this member from a peer that is not divergent. Returns only if that is not possible. */
   #rebuildSelf({ verdict, reason }: Difference): void {
     const { config, logger } = this.#context;
     const avoid = verdict.kind === "minority" ? verdict.divergent : [];

@@ -1,6 +1,6 @@
 /**
- * Rebuilds a damaged member from its peers before it joins the cluster again, and keeps its id. The store is always
- * replaced, the log only if it is damaged. `DESIGN.md` explains why this is safe.
+ * Rebuilds a damaged member from its peers before it joins the cluster again. The member keeps its ID. The store is always
+ * replaced, and the log only if it is damaged, which `log` in the rebuild request says. `DESIGN.md` explains why this is safe.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -60,6 +60,7 @@ export async function repair(
   const { logger, dataDir } = parts;
   logger.warn({ reason: request.reason }, "rebuilding this member from its peers");
   let current = request;
+  // The log index that the snapshot must reach, so that the intact log continues it without a gap.
   let least = 0;
   if (!current.log) {
     try {
@@ -75,14 +76,16 @@ export async function repair(
     current = { ...current, savedVote: current.savedVote ?? readLastVote(parts, current) };
     writeRebuildRequest(dataDir, current);
   }
+  // Without its log, the member needs a snapshot with every entry that it may have acknowledged. `fence` asks for that.
   const options = { fence: current.log, least };
   const { path, source } = await fetchFromAny(parts, current, options);
+  // Save which peer sent the snapshot. If the new store is damaged too, the next attempt avoids that peer.
   writeRebuildRequest(dataDir, { ...current, source });
   dataDir.useStore(path);
   return current.savedVote;
 }
 
-/** Reads the last vote from the damaged log. Without it, this member could vote twice in one term. */
+/** Reads the last vote from its copy beside the damaged log. Without the vote, this member could vote twice in one term. */
 function readLastVote({ dataDir }: RepairParts, { reason }: RebuildRequest): SavedVote {
   const path = join(dataDir.wal, VOTE_FILE);
   const record = existsSync(path) ? certainVote(readFileSync(path)) : null;
@@ -93,6 +96,7 @@ function readLastVote({ dataDir }: RepairParts, { reason }: RebuildRequest): Sav
   );
 }
 
+/** Asks the peers in rounds until one sends a snapshot. Returns the directory of the new store, and that peer. */
 async function fetchFromAny(
   parts: RepairParts,
   request: RebuildRequest,
@@ -159,7 +163,8 @@ async function sources(
   const found = answers.filter((answer): answer is Source => answer !== null).filter(isSameCluster);
   if (fence) return found.filter(isLeader);
   const usable = found.filter(({ described }) => !isAvoided(described.memberId));
-  // If all peers are to be avoided, try them anyway: any of them may have the right data.
+  // The request lists peers to avoid, whose data was divergent or damaged. If that leaves none, try them anyway: any of them may
+  // have the right data.
   const chosen = usable.length > 0 ? usable : found;
   return chosen.toSorted((a, b) => Number(isLeader(a)) - Number(isLeader(b)));
 

@@ -1,7 +1,7 @@
 /**
  * The background scrub reads all data of this member from time to time, so that damage is found while other members still have an
- * intact copy. The first scrub runs soon after the start, because the start itself reads only the log, and the part of the store
- * that the index checkpoint does not cover.
+ * intact copy. The first scrub runs soon after the start, because the start itself reads little: the log, and the records that
+ * are newer than the last saved copy of the key index.
  */
 import { open, type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -34,8 +34,9 @@ type DamageHandler = (error: QuorateError) => unknown;
 const SHARE = 0.0125;
 /** Share of one processor if the interval is under an hour, as in tests or when damage is suspected. */
 const FAST_SHARE = 0.5;
+/** Intervals below this get `FAST_SHARE`. */
 const FAST_MS = 3_600_000;
-/** A write that was in progress during a read is complete after this time. */
+/** A read can see half of a write in progress, which looks like damage. Such a write is complete after this time. */
 const APPEND_MS = 1_000;
 /**
  * The first scrub starts within this time. The delay is random, so that members that start together do not scrub
@@ -121,7 +122,7 @@ export class Scrub {
     try {
       for (const [code, read] of parts) {
         const error = await this.#check(code, read);
-        // The store was closed during the scrub, because a snapshot has replaced it.
+        // Give up if the member is stopping, or if a snapshot has replaced the store, which closes the old one.
         if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
         if (error === null) continue;
         errors.push(error);
@@ -141,8 +142,8 @@ export class Scrub {
   }
 
   /**
-   * Runs `read`, and resolves with its error, or null. After a read error it tries again. A read error that persists is damage,
-   * and is returned with the code `code`.
+   * Runs `read`, and resolves with its error, or null. After a read error it tries again, unless the last scrub has already found
+   * damage. A read error that persists is damage, and is returned with the code `code`.
    */
   async #check(code: ErrorCode, read: () => Promise<void>): Promise<QuorateError | null> {
     for (let rereads = this.hasDamage ? 0 : REREADS; ; rereads--) {
@@ -160,6 +161,7 @@ export class Scrub {
     }
   }
 
+  /** Checks the files of the store against their checksums. */
   async #files(): Promise<void> {
     const { logger, machine } = this.#context;
     const onHarmless = ({ message: reason }: Error): void =>
@@ -167,6 +169,7 @@ export class Scrub {
     await this.#throttled(machine.backend.verify(() => this.#sleep(APPEND_MS), onHarmless));
   }
 
+  /** Checks every record in a consistent view of the store. */
   async #records(): Promise<void> {
     const sealed = await this.#context.machine.buffer.sealedView();
     try {
@@ -191,6 +194,7 @@ export class Scrub {
         // store.
         const isAwaited = stats.defragmenting > 0 || !values.isConverted;
         const share = isAwaited || this.#isSuspicious ? FAST_SHARE : this.#share;
+        // Sleep so long that the step was only `share` of the step and the pause together.
         await this.#sleep((performance.now() - began) * (1 / share - 1));
       }
     } finally {
@@ -219,8 +223,8 @@ export class Scrub {
     try {
       await this.#throttled(verifyLog(extent, read));
     } catch (error) {
-      // Ignore the error if a segment was released during the scrub, because its file may have been reused for new data. The next
-      // scrub reads that data.
+      // Ignore the error if a WAL file (a segment) was released during the scrub, because the file may have been reused for new
+      // data. The next scrub reads that data.
       const needed = new Set(wal.extent().segments.map(({ name }) => name));
       if (extent.segments.every(({ name }) => needed.has(name))) throw error;
     } finally {
@@ -228,10 +232,11 @@ export class Scrub {
     }
   }
 
+  /** Checks the vote file, which has two copies of the Raft term and vote, and rewrites both if one is damaged. */
   async #votes(): Promise<void> {
-    if (await this.#readVotes()) return;
+    if (await this.#areVotesIntact()) return;
     await this.#sleep(APPEND_MS);
-    if (await this.#readVotes()) return;
+    if (await this.#areVotesIntact()) return;
     const { logger, wal, dataDir } = this.#context;
     const path = join(dataDir.wal, VOTE_FILE);
     logger.error({ path }, "a copy of the vote is damaged: rewriting it from memory");
@@ -241,7 +246,7 @@ export class Scrub {
     await wal.rewriteVote();
   }
 
-  async #readVotes(): Promise<boolean> {
+  async #areVotesIntact(): Promise<boolean> {
     const file = await open(join(this.#context.dataDir.wal, VOTE_FILE), "r");
     try {
       const bytes = new Uint8Array(VOTE_FILE_SIZE);

@@ -11,7 +11,7 @@ const SAMPLES_A_PERIOD = 10;
 /** Decides when to compact. `tick` is called once a second, and returns the revision to compact to now, or null. */
 export class AutoCompaction {
   readonly #mode: Config["autoCompaction"];
-  /** For the periodic mode: one sample each tenth of the interval, oldest first. */
+  /** For the periodic mode: ten samples for each interval between compactions, oldest first. */
   #samples: { readonly at: number; readonly revision: number }[] = [];
   #lastSampleMs = Number.NEGATIVE_INFINITY;
   #lastCompactionMs: number | null = null;
@@ -21,7 +21,7 @@ export class AutoCompaction {
     this.#mode = mode;
   }
 
-  /** Called while this member is not the leader, since old samples would be wrong when it leads again. */
+  /** Forgets the samples when this member loses leadership, since they would be wrong when it leads again. */
   reset(): void {
     this.#samples = [];
     this.#lastSampleMs = Number.NEGATIVE_INFINITY;
@@ -39,6 +39,7 @@ export class AutoCompaction {
     }
   }
 
+  /** Keeps the history of the last `periodMs`. Compacts once in each period, or once an hour if the period is longer. */
   #periodic(nowMs: number, revision: number, periodMs: number): number | null {
     const everyMs = Math.min(periodMs, HOUR_MS);
     if (nowMs - this.#lastSampleMs < everyMs / SAMPLES_A_PERIOD) return null;
@@ -46,6 +47,7 @@ export class AutoCompaction {
     this.#samples.push({ at: nowMs, revision });
     this.#lastCompactionMs ??= nowMs;
     if (nowMs - this.#lastCompactionMs < everyMs) return null;
+    // Find the newest sample that is at least `periodMs` old, and drop the samples up to it. -1 means that there is none.
     let old = -1;
     while (this.#samples.length > 1 && (this.#samples[0]?.at ?? nowMs) <= nowMs - periodMs) {
       old = this.#samples.shift()?.revision ?? -1;

@@ -30,6 +30,7 @@ export function isOutOfSpace({ dataDir, wal }: DiskContext): boolean {
 export class DiskWatch {
   readonly #context: DiskContext;
   #wasFull = false;
+  /** Since when this member has been a leader that is waiting for disk space. Each attempt to transfer leadership resets it. */
   #leadsStuckSinceMs = 0;
 
   constructor(context: DiskContext) {

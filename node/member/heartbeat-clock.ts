@@ -24,6 +24,7 @@ export class HeartbeatClock {
       onHeartbeat();
       const nowMs = performance.now();
       for (const task of this.#sharing) {
+        // Allow half a heartbeat of jitter. Otherwise a slightly early timer would delay the task by a whole heartbeat.
         if (nowMs - task.ranAtMs < task.periodMs - this.#heartbeatMs / 2) continue;
         task.ranAtMs = nowMs;
         task.run();
@@ -31,7 +32,10 @@ export class HeartbeatClock {
     });
   }
 
-  /** Returns a function that ends the task. */
+  /**
+   * Runs a task periodically: with the heartbeats if `periodMs` is a multiple of their interval, and otherwise on its own timer.
+   * Returns a function that ends the task.
+   */
   every(periodMs: number, run: () => void): () => void {
     if (periodMs % this.#heartbeatMs !== 0) return this.#setInterval(periodMs, run);
     const task = { periodMs, run, ranAtMs: performance.now() };

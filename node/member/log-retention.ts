@@ -1,7 +1,7 @@
 /**
- * Releases old parts of the log when nothing needs them. A restart does not need them once the store is flushed and its index has
- * a checkpoint. Followers may need them for longer, and so may readers: clients, such as standbys, that read the log under a
- * name.
+ * Releases old parts of the log when nothing needs them, which frees their WAL files. A restart does not need them once the store
+ * is flushed to disk and its key index has a checkpoint, which is a saved copy. Followers may need them for longer, and so may
+ * readers: clients, such as standbys, that read the log under a name.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
@@ -26,6 +26,7 @@ export interface RetentionOptions {
   readonly machine: () => StateMachine;
   readonly storePath: () => string;
   readonly disk: Pick<DiskSpace, "isFull" | "isLogDiskLow">;
+  /** How many applied entries the log keeps for followers that are behind. */
   readonly catchUpEntries: number;
   /** The size up to which the log's files keep entries for followers and readers. Default 512 MiB. */
   readonly bytesMax?: number;
@@ -63,16 +64,20 @@ export class LogRetention {
     this.#checkpoints = new IndexCheckpoints({ ...options, flush });
   }
 
-  /** Called about ten times a second. On a full disk the log keeps only what the store lacks. */
+  /**
+   * Releases old entries, and starts a flush or a checkpoint if one is due. Called about ten times a second. On a full disk, the
+   * log keeps only what the store lacks.
+   */
   tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    // Check `wal.full`, not `wal.isStalled`: writes are rejected once the WAL is full, so it never fills its last file and
-    // stalls.
+    // `wal.full` means that there is no space for the next WAL file, and `wal.isStalled` means that appends are waiting for it.
+    // Check the first, because it already rejects writes, so the WAL may never stall.
     this.#isDiskFull = this.#disk.isFull || this.#wal.full;
     this.#release();
     if (!this.#isDiskFull) this.#checkpoints.tick(nowMs);
     if (buffer.flushDue(nowMs)) void this.#flush();
+    // While the WAL is full, keep trying to create its next file, and flush the store so that more entries can be released.
     if (!this.#wal.full || nowMs - this.#retriedAtMs < RETRY_MS) return;
     this.#retriedAtMs = nowMs;
     this.#wal.retryAllocation();
@@ -106,12 +111,14 @@ export class LogRetention {
     const { durableIndex, appliedIndex } = this.#machine().buffer;
     const forFollowers = appliedIndex - this.#catchUpEntries;
     const below = Math.min(durableIndex, forFollowers, this.#firstForReaders(durableIndex));
+    // First release what nothing needs. Then release what only followers and readers need, until the log fits its size limit.
     if (below > this.#wal.firstIndex()) this.#wal.release(below as Index);
     this.#wal.release(durableIndex as Index, this.#isDiskFull ? 0 : this.#bytesMax);
   }
 
   /**
-   * Returns the first entry that the log keeps for its readers. If the disk is low, it keeps none, so readers never block writes.
+   * Returns the first entry that the log keeps for its readers. If the disk is low on space, the log keeps none before `end` for
+   * them, so that readers never block writes.
    */
   #firstForReaders(end: number): number {
     const first = this.#readers.firstNeeded(this.#nowMs);

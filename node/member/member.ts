@@ -1,4 +1,7 @@
-/** Connects the parts of one member, and starts and stops them. The decisions are made in the parts. */
+/**
+ * Connects the parts of one member, and starts and stops them. The decisions are made in the parts, most of which get the member
+ * itself as their context. A turn is one round of the Raft loop, which persists, sends, and applies what has arrived.
+ */
 import { rm } from "node:fs/promises";
 import type { ApiError } from "../../src/api/api-errors.ts";
 import { HeaderIds, type HeaderFields } from "../../src/api/fast-encoders.ts";
@@ -144,8 +147,8 @@ export class Member implements Replica {
   /** The directory of `#machine`'s store. It is cached because asking `dataDir` would wait for the disk. */
   #storePath: string;
   /**
-   * The text of the file PEERS; null if it is unknown. It is cached because reading the file would block each time a member
-   * publishes its name.
+   * The text of the file PEERS, which keeps the peer URLs outside the store; null if it is unknown. It is cached because reading
+   * the file would block each time a member publishes its name.
    */
   #savedPeers: string | null = null;
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
@@ -221,14 +224,14 @@ export class Member implements Replica {
     });
     this.recorder = new Recorder(this);
     this.#periodicTasks = new PeriodicTasks(this, this.version, this.#selfRemoval, this.#retention);
-    this.#connect(this.#machine);
+    this.#listenTo(this.#machine);
   }
 
   get machine(): StateMachine {
     return this.#machine;
   }
 
-  /** `clients` is flushed at the end of each turn, so that replies leave at once. */
+  /** Starts the parts. `clients`, the gRPC server for clients, is flushed after each turn, so that replies leave at once. */
   start(clients: Pick<GrpcServer, "flush">): void {
     this.#clients = clients;
     const { lastRun, recollection, rebuilt } = this.#options.opened;
@@ -244,6 +247,7 @@ export class Member implements Replica {
     this.integrity.start();
     const { voters } = this.#machine.membership();
     const alone = voters.length === 1 && voters[0] === this.identity.memberId;
+    // A single voter campaigns as soon as it can. Other members may shorten their first election timeout by all but two ticks.
     if (alone) this.#campaignAt = this.#options.opened.hardState.commit;
     else if (this.config.initialElectionTickAdvance)
       this.loop.advanceElection(this.#electionTicks() - 2);
@@ -301,10 +305,12 @@ export class Member implements Replica {
     return this.loop.softState.role === "leader";
   }
 
+  /** A member that is not in its own member list, for example because it has just joined, also counts as a learner. */
   isLearner(): boolean {
     return this.#machine.members.get(this.identity.memberId)?.isLearner ?? true;
   }
 
+  /** The store format and the peer protocol that a release must support to run this member. */
   neededFormats(): Formats {
     return { store: this.storeFormat.format, protocol: neededProtocol(this) };
   }
@@ -348,15 +354,15 @@ export class Member implements Replica {
       logger: this.logger,
       electionTicks: this.#electionTicks(),
       heartbeatTicks: 1,
-      // Followers must still get five heartbeats in an election timeout, which is the least that etcd accepts.
+      // Skipping every other heartbeat must leave five in an election timeout, which is the least that etcd accepts.
       skipsHeartbeats: this.#electionTicks() >= 10,
       preVote: config.preVote,
       checkQuorum: true,
       applied: this.#machine.appliedIndex as Index,
       removed: this.#machine.members.isRemoved(this.identity.memberId),
       ...REPLICATION_LIMITS,
-      // Each member limits its own proposals. If the leader dropped the proposals of other members, their clients would get no
-      // answer.
+      // Each member already limits its own proposals, so the leader's limit is higher. If the leader dropped the proposals of
+      // other members, their clients would get no answer.
       uncommittedBytesMax: 2 * config.proposalBudgetBytes,
       cachedBytesMax: config.raftCacheBytes,
     });
@@ -403,6 +409,7 @@ export class Member implements Replica {
       installSnapshot: (mark) => this.#installSnapshot(mark),
       endOfTurn: (applied) => {
         this.#maybeCampaign(applied);
+        // If the watchers need records from the store, send the replies first, so that they do not wait for those reads.
         if (this.watch.hasUnreadRecords) this.#clients?.flush();
         this.watch.flush();
         this.restartGate.onTurn();
@@ -430,7 +437,8 @@ export class Member implements Replica {
     });
   }
 
-  #connect(machine: StateMachine): void {
+  /** Passes the events of `machine` to the other parts. While an entry is being applied, its index is `loop.applied + 1`. */
+  #listenTo(machine: StateMachine): void {
     machine.buffer.onCommitted(() => this.loop.onStored());
     machine.connect({
       isWaiting: (sequence) => this.loop.proposals.isWaiting(sequence),
@@ -455,22 +463,28 @@ export class Member implements Replica {
     });
   }
 
-  /** Called when the cluster starts or stops following another cluster, or when the data of the two has diverged. */
+  /**
+   * Updates the parts that depend on whether this cluster follows another one, its source. Called when the cluster starts or
+   * stops following, or when the data of the two has diverged.
+   */
   #onFollowState(): void {
     const { isActive, record } = this.#machine.following;
-    if (!isActive) this.watch.replaceHistory(this.#machine.store); // a promotion raises the revision
+    if (!isActive) this.watch.replaceHistory(this.#machine.store); // promoting a standby raises the revision
     this.sourceReader.onChange(record);
     this.successor.update();
     if (!isActive && record.freezeId !== 0n) {
-      // The former source cluster may now follow this one, and then needs the log from this entry on.
+      // A freeze ID means that this cluster took over in a switch. The former source may now follow this cluster, and then needs
+      // the log from this entry on.
       const name = standbyReaderName(record.clusterId);
       this.logReaders.begin(name, record.endedIndex, performance.now());
     }
     if (!this.isLeader()) return;
+    // While this cluster follows, the source decides when leases expire. So the leader handles leases as if it did not lead.
     if (isActive) this.leases.onLeadershipLost();
     else this.leases.onLeadershipGained();
   }
 
+  /** Replaces the store and the state machine with those of the snapshot that was received for `mark`. */
   #installSnapshot(mark: SnapshotMark): void {
     const { path, machine } = this.snapshots.take(mark);
     const old = this.#machine;
@@ -480,18 +494,19 @@ export class Member implements Replica {
     machine.auth.inheritTokens(old.auth);
     this.#machine = machine;
     this.#storePath = path;
-    this.#connect(machine);
+    this.#listenTo(machine);
     this.prefixLimits.tick();
     this.watch.replaceHistory(machine.store);
     this.authenticator.openStreams.recheck();
     this.#onMembers();
-    // Only the old store is deleted, because the next snapshot may already be arriving beside it by the time that it has closed.
+    // Delete only the old store's directory. By the time that store has closed, the next snapshot may be arriving in another one.
     const drop = (): Promise<void> => rm(oldPath, { recursive: true, force: true });
     old.close().then(drop).catch(this.#options.onFatal);
   }
 
   #onMembers(): void {
     const members = this.#machine.members.list();
+    // A member that has just joined has no member list until its first snapshot, and uses the peers that it found at its start.
     const known = members.length === 0 ? this.#options.opened.peers : members;
     this.links.update(known);
     this.peers.update(known);

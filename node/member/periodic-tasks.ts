@@ -110,19 +110,20 @@ export class PeriodicTasks {
   #tick(): void {
     const { config, leases, links, loop, stats, watch } = this.#context;
     const now = performance.now();
-    const late = Math.max(0, now - this.#lastTickMs - config.heartbeatMs);
-    stats.loopDelay.observe(late / 1000);
-    if (late > config.heartbeatMs && this.#context.isLeader()) {
+    const lateMs = Math.max(0, now - this.#lastTickMs - config.heartbeatMs);
+    stats.loopDelay.observe(lateMs / 1000);
+    // For etcd's metric of failed heartbeats: a leader that is a whole interval late has missed one heartbeat to each peer.
+    if (lateMs > config.heartbeatMs && this.#context.isLeader()) {
       stats.lateHeartbeats += links.all().length;
     }
     this.#lastTickMs = now;
     const cpuMs = threadCpuMs() - this.#lastCpuMs;
     this.#lastCpuMs += cpuMs;
-    this.#context.recorder.onHeartbeat(late, cpuMs);
+    this.#context.recorder.onHeartbeat(lateMs, cpuMs);
     this.#context.admission.tick(now);
-    loop.tick(late <= ON_TIME_MS);
-    this.#context.health.tick(now, late, cpuMs);
-    this.#context.states.tick(now, late);
+    loop.tick(lateMs <= ON_TIME_MS);
+    this.#context.health.tick(now, lateMs, cpuMs);
+    this.#context.states.tick(now, lateMs);
     this.#context.detours.tick(now);
     this.#context.holders.tick(now);
     leases.tick();
@@ -151,14 +152,16 @@ export class PeriodicTasks {
     if (!this.#context.isLeader()) return;
     this.#version.tick();
     const { following, store } = this.#context.machine;
-    if (following.isActive) return; // compactions come from the other cluster
+    if (following.isActive) return; // a cluster that follows another one gets its compactions from there
     const revision = this.#autoCompaction.tick(performance.now(), store.revision);
     if (revision !== null) this.#compact(revision);
   }
 
+  /** Measures the size of the store, and reclaims its unused space if that is due. */
   async #tendStore(): Promise<void> {
     const { dataDir, logger, space } = this.#context;
-    // On a stalled disk, each further sample would take another thread of the pool, which also writes the log output.
+    // Run one measurement at a time. On a stalled disk, each further one would block another thread of libuv's pool, which also
+    // writes the log output.
     if (this.#isSampling) return;
     this.#isSampling = true;
     await space.sample();

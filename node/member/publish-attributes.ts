@@ -15,7 +15,9 @@ export class AttributesPublisher {
     this.#context = context;
   }
 
-  /** Called when there is a leader. Retries if the proposal fails. */
+  /**
+   * Proposes the name and URLs, unless the member list already has them. Called when there is a leader. Retries after a failure.
+   */
   async publish(): Promise<void> {
     if (this.#published) return;
     this.#published = true;
@@ -27,8 +29,8 @@ export class AttributesPublisher {
     const known = machine.members.get(id);
     if (known?.name === name && known.clientUrls.join() === clientUrls.join()) return;
     try {
-      // Wait until the leader's term, which is written at the end of this turn, is on disk. A disk without a term then proves
-      // that the member has never published anything.
+      // The member has just learned the leader's term, and writes it at the end of this turn of the event loop. Wait until the
+      // term is on disk. A disk without a term then proves that the member has never published anything.
       await new Promise((resolve) => setImmediate(resolve));
       await this.#context.loop.saved();
       const body = Buffer.from(encodeMemberAttributes({ id, name, clientUrls }));

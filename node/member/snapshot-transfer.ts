@@ -1,4 +1,9 @@
-/** Sends snapshots to peers, and receives theirs. */
+/**
+ * Sends snapshots to peers, and receives theirs. A snapshot's mark is the index and term of its last entry, with the membership.
+ *
+ * For an incoming snapshot, the receiver (node/peer/snapshot-receiver.ts) calls `refusal`, `open`, and `complete`, or `abandon`
+ * after a failure. `complete` offers the mark to Raft. If Raft accepts it, the member calls `take` and installs the new store.
+ */
 import { randomBytes } from "node:crypto";
 import { rm } from "node:fs/promises";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
@@ -56,6 +61,7 @@ export interface Candidate {
 interface CatchingUp {
   /** The entry at which Raft continues after the transfer. The snapshot may end with a later one. */
   readonly index: number;
+  /** When the peer was last seen connected. */
   heardAtMs: number;
 }
 
@@ -111,6 +117,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       const peer = progress.find((each) => each.id === id);
       if (this.#context.links.activeSinceMs(id) !== null) behind.heardAtMs = nowMs;
       const isAway = nowMs - behind.heardAtMs > NO_PROGRESS_SECONDS * 1_000;
+      // Stop keeping entries for a peer that Raft no longer tracks, that has been away for too long, or that has caught up.
       if (peer === undefined || isAway || peer.match >= commit) this.#catchingUp.delete(id);
       else first = Math.min(first, Math.max(behind.index, peer.match));
     }
@@ -130,6 +137,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     return candidate;
   }
 
+  /** Returns why this member rejects the snapshot, or "" if it accepts the snapshot. */
   refusal(header: SnapshotHeader): string {
     const { identity, loop, machine } = this.#context;
     if (header.handshake === null || header.mark === null)
@@ -139,9 +147,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (!this.#context.admission.accepts(header.handshake)) return NOT_FOLLOWED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     if (header.mark.index > machine.appliedIndex) return "";
-    // The mark is still offered to Raft, which replies with this member's progress. After a rebuild, a leader of 0.1.0 would
-    // otherwise offer only snapshots. Raft first compares the sender's last entry with the log, and does not reply to another
-    // history.
+    // This member does not need the data. It still offers the mark to Raft, so that Raft replies with this member's progress.
+    // Otherwise a leader of release 0.1.0 would keep sending snapshots to a member that was rebuilt from its peers. Raft first
+    // compares the sender's last entry with the log, and does not reply if the two logs have diverged.
     const { index, term } = header.mark;
     this.#offer(header, { index, term, membership: machine.membership() } as SnapshotMark);
     return "the snapshot is not newer than this member's data";
@@ -154,6 +162,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#received = this.#context.stats.received.begin(from, performance.now());
     try {
       const { config, dataDir, machine, storeFormat } = this.#context;
+      // A new member adopts the leader's store format first. `separates` then says whether large values go to value files.
       if (header.isFormatSettled) storeFormat.onSettledLeader();
       const { separates } = machine.backend.values;
       const path = dataDir.createIncomingStore();
@@ -167,11 +176,11 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   async complete(header: SnapshotHeader, path: string, backend: Backend): Promise<void> {
     const { admission, logger } = this.#context;
-    // Once Raft has accepted the snapshot, a full disk must not prevent its use.
+    // Prepare the change of stores on disk now. Once Raft has accepted the snapshot, a full disk must not prevent its use.
     this.#context.dataDir.prepareStore(path);
     const machine = await this.#context.openMachine(backend);
     this.#ended(true, machine.buffer.liveBytes);
-    // During a long transfer, the sender may have turned out to have another history.
+    // During a long transfer, this member may have learned that the sender's log has diverged from its own.
     if (admission.isApart(header.handshake?.from ?? 0n)) {
       await machine.close();
       throw new QuorateError("failedPrecondition", NOT_FOLLOWED);
@@ -185,6 +194,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#offer(header, mark);
     await nextTurn();
     while (this.#mayInstall(mark)) await sleep(POLL_INSTALL_MS);
+    // `take` clears the candidate when the member installs it.
     if (this.#candidate === null) {
       logger.info({ index: mark.index }, "installed snapshot from peer");
       return;
@@ -194,7 +204,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     throw new QuorateError("failedPrecondition", "the snapshot is no longer needed");
   }
 
-  /** Tells Raft that the state up to `mark` is here, as the snapshot from the sender of `header`. */
+  /** Tells Raft that a snapshot up to `mark` has arrived from the sender of `header`. */
   #offer(header: SnapshotHeader, mark: SnapshotMark): void {
     const { identity, loop } = this.#context;
     const from = (header.handshake?.from ?? 0n) as MemberId;
@@ -236,6 +246,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     try {
       const sealed = await machine.buffer.sealedView();
       let disconnect = (): void => {};
+      // A broken transfer resumes on a new client, and the previous client is closed.
       const connect = (): ReturnType<PeerCalls["dialForSnapshot"]> => {
         const client = peers.dialForSnapshot(to);
         disconnect();

@@ -25,6 +25,7 @@ interface Work {
 export class Stalls {
   readonly #context: DiskContext;
   readonly #works: readonly Work[];
+  /** How many waits `#logPosition` has begun. */
   #logWaits = 0;
   #isAwaitingLog = false;
 
@@ -76,14 +77,15 @@ export class Stalls {
   }
 
   /**
-   * Returns a count of the store's commits, or null if there is nothing to commit. The slices of a large entry count as progress
-   * too, because the store takes only whole entries, and must wait while such an entry is applied.
+   * Returns a count of the store's commits, or null if there is nothing to commit. A large entry is applied in several slices,
+   * and the store, which commits only whole entries, must wait meanwhile. So those slices count as progress, too.
    */
   #storePosition(): number | null {
     const { machine, stats, loop } = this.#context;
     return machine.buffer.pendingBytes === 0 ? null : stats.storeCommits.count + loop.slices;
   }
 
+  /** Returns a number that grows with each applied entry or slice, or null if all committed and persisted entries are applied. */
   #applyPosition(): number | null {
     const { loop } = this.#context;
     const { commit, persisted } = this.#context.raftStatus();

@@ -1,4 +1,10 @@
-/** Finds the state of this member and of its peers (`src/api/member-states.ts`), and the peer to which calls are forwarded. */
+/**
+ * Finds the state of this member and of its peers (`src/api/member-states.ts`). A member that is impaired or behind forwards the
+ * calls of its clients to a ready peer, its stand-in, which is also chosen here.
+ *
+ * A member may have missed entries after a start, an impairment, a pause of its process, or a time without a leader. It has
+ * caught up once a linearizable read succeeds, because such a read waits until everything committed is applied.
+ */
 import { describeImpairment } from "../../src/api/impairments.ts";
 import { type CallHandling, MEMBER_STATES, type MemberState } from "../../src/api/member-states.ts";
 import { type MemberId, NO_MEMBER } from "../../src/raft/types.ts";
@@ -8,7 +14,7 @@ import type { Freshness } from "../follow/freshness.ts";
 import type { Admission } from "../admission/admission.ts";
 import type { RestartGate } from "../rpc/restart-gate.ts";
 
-/** The stand-in is replaced only by a peer that is this much nearer, because each change moves all streams. */
+/** The stand-in is replaced only by a peer whose round trip is this much shorter, because each change moves all streams. */
 const STICKY_MS = 100;
 /** The leader is preferred among peers that are about equally near, because it saves a round trip. */
 const LEADER_BONUS_MS = 20;
@@ -27,8 +33,8 @@ export class StateKeeper implements States {
   /** The member may have missed entries, and no linearizable read has succeeded since. */
   #mustCatchUp = true;
   /**
-   * The read that will clear `#mustCatchUp`. Null if no read is waiting, or if the member may have missed more since the read
-   * began.
+   * A token that identifies the read that will clear `#mustCatchUp`. Null if no read is waiting, or if the member may have missed
+   * more since the read began.
    */
   #read: object | null = null;
   /** A member that has not caught up by this time counts as behind. Most members catch up at once. */
@@ -60,6 +66,7 @@ export class StateKeeper implements States {
     if (this.#isBehind) return "behind";
     if (this.#isStopping) return "stopping";
     const hasLeader = context.leader() !== NO_MEMBER;
+    // A member that still has no leader one election timeout after its start is leaderless instead of starting.
     if (!this.#hasRead && (hasLeader || performance.now() - this.#startedAtMs < config.electionMs))
       return "starting";
     if (!hasLeader) return "leaderless";
@@ -67,6 +74,7 @@ export class StateKeeper implements States {
     return health.isDistant ? "distant" : "serving";
   }
 
+  /** Why this member is not ready; empty if it is ready. */
   get reason(): string {
     const { admission, freshness, health } = this.#context;
     const state = this.own;
@@ -79,6 +87,7 @@ export class StateKeeper implements States {
     return `this member ${MEMBER_STATES[state].means}`;
   }
 
+  /** What to do with the calls of clients. Without a stand-in, the member steers: it serves them, but asks clients to move. */
   get calls(): CallHandling {
     const { admission, health } = this.#context;
     // This runs for every call, so a healthy member skips working out its exact state.
@@ -93,8 +102,8 @@ export class StateKeeper implements States {
   }
 
   /**
-   * Returns the state of any member. Suspensions come from Raft, which knows of them before any report does. A peer that reports
-   * nothing counts as serving.
+   * Returns the state of any member. A member is kept out if its log has diverged, and its vote is suspended if its disk has lost
+   * data. Raft knows of a suspension before the peer reports it. A peer that reports no state counts as serving.
    */
   of(id: MemberId): MemberState {
     const { admission, health, identity } = this.#context;
@@ -114,7 +123,10 @@ export class StateKeeper implements States {
     this.#isStopping = true;
   }
 
-  /** Called at each heartbeat, after the member has judged its health. The heartbeat came `lateMs` late. */
+  /**
+   * Decides whether this member must catch up, whether it is behind, and which peer is its stand-in. Called at each heartbeat,
+   * after the member has judged its health. The heartbeat came `lateMs` late.
+   */
   tick(nowMs: number, lateMs: number): void {
     const { config, health } = this.#context;
     const hasLeader = this.#context.leader() !== NO_MEMBER;
@@ -123,22 +135,23 @@ export class StateKeeper implements States {
       // After the first read, an impairment discards the pending read. A read that only waits for a leader is kept, because it
       // covers all that the member has missed until then.
       if (this.#hasRead && health.impairment !== null) this.#read = null;
-      // Calls that are being forwarded do not come back before the member has caught up.
+      // A member that already forwards gets no time to catch up. It counts as behind at once, and so keeps forwarding.
       this.#patienceEndsMs = nowMs + (this.calls === "forward" ? 0 : config.electionMs);
     }
     if (!this.#mustCatchUp) return;
+    // An impaired member starts no read, except for its first one, because the read would not count as catching up.
     if (this.#read === null && (health.impairment === null || !this.#hasRead)) this.#catchUp();
-    // After a pause, the reports of the peers have not been read yet.
+    // After a pause of this process, the peers' latest reports are still unread, so their states may be outdated.
     if (lateMs > config.electionMs / 2) return;
     const ready = this.#readyPeers();
-    // No peer is ahead of the leader, however long its first commit takes.
+    // A member is behind only if some peer is ready. The leader never is behind, however long its first commit takes.
     this.#isBehind = nowMs >= this.#patienceEndsMs && ready.length > 0 && !this.#context.isLeader();
     this.#standIn = this.#nearest(ready.filter((peer) => health.takesCalls(peer)));
   }
 
   /**
-   * Returns the voters that answer and are ready. A member that forwards already also accepts peers without a leader, because
-   * that happens for a moment in every election.
+   * Returns the voters that answer and are ready. A member that already has a stand-in also accepts peers without a leader,
+   * because every election leaves them without one for a moment.
    */
   #readyPeers(): MemberId[] {
     const { health, machine } = this.#context;
@@ -158,6 +171,9 @@ export class StateKeeper implements States {
     return peers.toSorted((a, b) => costOf(a) - costOf(b))[0] ?? null;
   }
 
+  /**
+   * Starts a linearizable read, and repeats it after a failure. If it succeeds without an impairment, the member has caught up.
+   */
   #catchUp(): void {
     const { health, loop, restartGate } = this.#context;
     if (loop.reads.isStopped) return;

@@ -1,7 +1,7 @@
 /**
- * Decides which format the store has, and keeps the file FORMAT in step with it. Format 2 keeps large values in value files
- * outside LevelDB. Older releases cannot read it, so a member adopts it only once a rollback is no longer expected. Each member
- * decides for itself: nothing of this is in the log.
+ * Decides which format the store has, and keeps the file FORMAT of the data directory in step with it. Format 1 keeps everything
+ * in LevelDB. Format 2 separates large values into value files outside LevelDB. Older releases cannot read format 2, so a member
+ * adopts it only once a rollback is no longer expected. Each member decides for itself: nothing of this is in the log.
  */
 import { Bucket } from "../../src/backend/buckets.ts";
 import { conversionGrowth } from "../../src/backend/values/tidy.ts";
@@ -21,12 +21,14 @@ const FORMAT_2_PROTOCOL = 4;
 export const SETTLE_MS = 1_800_000;
 
 export interface FormatFacts {
+  /** The value of --store-format. */
   readonly flag: Config["storeFormat"];
+  /** The format that the store has, or to which it is being converted. */
   readonly current: StoreFormat;
   readonly isDowngrading: boolean;
   /** A member runs a release that reads only format 1, or did when it was last connected. */
   readonly hasOlderMember: boolean;
-  /** For how long the cluster has had a leader, and all its members have been connected and able to read format 2. */
+  /** For how long the cluster has been stable: it has a leader, and all its members are connected and able to read format 2. */
   readonly settledMs: number;
   /** This member has no data yet, and gets its data from a leader that has chosen format 2 without the flag. */
   readonly joinsFormat2: boolean;
@@ -54,7 +56,7 @@ export class FormatKeeper {
   #isRecorded = true;
   /** The format to which records are being converted; null if there is nothing to do. */
   #target: StoreFormat | null = null;
-  #settledSinceMs: number | null = null;
+  #stableSinceMs: number | null = null;
   #hadRoom = true;
 
   constructor(context: FormatContext) {
@@ -87,7 +89,10 @@ export class FormatKeeper {
     if (this.#context.machine.members.list().length === 0) this.tick(performance.now(), true);
   }
 
-  /** Called at the start, and then once a second. */
+  /**
+   * Chooses the format, and starts or ends a conversion. Called at the start, and then once a second. The store converts its
+   * records in the background, in the direction that `values.separates` gives.
+   */
   tick(nowMs: number, joinsFormat2: boolean = false): void {
     const { dataDir, machine } = this.#context;
     const { values } = machine.backend;
@@ -97,13 +102,14 @@ export class FormatKeeper {
     const wanted = planned > facts.current && !this.#hasRoom() ? facts.current : planned;
     values.pauseConversion(dataDir.space.isFull);
     // FORMAT says 2 before the first value file exists, and until the last one is gone.
-    values.separates = wanted === 2 && this.#record(2);
+    values.separates = wanted === 2 && this.#writeFormat(2);
     if (wanted === 1) {
       // A snapshot that is being received may have value files, too.
       const mayHaveFiles = values.isUsed || (before === 2 && dataDir.hasOtherStores);
-      this.#record(mayHaveFiles ? 2 : 1);
+      this.#writeFormat(mayHaveFiles ? 2 : 1);
     }
     const isDone = this.#format === wanted && values.isConverted;
+    // A conversion begins if work remains. It also begins, and ends at once, if this tick alone has changed the format.
     if (this.#target !== wanted && (!isDone || before !== wanted)) this.#onBegin(wanted);
     if (this.#target !== null && isDone) this.#onEnd(wanted);
   }
@@ -114,15 +120,15 @@ export class FormatKeeper {
     const members = machine.members.list().map(({ id }) => id as MemberId);
     const peers = members.filter((id) => id !== identity.memberId);
     const protocols = peers.map((id) => links.protocolOf(id));
+    // The protocol is 0 for a peer that was never connected.
     const hasOlderMember = protocols.some((each) => each > 0 && each < FORMAT_2_PROTOCOL);
     const isDowngrading = machine.versions.downgrade.enabled;
     // A member that joins has no member list before its snapshot.
     const isWhole = members.length > 0 && peers.every((id) => links.activeSinceMs(id) !== null);
-    const isSettled =
-      isWhole && context.leader() !== NO_MEMBER && !hasOlderMember && !isDowngrading;
-    this.#settledSinceMs = isSettled ? (this.#settledSinceMs ?? nowMs) : null;
-    const settledMs = nowMs - (this.#settledSinceMs ?? nowMs);
-    // A conversion continues in its direction, even if the member that caused it has left.
+    const isStable = isWhole && context.leader() !== NO_MEMBER && !hasOlderMember && !isDowngrading;
+    this.#stableSinceMs = isStable ? (this.#stableSinceMs ?? nowMs) : null;
+    const settledMs = nowMs - (this.#stableSinceMs ?? nowMs);
+    // A conversion continues in its direction. For example, one to format 1 continues after the older member has left.
     const current = this.#target ?? this.#format;
     return { flag: config.storeFormat, current, isDowngrading, hasOlderMember, settledMs };
   }
@@ -149,7 +155,7 @@ export class FormatKeeper {
   }
 
   /** Writes `format` to the file FORMAT. Returns false if the disk is full; the next tick then tries again. */
-  #record(format: StoreFormat): boolean {
+  #writeFormat(format: StoreFormat): boolean {
     if (this.#isRecorded && this.#format === format) return true;
     try {
       this.#context.dataDir.writeStoreFormat(format);

@@ -1,7 +1,7 @@
 /**
- * Records marks, each of which says by which time the cluster had committed a log index. The member asks for a read index every
- * second, even if nothing seems to be written. Its own applied index is no evidence, because the member can be far behind without
- * knowing it.
+ * Records marks, each of which says by which time the cluster had committed a log index. Marks let a point in time be translated
+ * into a position in the log. The member asks for a read index every second, even if nothing seems to be written. Its own applied
+ * index is no evidence, because the member can be far behind without knowing it.
  */
 import { MARK_DELAY_MS_MAX } from "../../src/api/log-marks.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
@@ -30,7 +30,7 @@ export class TimeKeeper {
     this.#context = context;
   }
 
-  /** Called once a second. */
+  /** Asks for a read index, and records a mark once that index is applied. Called once a second. */
   tick(): void {
     if (this.#isAsking || this.#context.leader() === NO_MEMBER) return;
     const asked = this.#now();

@@ -76,12 +76,12 @@ function exposeProposals(registry: Registry, member: Member): void {
     "The total number of failed proposals seen.",
     () => member.loop.proposals.failedCount,
   );
-  // These are gauges in etcd, although they only increase.
   gauge(
     "proposals_pending",
     "The current number of pending proposals to commit.",
     () => member.loop.proposals.count,
   );
+  // The next two metrics are gauges in etcd, although they only increase.
   gauge(
     "proposals_committed_total",
     "The total number of consensus proposals committed.",

@@ -32,6 +32,7 @@ export function exposeUsage(registry: Registry, member: Member): void {
   gauge(
     "writes_per_second",
     "Puts and deletes of keys with this prefix, in up to five minutes before the count.",
+    // `writesMs` is the time in which the writes happened. If it is unknown or 0, the rate is 0.
     ({ writes }) => (1000 * writes) / (member.usage.last?.writesMs || Infinity),
   );
   exposeLabeled(
@@ -55,6 +56,7 @@ export function exposeUsage(registry: Registry, member: Member): void {
   );
 }
 
+/** Returns the largest prefixes that may be named, and one group for all other keys. Empty before the first count. */
 function groupsOf(member: Member): (readonly [label: string, group: UsageGroup])[] {
   const { last } = member.usage;
   if (last === null) return [];

@@ -1,6 +1,9 @@
 /**
  * Collects the evidence that a peer's process has died: its connections are closed, and nothing listens at its address. If the
  * peer is the leader, this evidence lets Raft replace it before the election timeout (src/raft/failover.ts).
+ *
+ * Two streams connect this member with the peer: the incoming one, which the peer opens, and the outgoing one. A refusal here is
+ * a refused TCP connection.
  */
 import type { Handshake } from "../../src/api/gen/peer.ts";
 import { RETRY_FIRST_MS } from "./dialer.ts";
@@ -10,8 +13,12 @@ import { RETRY_FIRST_MS } from "./dialer.ts";
  * relies on not being replaced early.
  */
 const EARLY_ELECTION_PROTOCOL = 4;
-/** Quick redials stop after this many refused connections. That is enough for each of nine voters to campaign in its turn. */
+/**
+ * Quick redials stop after this many refusals. The voters campaign one after the other as their refusals add up, and this number
+ * is enough for each of nine voters to get its turn.
+ */
 const QUICK_REFUSALS_MAX = 16;
+/** How many quick redials fit into an election timeout. */
 const REDIALS_PER_ELECTION = 40;
 
 export class Absence {
@@ -21,6 +28,7 @@ export class Absence {
   #incoming: object | null = null;
   /** Whether the peer has accepted this member's own stream. */
   #isAnswering = false;
+  /** Whether the peer's release allows an early election. If it does not, refusals are not counted. */
   #mayBeReplaced = false;
   /** How many attempts in a row to connect were refused since the last connection was closed. */
   #refusals = 0;
@@ -49,8 +57,9 @@ export class Absence {
   }
 
   /**
-   * Called when this member's stream has ended, or could not be opened. Returns the delay in milliseconds before the next
-   * attempt, or null for the usual backoff.
+   * Called when the outgoing stream has ended, or could not be opened. Returns the delay in milliseconds before the next attempt,
+   * or null if the caller should use its exponential backoff. The delay is short right after a working stream has ended, and
+   * while refusals are being counted.
    */
   onOutgoingClosed(isRefused: boolean): number | null {
     const wasAnswering = this.#isAnswering;

@@ -1,4 +1,4 @@
-/** Unary calls to other members. Each member has one client, which the first call creates. */
+/** Unary calls to other members. There is one gRPC client for each peer, which the first call to that peer creates. */
 import type { Client } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
@@ -64,7 +64,10 @@ export class PeerCalls {
     this.#dial = dial;
   }
 
-  /** Returns the TTL in seconds, 0 if there is no such lease. All renewals of a turn share one call. */
+  /**
+   * Renews a lease at the leader. Returns the TTL in seconds, or 0 if there is no such lease. All renewals of one event-loop turn
+   * share one call.
+   */
   async renewLease(leader: MemberId, id: bigint): Promise<number> {
     let turn = this.#renewals;
     if (turn === null || turn.leader !== leader || turn.ids.length >= RENEWALS_MAX) {
@@ -95,7 +98,10 @@ export class PeerCalls {
     return this.ask(peer, Peer.hashKv, { revision }, deadlineMs);
   }
 
-  /** Reports to `peer` that its data differ from those of the majority. Returns whether it rebuilds itself. */
+  /**
+   * Reports to `peer` that its data differ from those of the majority. `condemned` lists all members that differ. Returns whether
+   * the peer rebuilds itself.
+   */
   async reportDivergence(
     self: Identity,
     peer: MemberId,
@@ -112,9 +118,9 @@ export class PeerCalls {
   }
 
   /**
-   * Returns the client for `peer`, for calls that have no method here. The client uses the URL at which the link has reached the
-   * peer, and is replaced when the link reconnects. Otherwise grpc-js would keep trying a dead address for two minutes, as long
-   * as the kernel does.
+   * Returns the client for `peer`, for calls that have no method here. The link, which is the stream for Raft messages, knows the
+   * URL at which the peer answers. The client uses that URL, and is replaced when the link reconnects. Otherwise grpc-js would
+   * keep trying a dead address for two minutes, as long as the kernel does.
    */
   clientOf(peer: MemberId): Client {
     const route = this.#routeTo(peer);

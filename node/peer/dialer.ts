@@ -13,9 +13,9 @@ import type { Credentials } from "../tls/credentials.ts";
 import { grpcJs } from "./grpc-js.ts";
 
 /**
- * Creates a client for the first of a member's peer URLs. The client drops a connection that is silent for four seconds. A client
- * for a snapshot waits longer. A client for a transfer that cannot be resumed never gives up, because the transfer has its own
- * deadline.
+ * Creates a client for the first of a member's peer URLs. `use` decides how long the client tolerates a silent connection. With
+ * "calls", the default, it drops the connection after four seconds. With "snapshot", it waits longer. With "transfer", it never
+ * drops the connection, because such a transfer cannot be resumed and has its own deadline.
  */
 export type PeerDialer = (peerUrls: readonly string[], use?: keyof typeof KEEPALIVES) => Client;
 
@@ -62,6 +62,7 @@ function isPeerUrl(text: string): boolean {
 /** Returns the peer URLs of a request as the member list will have them, or null if etcd would reject one of them. */
 export function parsePeerUrls(given: readonly string[]): readonly string[] | null {
   const urls = given.map((url) => url.trim());
+  // The pattern finds a path that ends with a slash, as in `http://a:2380/`.
   if (!arePeerUrls(urls) || urls.some((url) => /^[^?#]*\/(?:[?#]|$)/.test(url))) return null;
   return urls.map((url) => toWrittenUrl(hostUrl(url)));
 }
@@ -97,6 +98,7 @@ async function connectToAny(found: Awaited<ReturnType<Locate>>, port: number): P
   const attempts: Promise<Socket>[] = [];
   for (const { address: host, localAddress } of found) {
     if (attempts.length > 0) {
+      // Wait before trying the next address. Stop if an attempt succeeds meanwhile, and continue at once if all have failed.
       const connected = Promise.any(attempts).then(Boolean, () => false);
       if (await Promise.race([connected, sleep(NEXT_ADDRESS_MS, false)])) break;
     }
@@ -121,7 +123,10 @@ export function isRefused(error: NodeJS.ErrnoException): boolean {
     : error.code === "ECONNREFUSED";
 }
 
-/** Resolves when the socket emits `event`. Rejects, and destroys the socket, on an error or after `ms`. */
+/**
+ * Resolves when the socket emits `event`. Rejects, and destroys the socket, on an error or after `ms`. `late` is the error text
+ * for the timeout.
+ */
 function settled(socket: Socket, event: string, late: string, ms: number): Promise<void> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(() => socket.destroy(new Error(late)), ms);

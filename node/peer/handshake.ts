@@ -13,13 +13,13 @@ export const PROTOCOL_MIN = 1;
 export const PROTOCOL_MAX = 5;
 /** The first version whose members propose only commands that can be decoded. */
 export const CHECKING_PROTOCOL = 4;
-/** The first version whose members know that a vote can be suspended. */
+/** The first version whose members know that the vote of a member is suspended if its disk has lost data. */
 export const SUSPENSION_PROTOCOL = 5;
 
 /** A member that a peer rejects with this text stops. Members of all versions compare the text, so it must not change. */
 export const REMOVED_REFUSAL = "the member has been removed from the cluster";
 
-/** The fields of a handshake that show whether a member has lost entries or votes (node/admission/admission.ts). */
+/** The fields of a handshake that show whether a member's disk has lost entries or votes (node/admission/admission.ts). */
 export type Evidence = Pick<Handshake, "standing" | "sighting" | "running" | "reinstatement">;
 
 /** Returns this member's handshake for the peer `to`. `peerUrls` are this member's own; omit them if unknown or irrelevant. */
@@ -56,6 +56,7 @@ export function refusalOf(
   if (theirs.clusterId !== self.clusterId) {
     return `it belongs to cluster ${theirs.clusterId.toString(16)}, this member to ${self.clusterId.toString(16)}`;
   }
+  // This `incarnation` tells apart clusters that were created with the same flags. It is not the operator's count of recoveries.
   if (theirs.incarnation !== self.incarnation)
     return "it belongs to a cluster with the same ID, but one of the two was restored from another snapshot";
   if (theirs.to !== self.memberId) {

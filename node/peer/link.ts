@@ -1,7 +1,10 @@
 /**
- * A link sends Raft messages to one peer, over one long stream. All messages of a `Ready` share one gRPC message. Messages that
- * cannot be sent are dropped and reported, since Raft repeats what still matters. The link also sends probes: repeated
- * handshakes, which the peer answers.
+ * A link sends Raft messages to one peer, over one long stream. The peer sends its own messages over a stream that it opens. All
+ * messages of a Raft `Ready` share one gRPC message. Messages that cannot be sent are dropped and reported, since Raft repeats
+ * what still matters. The link also sends probes: repeated handshakes, which the peer answers.
+ *
+ * Each stream begins with a handshake. The link is connected once the peer accepts the handshake; the peer may instead reject it,
+ * with a text called `refusal`. When the stream ends, the link is down, and opens new streams until the peer accepts one.
  */
 import { decodePeerMessages, encodePeerMessages, peerMessages } from "../../src/api/gen/peer.ts";
 import type { Handshake, HealthReport, PeerMessages, RaftMessage } from "../../src/api/gen/peer.ts";
@@ -34,13 +37,13 @@ export interface Route {
 export interface LinkEvents {
   /** Messages may have been lost. */
   onUnreachable(peer: MemberId): void;
-  /** No connection to or from the peer is left, and the last `refusals` attempts found that nothing listens at its address. */
+  /** No connection to or from the peer is left. `refusals` counts the last TCP connections in a row that were refused. */
   onDisconnected(peer: MemberId, refusals: number): void;
   /** The peer reports that this member was removed from the cluster. */
   onRemoved(peer: MemberId): void;
   /** The peer has answered a handshake or a probe. */
   onAnswer(peer: MemberId, answer: Handshake): void;
-  /** Called when Raft messages leave. Returns a report to send with them, if one is due. */
+  /** Called when Raft messages leave. Returns a report on this member's health to send with them, if one is due. */
   reportFor(peer: MemberId): HealthReport | null;
 }
 
@@ -77,6 +80,7 @@ export class Link {
   #retries = 0;
   #retry: NodeJS.Timeout | null = null;
   #closed = false;
+  /** A stream has ended, and the peer has not accepted another one since. Unlike `!#connected`, this is false at the start. */
   #down = false;
   /** Why the peer rejects the link; empty if it does not. */
   #refusal = "";
@@ -104,8 +108,9 @@ export class Link {
   /** Seconds from a handshake or probe to its answer. */
   readonly roundTrips: Histogram = new Histogram(exponentialBounds(0.0001, 2, 16));
   #probedAtMs = 0;
-  /** When `probe` was last called, and how many calls in a row found that nothing had arrived since the one before. */
+  /** When `probe` was last called. */
   #checkedAtMs = 0;
+  /** How many calls of `probe` in a row found that nothing had arrived since the call before. */
   #silentChecks = 0;
 
   /** `makeHandshake` returns the handshake of this member, with its current URLs. */
@@ -202,13 +207,17 @@ export class Link {
     stream.flush();
   }
 
-  /** Called about once a second. Sends a probe, to measure the round trip and to notice a silent peer. */
+  /**
+   * Ends the stream if the peer has been silent for too long. Otherwise sends a probe to measure the round trip, unless the link
+   * is down. Called about once a second.
+   */
   probe(): void {
     const stream = this.#stream;
     if (stream === null) return;
     const { isAttached, lastReceivedAtMs } = stream;
     this.#silentChecks = lastReceivedAtMs < this.#checkedAtMs ? this.#silentChecks + 1 : 0;
     this.#checkedAtMs = performance.now();
+    // A stream is attached once it has a socket. Until then, the time limits for connecting apply.
     const isSilent = isAttached && this.#checkedAtMs - lastReceivedAtMs > SILENCE_MS_MAX;
     if (isSilent && this.#silentChecks >= SILENT_CHECKS_MIN) {
       stream.fail("the peer does not answer");
@@ -226,7 +235,7 @@ export class Link {
     stream.flush();
   }
 
-  /** Called when the peer's URLs in the member list have changed. */
+  /** Called when the peer's URLs in the member list have changed. Reconnects, unless the link is connected at the first one. */
   redirect(peerUrls: readonly string[]): void {
     this.#peerUrls = peerUrls;
     this.#reportedUrls = [];
@@ -349,6 +358,7 @@ export class Link {
     if (refusal === REMOVED_REFUSAL) this.#events.onRemoved(this.peer);
   }
 
+  /** Marks the link as connected. Warns, once for each move, if the peer has answered at a URL that the member list lacks. */
   #onConnected(): void {
     const url = this.#url;
     const isListed = this.#peerUrls.some((each) => isSameUrl(each, url));
@@ -379,6 +389,7 @@ export class Link {
     if (!this.#down) this.#logger.warn({ peer: this.peer, reason }, "peer is unreachable");
     this.#down = true;
     this.#reportLoss();
+    // While the peer's process may just have died, `Absence` asks for quick attempts, to find that out soon.
     const redialMs = this.#absence.onOutgoingClosed(wasRefused);
     const delayMs = redialMs ?? backoffMs(BACKOFF, ++this.#retries);
     this.#retry = setTimeout(() => this.#open(again), delayMs);

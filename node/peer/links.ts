@@ -1,4 +1,4 @@
-/** The links of this member to all other members of the cluster. */
+/** The links of this member to all other members of the cluster. A link is the stream that carries Raft messages to one peer. */
 import type { Member } from "../../src/state-machine/members.ts";
 import type { Message } from "../../src/raft/message.ts";
 import { majority } from "../../src/raft/quorum.ts";
@@ -14,7 +14,7 @@ import { type Evidence, makeHandshake } from "./handshake.ts";
 export interface LinksEvents extends LinkEvents {
   /** Called with snapshot messages, which are sent on a stream of their own. */
   onSnapshot(message: Extract<Message, { kind: "snapshot" }>): void;
-  /** Returns the evidence to include in a handshake to `peer`. */
+  /** Returns the fields for a handshake to `peer` that show whether either member's disk has lost data. */
   evidenceFor(peer: MemberId): Evidence;
 }
 
@@ -28,6 +28,7 @@ export class Links {
   readonly #logger: Logger;
   readonly #electionMs: number;
   readonly #links = new Map<MemberId, Link>();
+  /** The peer URLs of each link, joined with commas, to notice when they change. */
   readonly #urls = new Map<MemberId, string>();
   readonly #advertisedUrls: readonly string[];
   /** This member's peer URLs in the member list, and then those that it advertises. */
@@ -97,7 +98,10 @@ export class Links {
     );
   }
 
-  /** Called when a peer has opened a stream to this member. */
+  /**
+   * Called when a peer has opened a stream to this member. If the peer has no link, but is a voter according to its own
+   * handshake, it gets a link as an unlisted voter. A member that has no member list yet opens no such links.
+   */
   onPeerHandshake(theirs: Handshake, stream: object): void {
     const id = theirs.from as MemberId;
     const isNew =
@@ -110,6 +114,7 @@ export class Links {
     this.#links.get(id)?.onPeerHandshake(theirs, stream);
   }
 
+  /** Called when a peer's stream to this member has closed. The link to an unlisted voter closes with that stream. */
   onPeerStreamClosed({ from }: Handshake, stream: object): void {
     const id = from as MemberId;
     this.#links.get(id)?.onPeerStreamClosed(stream);

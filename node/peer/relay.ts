@@ -1,4 +1,7 @@
-/** The stream of `Peer.Forward` that carries one client's call to a peer. */
+/**
+ * A member that is impaired or behind forwards the calls of its clients to a peer. A relay is the stream of `Peer.Forward` that
+ * carries one such call.
+ */
 import type { Client, ClientDuplexStream, Interceptor } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
 import {
@@ -52,7 +55,7 @@ export class Relay {
     pool.relays.add(this);
   }
 
-  /** The messages may be reused once this returns. */
+  /** Sends a request to the peer. The caller may reuse the bytes of `fields.messages` once this returns. */
   send(fields: Partial<ForwardRequest>): void {
     if (this.#isClosed) return;
     // The messages are copied first, because a service's message is in the buffer that all encoders share.
@@ -91,7 +94,10 @@ export class Relay {
     this.#stream.cancel();
   }
 
-  /** Pausing the stream itself would let grpc-js read 16 more responses of any size, for each client that does not read. */
+  /**
+   * Holds a response back while the relay is paused, which stops grpc-js from reading. The stream's own `pause` is not used,
+   * because grpc-js would read 16 more responses of any size, for each client that does not read.
+   */
   readonly #holdWhilePaused: Interceptor = (options, nextCall) => {
     const onReceiveMessage = (response: unknown, deliver: (response: unknown) => void): void => {
       if (this.#isPaused) this.#held = () => deliver(response);

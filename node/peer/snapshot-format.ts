@@ -21,8 +21,8 @@ const ROW_HEAD_BYTES = 8;
 const ROW_BYTES_MAX = 1024 * 1024 * 1024;
 
 /**
- * Returns the size of a row in the stream. A row may be a summary, which LevelDB holds in place of a record in a value file. The
- * stream carries the whole record then.
+ * Returns the size of a row in the stream. A large record is kept in a value file, and its row in LevelDB holds only a summary.
+ * For such a row, the stream carries the whole record.
  */
 export function packedBytesOf([key, value]: BackendRow): number {
   const summary = summaryOf(key, value);
@@ -54,6 +54,7 @@ export async function packRows(
     const summary = summaryOf(key, value);
     if (summary === null) bytes.set(value, at);
     else {
+      // `read` later fills in the record from its value file. The CRC after the record comes from the summary.
       reads.push({ ...positionOf(key), into: bytes, at });
       bytes.writeUInt32LE(summary.crc, end - CRC_BYTES);
     }

@@ -1,4 +1,8 @@
-/** Writes a snapshot from a peer into a new store, which the member installs once it is complete and on disk. */
+/**
+ * Writes a snapshot from a peer into a new store, which the member installs once it is complete and on disk. The snapshot arrives
+ * as a header, chunks of data, and a last chunk with the hash of all data. The receiver acknowledges the offset that it has
+ * written, so that the sender can limit its speed, and can resume on a new stream if the old one breaks.
+ */
 import { createHash, type Hash } from "node:crypto";
 import { checkRecord } from "../../src/backend/record.ts";
 import { isLarge } from "../../src/backend/values/summary.ts";
@@ -31,6 +35,7 @@ export interface SnapshotAnswers {
   end(): void;
 }
 
+/** The receiver acknowledges each time that it has written this many more bytes. */
 const ACKNOWLEDGE_BYTES = 512 * 1024;
 
 /** Receives one snapshot. Gives it up if the sender makes no progress. */
@@ -84,7 +89,7 @@ export class SnapshotReceiver {
   onMessage(message: Uint8Array): void {
     const bytes = takeBuffer(message.length).subarray(0, message.length);
     bytes.set(message);
-    this.#then(async () => {
+    this.#enqueue(async () => {
       const chunk = decodeSnapshotChunk(bytes);
       await this.#take(chunk);
       // Return the buffer to the pool, unless it holds the header, which is kept.
@@ -97,9 +102,9 @@ export class SnapshotReceiver {
     this.#answers.end();
     this.#answers = answers;
     this.#resumingOn = this.#isComplete ? null : answers;
-    // The sender need not wait for the installation to learn that nothing is missing.
+    // If everything has arrived, say so at once, because the step below must wait until the snapshot is installed.
     if (this.#isComplete) this.#acknowledge(false);
-    this.#then(async () => {
+    this.#enqueue(async () => {
       if (this.#ended || this.#resumingOn !== answers) return;
       this.#resumingOn = null;
       this.#logger.info({ offset: this.#offset }, "resuming snapshot from peer");
@@ -111,7 +116,7 @@ export class SnapshotReceiver {
   abort(reason: string): void {
     if (this.#isComplete) return;
     this.#refuse(reason);
-    this.#then(() => this.#abandon());
+    this.#enqueue(() => this.#abandon());
   }
 
   /** Resolves once everything that has arrived is handled. */
@@ -119,7 +124,8 @@ export class SnapshotReceiver {
     await this.#work;
   }
 
-  #then(step: () => Promise<void>): void {
+  /** Runs `step` after all earlier steps, and gives up the transfer if it fails. The deadline runs only while no step is left. */
+  #enqueue(step: () => Promise<void>): void {
     this.#steps++;
     this.#deadline.stop();
     this.#work = this.#work
@@ -193,6 +199,10 @@ export class SnapshotReceiver {
     this.#answers.end();
   }
 
+  /**
+   * Tells the sender the current offset. `complete` means that the member has taken over the store. While a resumed stream waits
+   * for its first reply, the acknowledgments of earlier chunks are left out.
+   */
   #acknowledge(complete: boolean): void {
     if (this.#ended || (this.#resumingOn !== null && !complete)) return;
     this.#acknowledged = this.#offset;

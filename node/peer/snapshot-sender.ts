@@ -1,4 +1,8 @@
-/** Sends a snapshot of the store to one peer, no faster than the peer can write it to disk. */
+/**
+ * Sends a snapshot of the store to one peer, no faster than the peer can write it to disk. The peer acknowledges the offset that
+ * it has written, and the sender keeps each chunk until then. If the stream breaks, the sender opens another one, and repeats the
+ * chunks that the peer lacks.
+ */
 import { createHash, type Hash } from "node:crypto";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
 import { Peer } from "../../src/api/gen/methods.ts";
@@ -101,12 +105,14 @@ export class SnapshotSender {
   #acknowledged = 0;
   /** Buffers of chunks before this offset must not be reused: a broken stream may still refer to them. */
   #reusableFrom = 0;
+  /** Whether the peer has said that it can resume on another stream. Older releases cannot. */
   #isResumable = false;
   /** True from the break of a stream until the peer has said where the next stream continues. */
   #isBroken = false;
   #hasSentAll = false;
   #complete = false;
   #failure: Error | null = null;
+  /** Resolved and replaced by `#wake`, so that `#until` checks its condition again. */
   #progress = deferred<void>();
 
   /** `lastReplySeconds`: how long the peer may take once everything was sent. */
@@ -152,6 +158,7 @@ export class SnapshotSender {
     this.#unacknowledged = this.#unacknowledged.filter(({ offset }) => offset >= reply.offset);
     this.#isResumable = reply.resumable;
     this.#complete ||= reply.complete;
+    // The first reply on a new stream says where to continue, so repeat the chunks that are still unacknowledged.
     if (this.#isBroken && !this.#complete)
       for (const { bytes } of this.#unacknowledged) this.#pipe(bytes);
     this.#isBroken = false;
@@ -161,7 +168,7 @@ export class SnapshotSender {
   /** Called when the stream has ended. Returns whether another one can continue the transfer, which otherwise fails. */
   onBroken(error: Error): boolean {
     if (!this.#isResumable || this.#complete) this.fail(error);
-    // Further attempts that fail are no progress, and must not restart the deadline.
+    // Waking restarts the deadline. Do that only at the first break, because further attempts that fail are no progress.
     else if (!this.#isBroken) this.#wake();
     this.#isBroken = true;
     this.#reusableFrom = this.#offset;
@@ -189,6 +196,7 @@ export class SnapshotSender {
     if (!this.#isBroken) this.#pipe(bytes);
   }
 
+  /** Waits until `holds` returns true. Rejects if the transfer fails, or if the peer makes no progress in time. */
   async #until(holds: () => boolean): Promise<void> {
     while (!holds()) {
       if (this.#failure !== null) throw this.#failure;

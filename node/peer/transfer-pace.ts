@@ -26,6 +26,7 @@ export class TransferPace {
 
   /** Call it after each chunk. It gives other work a turn, and sleeps if the machine is short of processors. */
   async pause(): Promise<void> {
+    // Measure how long other work runs during one turn. The time spent waiting for a processor is subtracted from both readings.
     const beganMs = performance.now() - this.#runQueueMs();
     await nextTurn();
     const totalMs = this.#runQueueMs();
@@ -33,6 +34,7 @@ export class TransferPace {
     // On a busy member, turns of the event loop are long and few. The transfer then reads for about as long as the other work
     // took, and does not sleep. Otherwise new writes would outrun the transfer.
     this.rows = otherWorkMs > 1 ? Math.min(ROWS_MAX, ROWS_PER_MS * otherWorkMs) : ROWS_PER_MS;
+    // How long the main thread has waited for a processor since the last pause that accounted for it.
     const waitedMs = totalMs - this.#countedMs;
     if (waitedMs < 1) return;
     if (otherWorkMs < 1) await sleep(Math.min(SLEEP_MS_MAX, SLEEP_PER_WAITED_MS * waitedMs));

@@ -62,6 +62,7 @@ export class Gateway {
   }
 }
 
+/** Discards the body of a request that was already answered. */
 const IGNORED: HttpReceiver = { onData() {}, onEnd() {}, onClose() {} };
 
 function reject(
@@ -74,6 +75,7 @@ function reject(
 }
 
 const METADATA = "grpc-metadata-";
+/** The headers that become gRPC metadata even without the prefix `METADATA`. */
 const UNPREFIXED: ReadonlySet<string> = new Set([
   "authorization",
   "traceparent",

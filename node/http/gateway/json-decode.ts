@@ -63,11 +63,13 @@ const KINDS: Readonly<Record<FieldSpec["type"], string>> = {
   message: "message",
 };
 
+/** Characters within a string, up to a quote or a backslash. */
 const PLAIN = /[^"\\]*/y;
 
 /** Stands for an enum name that is not known. The field then stays unset. */
 const UNKNOWN = Symbol("unknown");
 
+/** Reads JSON whose syntax is known to be valid, so it checks only that the values fit the fields. */
 class MessageReader {
   readonly #text: string;
   #at = 0;
@@ -92,6 +94,7 @@ class MessageReader {
       else {
         if (seen.has(field.spec.name)) throw this.#error(from, `duplicate field ${quoted}`);
         seen.add(field.spec.name);
+        // Only `null` begins with "n". It leaves the field unset.
         if (this.#skipSpace() === "n") this.#skipValue();
         else this.#field(type, field, fields, seen, { from, quoted });
       }
@@ -101,6 +104,10 @@ class MessageReader {
     return type.create(fields);
   }
 
+  /**
+   * Reads the value of `field` into `fields`. `seen` has the fields and oneofs that the message has set so far. `name` is the
+   * position and the text of the field's name, for error texts.
+   */
   #field(
     type: AnyMessage,
     field: NamedField,
@@ -210,8 +217,8 @@ class MessageReader {
       PLAIN.test(this.#text);
       this.#at = PLAIN.lastIndex;
       const code = this.#text.charCodeAt(this.#at++);
-      if (code === 0x22) return;
-      if (code === 0x5c) this.#at++;
+      if (code === 0x22) return; // the closing quote
+      if (code === 0x5c) this.#at++; // a backslash, which escapes the next character
     }
   }
 
@@ -232,6 +239,7 @@ class MessageReader {
     } while (depth > 0);
   }
 
+  /** Skips whitespace, and returns the next character without consuming it. */
   #skipSpace(): string {
     while (isSpace(this.#text.charCodeAt(this.#at))) this.#at++;
     return this.#text.charAt(this.#at);

@@ -10,7 +10,9 @@ import type { AnyMessage, FieldSpec } from "../../../src/api/method.ts";
 
 /** A part of the JSON is yielded once it has at least this many characters. */
 const PART_CHARACTERS = 64 * 1024;
+/** The protobuf wire type of integers, booleans, and enums. */
 const VARINT = 0;
+/** The protobuf wire type of strings, bytes, messages, and packed lists. */
 const LENGTH_DELIMITED = 2;
 
 /**
@@ -38,6 +40,7 @@ function toEscape(letter: string): string {
 }
 
 class MessageWriter {
+  /** The JSON that was not yielded yet. */
   text = "";
   readonly #bytes: Buffer;
   readonly #escapeHtml: boolean;
@@ -52,9 +55,11 @@ class MessageWriter {
   *message(type: AnyMessage, end: number): Generator<string, void> {
     const fields = fieldsOf(type);
     this.text += "{";
+    // The repeated field whose JSON array is still open.
     let list: FieldSpec | null = null;
     let separator = "";
     while (this.#at < end) {
+      // A tag has the wire type in its lowest three bits, and the field's number above them.
       const tag = Number(this.#varint());
       const field = fields.get(tag >>> 3);
       const size = (tag & 7) === LENGTH_DELIMITED ? Number(this.#varint()) : null;
@@ -81,7 +86,7 @@ class MessageWriter {
     this.text += list === null ? "}" : "]}";
   }
 
-  /** Skips a field whose value is the default. Some encoders write those. */
+  /** Skips the field and returns true if it has the default value, which counts as unset. Some encoders write such fields. */
   #skipsUnset(field: FieldSpec, size: number | null): boolean {
     if (size !== null) return size === 0 && field.type !== "message";
     if (this.#bytes[this.#at] !== 0) return false;
@@ -112,7 +117,9 @@ class MessageWriter {
     }
   }
 
-  /** Reads a varint as an unsigned 64-bit integer. */
+  /**
+   * Reads a varint as an unsigned 64-bit integer. The first four bytes are added up as a number, which is faster than a bigint.
+   */
   #varint(): bigint {
     let value = 0;
     let factor = 1;

@@ -13,8 +13,9 @@ const BOUNDS: Readonly<Record<string, readonly [bigint, bigint]>> = {
 const SAFE = BigInt(Number.MAX_SAFE_INTEGER);
 
 /**
- * Reads an integer of `type`, or returns null if the text is no such integer. `1e2` and `5.0` count as integers. An ID is
- * returned as a bigint. Any other integer is returned as a number, clamped to the safe integers as in the codecs.
+ * Reads an integer of `type`, or returns null if the text is no such integer. `1e2` and `5.0` count as integers. If `id` is true,
+ * the field is an ID that needs all 64 bits, and the result is a bigint. Any other integer is returned as a number, clamped to
+ * the safe integers as in the protobuf codecs.
  */
 export function parseInteger(
   type: "int32" | "uint32" | "int64" | "uint64",
@@ -34,6 +35,7 @@ function toInteger(text: string): bigint | null {
   const [, sign = "", whole = "", fraction = "", exponent = "0"] = match;
   const digits = (whole + fraction).replace(/^0+/, "");
   if (digits === "") return 0n;
+  // The value is `digits` times 10 to the power of `shift`. A negative shift may cut off only zeros.
   const shift = Number(exponent) - fraction.length;
   if (digits.length + shift > DIGITS_MAX) return null;
   const kept = shift >= 0 ? digits + "0".repeat(shift) : digits.slice(0, shift);
@@ -47,11 +49,13 @@ export function parseBase64(text: string): Uint8Array | null {
   const url = /[-_]/.test(text);
   // Like Go, ignores line breaks.
   const letters = text.replaceAll(/[\r\n]/g, "");
+  // Like Go, expects padding only if the length is a multiple of four, including the line breaks.
   const padded = text.length % 4 === 0;
   const alphabet = url ? /^[A-Za-z0-9_-]*(={0,2})$/ : /^[A-Za-z0-9+/]*(={0,2})$/;
   const match = alphabet.exec(letters);
   const padding = match?.[1]?.length ?? 0;
   if (match === null || (!padded && padding > 0)) return null;
+  // The letters in the last group of four. A single letter cannot encode a byte.
   const rest = (letters.length - padding) % 4;
   if (rest === 1 || (padded && (rest + padding) % 4 !== 0)) return null;
   return Buffer.from(letters, url ? "base64url" : "base64");

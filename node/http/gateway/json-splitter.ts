@@ -70,8 +70,8 @@ export class JsonSplitter {
   }
 
   /**
-   * Returns the end of the current value in `#rest`, or null if the value is incomplete. Brackets are only counted here;
-   * `checkJson` checks that they match.
+   * Returns the end of the current value in `#rest`, or null if the value is incomplete. Opening brackets (0x7b and 0x5b) and
+   * closing brackets (0x7d and 0x5d) are only counted here; `checkJson` checks that they match.
    */
   #scan(): number | null {
     if (this.#pieces.length === 0) this.#skipSpace();

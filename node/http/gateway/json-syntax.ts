@@ -102,6 +102,7 @@ class JsonChecker {
       this.at = PLAIN.lastIndex;
       const code = this.#text.charCodeAt(this.at);
       if (code === 0x22) break;
+      // A control character, or NaN at the end of the text.
       if (!(code >= 0x20)) this.#fail("in string literal");
       this.at++;
       if (code === 0x5c) this.#escape();
@@ -139,6 +140,7 @@ class JsonChecker {
       this.at++;
       this.#digits("after decimal point in numeric literal");
     }
+    // At the end of the text, `charAt` returns "", which every string includes. The space prevents that match.
     if (!"eE".includes(this.#text.charAt(this.at) || " ")) return;
     this.at++;
     if ("+-".includes(this.#text.charAt(this.at) || " ")) this.at++;
@@ -165,7 +167,7 @@ function isDigit(text: string): boolean {
   return text >= "0" && text <= "9" && text.length === 1;
 }
 
-/** Quotes a byte like Go. */
+/** Quotes the first UTF-8 byte of the character at `at`, as Go's error texts do. */
 function quote(text: string, at: number): string {
   const byte = Buffer.from(String.fromCodePoint(text.codePointAt(at) ?? 0))[0] ?? 0;
   if (byte === 0x27) return `'\\''`;

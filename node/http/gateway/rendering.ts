@@ -29,6 +29,7 @@ export class Rendering {
     this.#message = message;
     this.#parts = encodeJson(message.type, message.bytes, message.line);
     const first = (message.line ? LINE_PREFIX : "") + (take(this.#parts) ?? "");
+    // Taking a second part shows whether the first one was the whole text.
     const second = take(this.#parts);
     this.whole = second === null ? first + this.#suffix : null;
     this.#taken = second === null ? "" : first + second;
@@ -57,6 +58,7 @@ export class Rendering {
     });
   }
 
+  /** Adds the sizes of the remaining parts to `size`, one part in each turn of the event loop, and passes on the sum. */
   #measure(size: number, onMeasured: (size: number) => void): void {
     const part = take(this.#parts);
     if (part === null) onMeasured(size);
@@ -66,6 +68,7 @@ export class Rendering {
     }
   }
 
+  /** Writes `before`, the remaining `parts`, and the suffix. */
   #write(parts: Generator<string, void>, before: string, onDone: () => void): void {
     const part = take(parts);
     this.#stream.write(Buffer.from(before + (part ?? this.#suffix)));

@@ -9,7 +9,7 @@ export interface Failure {
   readonly text: string;
 }
 
-/** The HTTP status for each gRPC status. */
+/** The HTTP status for each gRPC status, indexed by its number. */
 const HTTP_STATUS = [
   200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401,
 ];
@@ -39,6 +39,7 @@ export function respondWith(
   failure: Failure,
   headers: Readonly<Record<string, string>>,
 ): void {
+  // The gRPC status 16 is UNAUTHENTICATED. The header can hold only printable ASCII.
   const challenge: Record<string, string> =
     failure.code === 16 ? { "www-authenticate": failure.text.replaceAll(/[^ -~]/g, "?") } : {};
   stream.respond({

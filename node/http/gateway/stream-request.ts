@@ -24,10 +24,12 @@ export class StreamRequest implements HttpReceiver {
   readonly #body: JsonSplitter;
   readonly #timer: Timer | null;
   #call: LocalStream | null = null;
-  /** Replies that the client cannot take yet, from `#next` on. */
+  /** A queue of replies. Those from the index `#next` on are not written yet. */
   #waiting: Uint8Array[] = [];
   #next = 0;
+  /** Whether `#pump` is running, or is waiting for the client to read. */
   #writing = false;
+  /** The status to send after the last reply, which may also be OK; null while the call is running. */
   #ending: Failure | null = null;
   #headSent = false;
   /** The rest of the body is ignored. */
@@ -84,7 +86,10 @@ export class StreamRequest implements HttpReceiver {
     return this.#call;
   }
 
-  /** Passes on the messages that have arrived. Like in grpc-gateway, a malformed one ends the request without an error. */
+  /**
+   * Passes the complete messages of the body to a method that takes a stream. `last` means that the body has ended. As in
+   * grpc-gateway, a malformed message ends the input of the call, and causes no error.
+   */
   #passOn(call: LocalStream, last: boolean): void {
     const { messageBytesMax } = this.#exchange.options;
     try {
@@ -128,6 +133,7 @@ export class StreamRequest implements HttpReceiver {
     this.#pump();
   }
 
+  /** Writes the waiting replies as fast as the client reads them, and then the final status if there is one. */
   #pump(): void {
     if (this.#writing) return;
     this.#writing = true;
@@ -140,6 +146,7 @@ export class StreamRequest implements HttpReceiver {
         break;
       }
       this.#next++;
+      // `#writing` stays true until the client has read.
       if (!this.#write(message)) return;
     }
     this.#writing = false;
@@ -175,6 +182,7 @@ export class StreamRequest implements HttpReceiver {
     this.#exchange.stream.writeHead(200, { ...this.#exchange.headers, ...headers });
   }
 
+  /** Ends the response. An error becomes the HTTP status if nothing was sent yet, and otherwise the last line. */
   #finish(failure: Failure): void {
     const { stream, headers } = this.#exchange;
     this.#closed = true;

@@ -54,6 +54,7 @@ export class UnaryRequest implements HttpReceiver {
     this.#answered = true;
   }
 
+  /** Calls the method if the JSON value is complete. `last` means that the body has ended. An empty body is an empty message. */
   #take(last: boolean): void {
     const { options, caller } = this.#exchange;
     try {

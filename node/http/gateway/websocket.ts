@@ -113,6 +113,7 @@ function toPost(head: HttpHead): HttpHead {
 class WebSocketStream implements HttpStream {
   readonly #webSocket: WebSocket;
   #receiver: HttpReceiver | null = null;
+  /** `#onDrained` is called once at most this many bytes are queued. */
   #drainedAt = 0;
   #onDrained: (() => void) | null = null;
   /** The last fragment of the current text message has not been sent yet. */
@@ -160,6 +161,7 @@ class WebSocketStream implements HttpStream {
     // A WebSocket has no place for a status and headers.
   }
 
+  /** Sends `bytes` as a fragment of a text message. A newline at their end completes the message, and is not sent. */
   write(bytes: Uint8Array): void {
     if (!this.#isOpen || bytes.length === 0) return;
     const isLineEnd = bytes.at(-1) === NEWLINE[0];
@@ -192,6 +194,7 @@ class WebSocketStream implements HttpStream {
     callback();
   }
 
+  /** Tells the receiver, only once, that the request has ended. */
   #detach(): void {
     const receiver = this.#receiver;
     this.#receiver = null;
