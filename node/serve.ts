@@ -1,4 +1,10 @@
-/** Runs a member with its listeners. */
+/**
+ * Runs a member with its listeners. `serve` reads the files that the settings name, opens the member's data, and then listens for
+ * peers and clients.
+ *
+ * Under the operator, `config.bootDir` is set. `Boot` then reads the operator's instructions from that directory, and decides
+ * when and how the member starts and stops. Without an operator, `boot` is null.
+ */
 import type { Registry } from "prom-client";
 import { GrpcServer } from "../src/grpc/server.ts";
 import { defaultLimits } from "../src/grpc/limits.ts";
@@ -49,13 +55,15 @@ import { SlowRequests } from "./stats/slow-requests.ts";
 import { type MemberTls, openTls, requirePeerCertificates } from "./tls/open.ts";
 import { HANDSHAKE_MS_MAX } from "./tls/handshake.ts";
 
-/** One message of the peer protocol carries everything that a turn has for the peer. */
+/** This limit is high because one message carries everything that a turn of the Raft loop has for a peer. */
 const PEER_MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
 /**
  * A peer that has lost power closes no connection. So a peer that is silent for this long gets a PING, and 20 seconds to answer.
  */
 const PEER_PING_MS = 10_000;
+/** A gRPC message may exceed --max-request-bytes by this much, as in etcd. */
 const REQUEST_OVERHEAD_BYTES = 512 * 1024;
+/** How long running calls get to end when the member stops gracefully. */
 const DRAIN_MS = 2_000;
 /** Log entries that an idle member keeps in memory. A follower that is further behind is served from the files. */
 const IDLE_LOG_CACHE_BYTES = 256 * 1024;
@@ -89,7 +97,9 @@ export async function serve(options: ServeOptions): Promise<Running> {
   const { config, logger } = options;
   for (const warning of config.warnings) logger.warn({}, warning);
   const dataDir = new DataDir(config.dataDir, config.walDir);
+  // Adoption converts a data directory of etcd in place.
   const isAdopted = config.bootDir === null && needsAdoption(dataDir);
+  // Null unless this is the first start of a member without an operator. If that start fails, `undo` removes its files.
   const first = FirstStart.of(config);
   if (first !== null && !isAdopted)
     checkOtherDirectories(config, process.env["ETCD_DATA_DIR"] ?? "", logger);
@@ -105,6 +115,7 @@ export async function serve(options: ServeOptions): Promise<Running> {
       : prepare());
     const running = await start(options, prepared);
     for (const warning of adoptionWarnings(running.member.machine)) logger.warn({}, warning);
+    // If the member's data was migrated from an etcd directory that still exists, keeps etcd from serving that older data.
     await fenceMigrated(config, logger);
     return running;
   } catch (error) {
@@ -117,9 +128,11 @@ async function start(options: ServeOptions, { tls, authenticator }: Prepared): P
   const { config } = options;
   warnOfFewDescriptors(options);
   const status = new BootStatus(config.name, tls);
+  // Serves --listen-metrics-urls, and answers with `status` while no member runs.
   const probes = new ProbeServer(config, status, clientLimits(config), errorHandler(options));
   await probes.listen(config, tls.client);
-  // A member that follows another cluster needs grpc-js even without peers, so grpc-js is loaded before the member serves.
+  // grpc-js is loaded on first use. A standby or a read replica needs it even without peers, so it is loaded before such a member
+  // serves.
   if (config.follow.endpoints.length > 0) grpcJs();
   const locate = peerLocator(config, options.logger);
   const dial = peerDialer(tls.peer, locate);
@@ -157,7 +170,7 @@ function openBoot(
     : new Boot({ ...parts, config, directory: bootDir, logger, onEnd });
 }
 
-/** Without an operator, the flags determine how the member starts. */
+/** Without an operator, the flags determine how the member starts. The null fields are those that only an operator supplies. */
 function startOf({ forceNewCluster }: Config): BootStart {
   return {
     bootstrap: null,
@@ -251,6 +264,7 @@ async function startServing(
   await listenAll(plain, "listen-client-http-urls", listenClientHttpUrls, tls.client, config);
   probes.use(http);
   const endPolls = member.heartbeats.every(config.electionMs, () => {
+    // A member that forwards its calls to a peer (its stand-in) can serve streams without knowing a leader.
     watchdog.poll(member.leader() !== NO_MEMBER || member.states.standIn !== null);
     slow.tick();
     stalls.poll();
@@ -292,7 +306,9 @@ function buildPeerServer(options: ServeOptions, member: Member, clients: Router)
 }
 
 interface ClientListeners {
+  /** Serves --listen-client-urls. */
   readonly clients: GrpcServer;
+  /** Serves --listen-client-http-urls. "Plain" means HTTP without gRPC; the server may still use TLS. */
   readonly plain: GrpcServer;
   /** Health checks and metrics, without the HTTP API and profiles. */
   readonly http: HttpHandler;

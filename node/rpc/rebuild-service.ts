@@ -1,6 +1,7 @@
 /**
- * Sends a snapshot to a peer that is rebuilding itself. The peer opens the stream, because it does not take part in Raft
- * meanwhile.
+ * Sends a snapshot to a peer that is rebuilding itself, which means replacing its damaged data. The peer opens the stream,
+ * because it does not take part in Raft meanwhile. Its first message is the request, and its later messages are replies to the
+ * snapshot.
  */
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -22,7 +23,7 @@ import { assertSameHistory } from "./refuse-peer.ts";
 /** Time limit for applying the entries that the snapshot must contain. */
 const APPLY_MS_MAX = 20_000;
 const POLL_MS = 20;
-/** The most snapshots that are sent at a time. Each keeps a view of the store open. */
+/** The most snapshots that are sent at a time. Each keeps a view of the store open, which shows the store as of one log entry. */
 const STREAMS_MAX = 2;
 
 /** Shared by all rebuild streams of a member. */
@@ -103,6 +104,11 @@ export class RebuildStream implements StreamReceiver {
     this.#call.end(Status.ok, "");
   }
 
+  /**
+   * Waits until this member has applied the entries that the peer needs, and opens a view of the store. `least` is the index of
+   * an entry that the snapshot must include. `fence` is true if the peer has lost its log too, in which case only the leader may
+   * send the snapshot.
+   */
   async #viewFor({ fence, least }: RebuildRequest): Promise<SealedView> {
     const context = this.#context;
     let needed = least;

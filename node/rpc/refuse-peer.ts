@@ -18,7 +18,10 @@ export function refusePeer(
   return refusalOf(identity, theirs, isRemoved, protocolNeeded);
 }
 
-/** Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. */
+/**
+ * Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. A member
+ * has such a `problem` if it runs on a wrong disk: one that lacks data that it had before, or has another history.
+ */
 export function withheld({ admission: { problem } }: ClusterContext): QuorateError | null {
   return problem === null ? null : new QuorateError("unavailable", problem);
 }

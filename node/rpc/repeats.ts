@@ -3,7 +3,8 @@
  * turn, whatever their state. But it repeats a call on the next endpoint if the call was rejected before it was executed.
  *
  * A member cannot see which endpoints a client has. So the member rejects each call once, and serves the call if it comes back.
- * If most calls of a host stay away, that host has other endpoints. A wrong guess delays a call, but never fails it.
+ * If most rejected calls of a host never come back, that host has other endpoints. A wrong guess delays a call, but never fails
+ * it.
  */
 import { crc32 } from "../../src/base/checksum.ts";
 import type { ServerCall } from "../../src/grpc/service.ts";
@@ -14,8 +15,8 @@ const PERIOD_MS = 1_000;
 /** Further calls in a period are not remembered. */
 const REJECTIONS_MAX = 50_000;
 /**
- * A score this far from 0 settles whether a client has other endpoints. One call is not enough, because a canceled call stays
- * away too.
+ * A client's score (see `Client`) must be this far from 0 to settle whether it has other endpoints. One call is not enough,
+ * because a canceled call does not come back either.
  */
 const SCORE_SURE = 3;
 const SCORE_MAX = 8;
@@ -24,11 +25,12 @@ const SCORE_MAX = 8;
  * earlier call.
  */
 const REJECTIONS_WITH_OTHERS = 4;
+/** A host is forgotten after this many periods in which none of its calls was rejected. */
 const IDLE_PERIODS_MAX = 120;
 
 /** What is known of one host. A proxy may use a new connection for each attempt, so the port does not count. */
 interface Client {
-  /** Calls that have stayed away, less those that have come back. */
+  /** The rejected calls that did not come back, minus those that did. A high score means that the host has other endpoints. */
   score: number;
   /** The last period in which one of its calls was rejected. */
   period: number;
@@ -44,7 +46,7 @@ interface Rejection {
 export class Repeats {
   readonly #heartbeatMs: number;
   readonly #clients = new Map<string, Client>();
-  /** By `keyOf`. */
+  /** The rejections of the current period and of the previous one, by `keyOf`. */
   #current = new Map<string, Rejection>();
   #previous = new Map<string, Rejection>();
   #periods = 0;
@@ -69,13 +71,16 @@ export class Repeats {
     const known = this.#find(key);
     const client = this.#clientOf(call);
     if (known !== undefined && known.count > 0) {
+      // The call has come back. It is served now, or after a few more rejections if its client has other endpoints.
       known.hasComeBack = true;
       if (known.count >= (client.score >= SCORE_SURE ? REJECTIONS_WITH_OTHERS : 1)) {
         known.count = 0;
         return false;
       }
     } else if (client.score <= -SCORE_SURE && client.period === this.#periods) {
-      return false; // One call in each period is enough to notice that the client has found another endpoint.
+      // The client has no other endpoint, and one of its calls was already rejected in this period. One rejection in each period
+      // is enough to notice that the client has found another endpoint.
+      return false;
     }
     this.#remember(key, known ?? { client, count: 0, hasComeBack: false });
     return true;
@@ -91,7 +96,10 @@ export class Repeats {
     return known !== undefined;
   }
 
-  /** Called at each heartbeat. */
+  /**
+   * Called at each heartbeat. At the end of a period, adds the rejections of the period before it to the scores, and forgets
+   * them.
+   */
   tick(): void {
     if (this.#clients.size === 0 || ++this.#ticks * this.#heartbeatMs < PERIOD_MS) return;
     this.#ticks = 0;

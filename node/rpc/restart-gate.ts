@@ -18,6 +18,7 @@ import { HeldCalls } from "./held-calls.ts";
 interface Start {
   readonly lastRun: LastRun;
   readonly hardState: { readonly commit: number };
+  /** Whether the member's data was damaged, and a snapshot from a peer has replaced it. */
   readonly rebuilt: boolean;
 }
 
@@ -34,13 +35,17 @@ export class RestartGate {
   #appliedMax: number | null;
   readonly #held: HeldCalls;
   #isOpen = false;
-  /** The member has not caught up in time, so diagnostic calls are answered from its current state. */
+  /**
+   * The member has not caught up in time. Diagnostic calls, such as Status and Snapshot, are then answered from its current
+   * state.
+   */
   #isOverdue = false;
 
   constructor(context: GateContext, { lastRun, hardState, rebuilt }: Start) {
     this.#context = context;
     this.#held = new HeldCalls(context);
     this.#lastRun = lastRun;
+    // `mayBeBehind` is true after a crash. After a proper shutdown, the saved commit index covers everything that was applied.
     if (rebuilt) this.#appliedMax = null;
     else this.#appliedMax = lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit;
   }
@@ -54,6 +59,7 @@ export class RestartGate {
     this.#appliedMax = this.#context.loop.applied;
   }
 
+  /** Called at each turn of the Raft loop. Opens the gate once the member has caught up, and releases the calls that may pass. */
   onTurn(): void {
     if (this.#isOpen) return;
     if (this.#hasCaughtUp()) {
@@ -65,7 +71,8 @@ export class RestartGate {
 
   /** Returns the method with this gate in front of it. */
   guard(method: Method, isDiagnostic: boolean): Method {
-    // The router rejects the calls that a member with the wrong disk must not answer.
+    // `admission.problem` is set if the member runs on a wrong disk, such as an old copy. Calls then pass, because the router
+    // rejects those that such a member must not answer.
     const mayPass = (): boolean =>
       this.#isOpen || this.#context.admission.problem !== null || (isDiagnostic && this.#isOverdue);
     // A read that was canceled needs no answer, so the server must not wait for one.
@@ -88,6 +95,7 @@ export class RestartGate {
 
   #maybeBecomeOverdue(ageMs: number): void {
     const { config, logger, loop, wal } = this.#context;
+    // Without a leader and with nothing left to apply, the member cannot advance, so it becomes overdue sooner.
     const isStuck = this.#context.leader() === NO_MEMBER && loop.applyBacklog === 0;
     if (this.#isOverdue || ageMs < (isStuck ? config.electionMs : requestTimeoutMs(config))) return;
     this.#isOverdue = true;

@@ -1,4 +1,12 @@
-/** Turns the rows of `rpcs.ts` into the methods that clients can call, by path. */
+/**
+ * Builds the methods that clients can call, by path. `rpcs.ts` has one row for each RPC, which declares its handler and its
+ * rules; `row.ts` explains the fields. A call passes up to four steps before it reaches its handler:
+ * - The detours hold, forward, or reject the call if this member is unhealthy. They apply only to portable RPCs, which any member
+ *   answers alike.
+ * - The restart gate holds the call until the member has caught up after a start.
+ * - `buildServeCheck` rejects the call if this member cannot serve it.
+ * - The `Guard` validates the request and checks its permission.
+ */
 import { API_ERRORS } from "../../src/api/api-errors.ts";
 import {
   type Method,
@@ -63,7 +71,10 @@ export function buildRouter(
   });
 }
 
-/** Whether the member may answer from its own state. A write is checked and answered when its entry is applied. */
+/**
+ * Whether the member may answer the RPC from its own state, so that the call must wait at the restart gate. A write need not
+ * wait, because it is checked and answered when its entry is applied. A transaction must wait, because it may only read.
+ */
 function readsState({ row }: Rpc): boolean {
   if (row.proposes !== undefined) return row.proposes === "txn";
   return row.always === undefined && row.alwaysOpen === undefined;
@@ -84,18 +95,18 @@ function buildMethod(
       handle: (call, message) => row.always(parts, call, message),
       onCancel: null,
     };
-  const admit = buildAdmission(context, rpc);
+  const mayServe = buildServeCheck(context, rpc);
   const guard = new Guard(context, accessOf(rpc), spec.decodeRequest, row);
   const unary = (handler: Unary, onCancel: ((call: ServerCall) => void) | null = null): Method => ({
     kind: "unary",
     handle: (call, message) => {
-      if (admit(call)) guard.request(call, message, handler);
+      if (mayServe(call)) guard.request(call, message, handler);
     },
     onCancel,
   });
   const stream = (open: (call: StreamCall) => StreamReceiver): Method => ({
     kind,
-    open: (call) => (admit(call) ? watchdog.guard(call, open(call)) : IGNORE_ALL),
+    open: (call) => (mayServe(call) ? watchdog.guard(call, open(call)) : IGNORE_ALL),
   });
   if (row.moves !== undefined)
     return stream((call) => guard.stream(call, () => openMoved(context, call, row.moves)));
@@ -113,6 +124,7 @@ function buildMethod(
   );
 }
 
+/** Opens a stream that moves to a peer while this member cannot serve it. The client keeps its connection to this member. */
 function openMoved(
   context: RouterContext,
   call: StreamCall,
@@ -121,14 +133,15 @@ function openMoved(
   return context.detours.openMoving(call, (position) => moves(context, call, position));
 }
 
-/**
- * Whether the call must fail with "no leader". etcd's Go client gives up a watch after that error. So a member that ends streams
- * to send their clients away accepts those streams again, and leaves the error to the watchdog.
- */
+/** Whether the call must fail with "no leader". `isMoving` is true for a stream that can move to a peer, such as a watch. */
 function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): boolean {
   if (context.leader() !== NO_MEMBER || !requiresLeader(call)) return false;
-  // A sick leader moves its streams while its successor is being elected.
+  // A forwarded call with a position is a stream that has moved here. It is accepted without a leader, because an impaired leader
+  // moves its streams while its successor is being elected.
   if (call instanceof ForwardedCall && call.head.position !== null) return false;
+  // With "steer" and "reject", this member ends streams so that their clients try another member. etcd's Go client may come back,
+  // and would give up a watch after "no leader". So its stream is accepted, and the error is left to the watchdog, which ends the
+  // stream if there is still no leader after a few election timeouts.
   const { calls } = context.states;
   return !(isMoving && isGoClient(call) && (calls === "steer" || calls === "reject"));
 }
@@ -136,11 +149,12 @@ function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): 
 /**
  * Returns a function that tells whether this member can serve a call now. If not, the function also ends the call with an error.
  */
-function buildAdmission(
+function buildServeCheck(
   context: RpcContext,
   { spec, row: { learner, since, diagnostic, moves } }: Rpc,
 ): (call: ServerCall) => boolean {
-  // The diagnostic streams feed backups and standbys, which must not get the data of a wrong disk.
+  // A member that runs on a wrong disk, such as an old copy, has a `problem` and serves only unary diagnostic calls. The
+  // diagnostic streams feed backups and standbys, which must not get the data of that disk.
   const isAlwaysSafe = diagnostic === true && spec.kind === "unary";
   return (call) => {
     const { problem } = context.admission;

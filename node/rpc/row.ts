@@ -1,4 +1,7 @@
-/** Declares the fields of a row in `rpcs.ts`. The types of the fields follow from the schema. */
+/**
+ * Declares the fields of a row in `rpcs.ts`. A row describes one RPC: who may call it, in which states of the member, and what
+ * handles it. The types of the fields follow from the RPC's protobuf schema.
+ */
 import type { ApiError } from "../../src/api/api-errors.ts";
 import type { StreamPosition } from "../../src/api/gen/peer.ts";
 import type { MethodSpec } from "../../src/api/method.ts";
@@ -59,7 +62,8 @@ export interface ListenerParts {
 }
 
 /**
- * A permission that the router does not check. With "token", any token that is sent must be valid. With "none", it is ignored.
+ * A permission that the router does not check. `needs` is its text in the reference of permissions. With `check: "token"`, any
+ * token that is sent must be valid. With `check: "none"`, the token is ignored.
  */
 export interface Unchecked {
   readonly needs: string;
@@ -75,8 +79,8 @@ export interface Admission<Request> {
   /** Also served by a member that cannot catch up after a crash, from the state that it has. See `restart-gate.ts`. */
   readonly diagnostic?: true;
   /**
-   * A member that is cut off still answers the call. If this is a function, it selects the requests that are answered. See
-   * `detours.ts`.
+   * A member that is cut off from the quorum still answers the call. If this is a function, it selects the requests that are
+   * answered. See `detours.ts`.
    */
   readonly withoutQuorum?: true | ((request: Request) => boolean);
   /** The request has a password in plain text. */
@@ -100,19 +104,25 @@ interface Handler {
   readonly onCancel?: (call: ServerCall) => void;
 }
 
-/** The command that the RPC proposes decides which permission it needs, and whether a standby rejects it. */
+/**
+ * An RPC that proposes a log entry. The command in that entry decides which permission the RPC needs, and whether a standby
+ * rejects it.
+ */
 interface Proposing<Request> extends Admission<Request> {
   readonly proposes: unknown extends Request ? CommandName : CommandOf<Request>;
 }
 
-/** The call needs fewer permissions than its entry does, so the handler proposes the entry with `vouchedFor`. */
+/**
+ * An RPC whose `access` needs fewer permissions than its entry does. The member vouches for such a caller: the handler uses
+ * `vouchedFor` to propose the entry as the member's own where necessary.
+ */
 type Vouching<Request> = Proposing<Request> & Guarded<Request>;
 
 type UnaryRow<Request, Response> =
   | (Guarded<Request> & Handler)
   | (Proposing<Request> & Handler)
   | (Vouching<Request> & Handler)
-  // Without a handler, the request is proposed unchanged.
+  // Without a handler, the request is proposed unchanged. That is possible only if the response has nothing but a header.
   | (keyof Response extends "header" ? Proposing<Request> : never)
   // Any member takes the call, and the leader answers it.
   | (Guarded<Request> & { readonly onLeader: LeaderRpc<Request, Response> })
@@ -156,7 +166,7 @@ export type Row<Spec> =
     ? OneOf<Kind extends "unary" ? UnaryRow<Request, Response> : StreamRow<Request>>
     : never;
 
-/** The commands that carry such a request. */
+/** The names of the commands whose value has exactly the type `Request`. */
 type CommandOf<Request> = {
   [Name in CommandName]: CommandValue<Name> extends Request
     ? Request extends CommandValue<Name>
@@ -165,7 +175,7 @@ type CommandOf<Request> = {
     : never;
 }[CommandName];
 
-/** A union whose members cannot be mixed. */
+/** Like `Union`, but an object of one variant must not have the fields of another variant. */
 type OneOf<Union, All = Union> = Union extends unknown
   ? Union & { readonly [Key in Exclude<KeysOf<All>, keyof Union>]?: never }
   : never;

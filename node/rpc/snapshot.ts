@@ -1,9 +1,9 @@
 /**
  * Maintenance.Snapshot and Maintenance.Hash: the whole store as an etcd database file, and its checksum.
  *
- * A snapshot is read from a view of the store while it is sent, so it needs no disk space and little memory. Compaction goes on,
- * but the records that it deletes stay on disk until the view is closed. So a stalled call ends with an error: the client must
- * receive at least half of `QUEUED_BYTES_MAX` within `STALL_MS`.
+ * A view shows the store as of one log entry. A snapshot is read from a view while it is sent, so it needs no disk space and
+ * little memory. Compaction goes on, but the records that it deletes stay on disk until the view is closed. So a stalled call
+ * ends with an error: the client must receive at least half of `QUEUED_BYTES_MAX` within `STALL_MS`.
  */
 import {
   encodeHashResponse,
@@ -116,6 +116,7 @@ class SnapshotCall implements StreamReceiver {
     try {
       const { bytes, digest } = await withView(this.#context, (sealed) => this.#send(sealed));
       if (this.#call.ended) throw new QuorateError("cancelled", "the client went away");
+      // As in etcd, the file's SHA-256 follows the file.
       this.#sendBlob(digest);
       this.#call.end(Status.ok, "");
       stats.snapshots.observe((performance.now() - began) / 1000);
@@ -145,7 +146,8 @@ class SnapshotCall implements StreamReceiver {
       const hashed = sha256.update(piece);
       const before = requests;
       requests = requestCount(this.#context);
-      // Leaves half of the event loop's time to other clients, if there are any.
+      // If other clients have sent requests meanwhile, sleeps for as long as this piece took. That leaves them half of the event
+      // loop's time.
       await Promise.all([
         hashed,
         requests === before

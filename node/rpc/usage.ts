@@ -1,4 +1,8 @@
-/** The Usage service reports what fills the store, and which clients write the most. */
+/**
+ * The Usage service reports what fills the store, and which clients write the most. A count adds up the sizes of keys in groups,
+ * for example by prefix, and has one row for each of the largest groups. A call normally makes its own count. The member also
+ * counts all keys periodically, and saves those counts to measure growth.
+ */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeUsageRequest,
@@ -35,8 +39,9 @@ import type { Unary } from "./row.ts";
 const COUNT_MS = 1_200;
 /** The most counts in progress at a time. Each takes a slice of every turn of the event loop. */
 const COUNTS_MAX = 4;
-/** The most calls that count or wait to count. Those beyond COUNTS_MAX wait, and look for a free place every WAIT_MS. */
+/** The most calls that count or wait to count. */
 const CALLS_MAX = 64;
+/** How often a waiting call checks whether fewer than `COUNTS_MAX` counts are in progress. */
 const WAIT_MS = 10;
 const DAY_MS = 86_400_000;
 
@@ -60,8 +65,8 @@ export const count: Unary = (context, call, message, principal) => {
 };
 
 /**
- * Lists the writers. As with events, only root sees the clients of other users. A user who may read all keys sees what those
- * clients write, but not who they are.
+ * Lists the clients that write the most. As in the Events service, only root sees the clients of other users. A user who may read
+ * all keys sees what those clients write, but not who they are. `fullInMs` is -1 if there is no forecast that the user may see.
  */
 export const listWriters: Unary = (context, call, _message, principal) => {
   const { writers, usage, machine } = context;
@@ -114,10 +119,12 @@ async function answer(
     fail(call, error);
     return;
   }
-  // Earlier counts include keys that the user may not read.
+  // Growth is measured against a saved periodic count. A user who may read only some keys under the prefix sees no growth,
+  // because that count includes the other keys.
   const earlier = readable.isPartial
     ? null
     : file.earlier(sinceUnixMs || Date.now() - DAY_MS, found.unixMs);
+  // The quota applies to all keys, so the forecast needs a count of all keys.
   const whole = prefix === "" ? found : usage.last;
   const trend = earlier && whole && trendOf(context, whole, earlier);
   const forecast = seesAll ? soonest([usage.forecast, trend]) : null;
@@ -140,6 +147,7 @@ async function answer(
 
 interface Readable {
   readonly ranges: readonly Interval[];
+  /** Whether the user may not read some of the keys under the prefix. */
   readonly isPartial: boolean;
 }
 
@@ -174,6 +182,10 @@ interface Wanted extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
   readonly last: UsageCount | null;
 }
 
+/**
+ * Counts the keys, or returns the last periodic count instead. The periodic count is used if it is younger than `maxAgeMs`.
+ * Unless the request says `wait`, it is also used if too many calls are counting, or if counting takes too long.
+ */
 async function countOrRecall(
   { usage }: MaintenanceContext,
   { rows, last, wait, maxAgeMs }: Wanted,
@@ -201,6 +213,7 @@ async function countOrRecall(
     return await usage.count([rows], ranges, pause).finally(() => usage.counts--);
   } catch (error) {
     if (error !== tooLong || fallback === null) throw error;
+    // Brings the next periodic count forward, since clients now depend on it.
     usage.hurry();
     return fallback;
   } finally {

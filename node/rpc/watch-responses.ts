@@ -1,4 +1,8 @@
-/** Sends the events of a watcher, in one response or in several. */
+/**
+ * Sends the events of a watcher, in one response or in several. There are two ways to divide the events. Parts are ordinary
+ * responses that are small enough to be cheap for grpc-go. Fragments are etcd's way to send a very large response to a client
+ * that has asked for them.
+ */
 import { encodeWatchEventsRaw, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
 import { varintSize, writeVarint } from "../../src/base/varint.ts";
@@ -31,8 +35,9 @@ export function sendEvents(
   { watchId, revision, events, fragment, isLive }: WatchResponseParts,
 ): void {
   const bytes = bytesOf(events);
-  // The header of a part has the revision of its last event. A watcher that is catching up gets the store's newer revision in
-  // its other headers, so splitting its responses would make the revisions go back and forth.
+  // Only a live watcher, which gets the newest events, receives parts. The header of a part has the revision of its last event. A
+  // watcher that is catching up gets the store's newer revision in its other headers, so parts would make the revisions go back
+  // and forth.
   const isSplit = isLive === true && bytes > SMALL_BYTES_MAX && bytes <= SPLIT_BYTES_MAX;
   const parts = isSplit ? smallParts(events) : null;
   if (parts !== null) {
@@ -107,7 +112,7 @@ function sendOne(
     call.send(encodeWatchEventsRaw(header, watchId, events, fragment));
     return;
   }
-  // The events are the last field.
+  // The events are the last field, so they can be appended to a response that was encoded without them.
   const head = encodeWatchEventsRaw(header, watchId, [], fragment);
   const message = takeBuffer(head.length + bytes);
   message.set(head);

@@ -1,4 +1,8 @@
-/** The Watch service. A stream has any number of watchers. */
+/**
+ * The Watch service. A stream has any number of watchers. While a member is unhealthy, its streams can move to a peer without
+ * their clients noticing. `handOver` returns the stream's state, called its position, and `adopt` continues from that position on
+ * the other member.
+ */
 import { API_ERRORS, statusText, WATCH_REASONS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeWatchRequest,
@@ -207,8 +211,12 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   /**
-   * Fails if the stream has outlived its token, because a client without a password could not open another stream. Quorate's
-   * client is exempt, because it consents only if it has a password or needs no token.
+   * Called before this member ends the stream so that its client tries another member. Sends the progress notifications that the
+   * client needs to resume its watchers, and returns whether the client can safely open the stream again.
+   *
+   * Returns false if the stream has outlived its token, because a client without a password could not open another stream.
+   * Quorate's client library is exempt. It sends a header that consents to the change of member, and does so only if it has a
+   * password or needs no token.
    */
   prepareToResume(): boolean {
     const { machine, watch } = this.#context;
@@ -219,7 +227,10 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     return watch.prepareToResume(this.#stream, machine.store.compactRevision, hasConsent);
   }
 
-  /** Cancels the watchers of keys that the user may no longer read. Ends the stream if another cluster has taken over. */
+  /**
+   * Cancels the watchers of keys that the user may no longer read. Ends the stream if no more changes will arrive, for example
+   * because another cluster has taken over.
+   */
   recheck(): void {
     const { freshness, machine, watch } = this.#context;
     const { watchError } = freshness;
@@ -228,6 +239,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       return;
     }
     if (!machine.auth.enabled) return;
+    // The principal is still null if the watchers were created before authentication was enabled.
     this.#principal ??= identityOf(this.#context, this.#call);
     const lost = lostIdentity(this.#context, this.#principal);
     const grants =
@@ -250,6 +262,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   #createError(request: WatchCreateRequest): ApiError | null {
+    // A negative revision needs no permission check, because creating that watcher fails with "compacted" anyway.
     if (!this.#context.machine.auth.enabled || request.startRevision < 0) return null;
     const found = identify(this.#context, this.#call);
     if (found.kind === "denied") return found.error;
@@ -261,6 +274,7 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     const { stats } = this.#context;
     const { watches } = stats;
     const { kind } = delivery;
+    // Only a sample of the responses with events is timed.
     if (kind === "events" && !watches.sampling.isDue()) {
       sendEvents(this.#context, this.#call, delivery);
       return;

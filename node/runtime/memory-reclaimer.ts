@@ -43,16 +43,18 @@ const IDLE_MAX = 0.1;
  * busy, but a collection would delay all of them.
  */
 const IDLE_WRITES_MAX = 16;
+/** A collection needs this many ticks in a row in which the member was not serving. */
 const IDLE_TICKS = 2;
 /** No collection runs for this long after the start. A member that waits for an election is idle, but should not be blocked. */
 const START_MS = 10_000;
 /** Up to this share of busy time, there are no requests at all. */
 const QUIET_MAX = 0.02;
 /**
- * Memory growth that is worth a collection. The threshold is higher while there are requests, because the young generation alone
- * then soon takes back two thirds of that amount.
+ * Memory growth that is worth a collection while there are a few requests. It is higher than the next threshold, because with
+ * requests the young generation alone soon takes back two thirds of this amount.
  */
 const GROWTH_BYTES_MIN = 24 * MIB;
+/** Growth that is worth a collection while there are no requests at all. */
 const GROWTH_BYTES_MIN_QUIET = 5 * MIB;
 /** Growth that is worth a collection despite recent load or writes. Only a burst leaves that much. */
 const GROWTH_BYTES_MIN_IN_USE = 96 * MIB;
@@ -69,9 +71,9 @@ const MS_PER_MIB = 1.5;
  * The factor by which the measured cost of a collection shrinks in each tick in which that cost prevents one. It halves in twenty
  * seconds, so that one slow collection does not prevent all later ones.
  */
-const DECAY = 0.983;
+const COST_DECAY = 0.983;
 /** The same kind of factor for the slowdown that other processes caused. It halves in four seconds. */
-const DECAY_OTHERS = 0.92;
+const SLOWDOWN_DECAY = 0.92;
 
 export class MemoryReclaimer {
   readonly #memory: ProcessMemory;
@@ -80,12 +82,12 @@ export class MemoryReclaimer {
   /** When the member was last busy, or applied a write. */
   #usedAtMs = Number.NEGATIVE_INFINITY;
   /** Resident bytes after the last collection; 0 before the first. */
-  #floorBytes = 0;
+  #afterCollectionBytes = 0;
   readonly #startBytes: number;
   #notBefore: number;
   /** Processor time per MiB of the heap. */
   #msPerMiB = MS_PER_MIB;
-  /** Ratio of elapsed time to processor time. */
+  /** Ratio of elapsed time to processor time in the last collection. It exceeds 1 if other processes took the processor. */
   #slowdown = 1;
 
   constructor(memory: ProcessMemory, electionMs: number) {
@@ -107,9 +109,10 @@ export class MemoryReclaimer {
     if (this.#idleTicks < IDLE_TICKS || began < this.#notBefore) return false;
     if (memory.residentBytes() < this.#residentMin(busy, began)) return false;
     const heapMiB = memory.heapBytes() / MIB;
-    this.#slowdown = Math.max(1, this.#slowdown * DECAY_OTHERS);
+    this.#slowdown = Math.max(1, this.#slowdown * SLOWDOWN_DECAY);
+    // Skips a collection whose estimated pause is too long. The estimate then decays, so that a later tick can try again.
     if ((FIXED_MS + heapMiB * this.#msPerMiB) * this.#slowdown > this.#pauseMsMax) {
-      this.#msPerMiB = Math.max(MS_PER_MIB, this.#msPerMiB * DECAY);
+      this.#msPerMiB = Math.max(MS_PER_MIB, this.#msPerMiB * COST_DECAY);
       return false;
     }
     const beganMs = memory.processorMs();
@@ -119,17 +122,22 @@ export class MemoryReclaimer {
     this.#msPerMiB = Math.max(MS_PER_MIB, (tookMs - FIXED_MS) / heapMiB);
     this.#slowdown = Math.max(1, (ended - began) / Math.max(1, tookMs));
     this.#notBefore = ended + (ended - began) * TIME_PARTS;
-    this.#floorBytes = memory.residentBytes();
+    this.#afterCollectionBytes = memory.residentBytes();
     // Resets the measurement, so that the collection itself does not count as load.
     memory.busy();
     return true;
   }
 
-  /** Resident bytes from which a collection is worth its cost. */
+  /**
+   * Returns the resident bytes from which a collection is worth its cost. Growth is measured from the last collection. Before the
+   * first collection, it is measured from 0, or from the start of the member if there was recent load.
+   */
   #residentMin(busy: number, nowMs: number): number {
     if (nowMs - this.#usedAtMs < RECENT_MS)
-      return (this.#floorBytes || this.#startBytes) + GROWTH_BYTES_MIN_IN_USE;
-    return this.#floorBytes + (busy > QUIET_MAX ? GROWTH_BYTES_MIN : GROWTH_BYTES_MIN_QUIET);
+      return (this.#afterCollectionBytes || this.#startBytes) + GROWTH_BYTES_MIN_IN_USE;
+    return (
+      this.#afterCollectionBytes + (busy > QUIET_MAX ? GROWTH_BYTES_MIN : GROWTH_BYTES_MIN_QUIET)
+    );
   }
 }
 

@@ -8,8 +8,8 @@ const UNLIMITED = 2 ** 64;
 /** File descriptors that connections leave for files, threads and other members, as in etcd. */
 const RESERVED_DESCRIPTORS = 150;
 /**
- * The store needs one descriptor for this many bytes of quota. Each value file stays open, and a rewritten one has about half of
- * the full 16 MiB.
+ * The store needs one descriptor for this many bytes of quota, because each value file stays open. A value file has up to 16 MiB,
+ * and about half of that after it was rewritten to free the space of deleted values.
  */
 const QUOTA_BYTES_PER_FILE = 8 * 1024 * 1024;
 /** Value files get at most this share of the other descriptors, since the store may never reach its quota. */
@@ -39,6 +39,7 @@ export function connectionsFor(most: number, descriptors: number, quotaBytes: nu
   if (descriptors === 0) return most;
   const shared = descriptors - RESERVED_DESCRIPTORS;
   const valueFiles = Math.min(quotaBytes / QUOTA_BYTES_PER_FILE, shared * VALUE_FILE_SHARE_MAX);
+  // Even under a very low limit, connections get half of the descriptors.
   return Math.min(most, Math.floor(Math.max(shared - valueFiles, descriptors / 2)));
 }
 

@@ -39,9 +39,10 @@ class ThreadSha256 implements Sha256 {
   /** A ring of slots. The thread gets each when it is full. */
   readonly #memory = Buffer.from(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
   readonly #worker: Worker;
-  /** The part of the current slot that is filled. */
+  /** The offsets in `#memory` at which the current slot begins, and up to which it is filled. */
   #from = 0;
   #end = 0;
+  /** How many tasks the thread has not answered yet. Each of them occupies a slot. */
   #unanswered = 0;
   #answer: Deferred<Uint8Array | null> | null = null;
   #error: QuorateError | null = null;
@@ -69,6 +70,7 @@ class ThreadSha256 implements Sha256 {
       this.#memory.fill(part, this.#end, this.#end + part.length);
       this.#end += part.length;
       at += part.length;
+      // The slot is not full, so all bytes are copied. A later call fills the slot further and sends it.
       if (this.#end < this.#from + SLOT_BYTES) break;
       this.#post([this.#from, this.#end]);
       this.#from = this.#end = this.#end % this.#memory.length;
@@ -78,6 +80,7 @@ class ThreadSha256 implements Sha256 {
   async digest(): Promise<Uint8Array> {
     this.#post([this.#from, this.#end]);
     while (this.#unanswered > 0) await this.#nextAnswer();
+    // A null task asks the thread for the digest.
     this.#post(null);
     for (;;) {
       const digest = await this.#nextAnswer();

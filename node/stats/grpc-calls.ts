@@ -141,7 +141,8 @@ export class CallStats implements CallObserver {
   #onRequest(requests: RequestTimes, status: Status, seconds: number, call?: ServerCall): void {
     const trace = call?.trace;
     const times = requests.type === "Txn" && !isWrite(trace) ? this.#readTxns : requests;
-    // If the applied write returned an error, such as an unknown lease, the request still counts as a success.
+    // An index above 0 means that the write was applied. It then counts as a success even if it returned an error, such as an
+    // unknown lease.
     const succeeded = status === Status.ok || (isWrite(trace) && trace.index > 0);
     (succeeded ? times.succeeded : times.failed).observe(seconds);
   }

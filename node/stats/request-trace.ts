@@ -4,10 +4,15 @@
 import type { Timeline } from "./log-timeline.ts";
 
 /**
- * The phases of a write: `queue` until it was submitted to Raft; `log` for this member's durable write; `replicate` for
- * the way to the leader and until a quorum had it; `apply`; `respond` to collect and encode the response. The phases of
- * a linearizable read: `queue`; `readIndex` until a quorum confirmed the index; `apply` until this member had applied
- * it; `read`. Other requests have only `handle`.
+ * The phases of a write:
+ * - `queue`: until the write was submitted to Raft.
+ * - `log`: this member's durable write of the entry.
+ * - `replicate`: the way to the leader, and the wait until a quorum had the entry.
+ * - `apply`: until this member had applied the entry.
+ * - `respond`: collecting and encoding the response.
+ *
+ * A linearizable read has `queue`, then `readIndex` until a quorum confirmed the index, `apply` until this member had applied
+ * that index, and `read`. Other requests have only `handle`.
  */
 export type Phase =
   | "queue"
@@ -39,6 +44,9 @@ export interface Trace {
   phases(timeline: Timeline, startMs: number, endMs: number): Phases;
 }
 
+/**
+ * Whether the trace is that of a proposed write. `index` is the index of the write's log entry, or 0 until the entry is applied.
+ */
 export function isWrite(trace: unknown): trace is { readonly index: number } {
   return typeof trace === "object" && trace !== null && "index" in trace;
 }

@@ -3,7 +3,7 @@ const SAMPLE_EVERY = 16;
 
 /** Chooses the first operation and then every 16th, which also counts for those before it. */
 export class Sampling {
-  /** Operations since the last measured one. */
+  /** Operations since the last measured one. The initial value makes the first operation due. */
   #untimed = SAMPLE_EVERY - 1;
   #weight = 1;
 

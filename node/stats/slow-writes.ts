@@ -1,5 +1,7 @@
+/** Measures disk writes, either of the WAL or of the store, so that the member can report a slow disk. */
 import { UsualWrite } from "./usual-write.ts";
 
+/** The figures of the disk writes between two calls of `take`. */
 export interface TakenWrites {
   readonly worstMs: number;
   /** The longest slow write that the event loop did itself; 0 if there was none. */
@@ -12,10 +14,11 @@ export interface TakenWrites {
 
 /** Sums up the writes since the last `take`, and keeps the duration of the longest, which a histogram cannot tell. */
 export class SlowWrites {
+  /** A write that takes at least this long counts as slow. */
   readonly slowMs: number;
   /** Duration of the last write. */
   lastMs = 0;
-  /** The median duration of a write. It is tracked only for the WAL, whose device knows the size of each write. */
+  /** The median duration of a small write. It is tracked only for the WAL, where the size of each write is known. */
   readonly usual: UsualWrite = new UsualWrite();
   #sums = noWrites();
 

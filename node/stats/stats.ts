@@ -24,11 +24,11 @@ export class MemberStats {
   /** Duration of batches written to the store, and of the flushes that make them durable. */
   readonly storeCommits: Histogram = new Histogram(DISK_SECONDS);
   readonly storeFlushes: Histogram = new Histogram(DISK_SECONDS);
-  /** Slow writes, for the record of events. The arguments are the milliseconds from which a write counts as slow. */
+  /** Slow disk writes, for the member's events. The arguments are the milliseconds from which a write counts as slow. */
   readonly slowLogWrites: SlowWrites = new SlowWrites(50);
   readonly slowCommits: SlowWrites = new SlowWrites(1_000);
   readonly defragmentations: Histogram = new Histogram(exponentialBounds(0.1, 2, 13));
-  /** How many compactions of the whole store are running. */
+  /** How many defragmentations are running. */
   defragmenting = 0;
   /** How late the heartbeat timer fired. */
   readonly loopDelay: Histogram = new Histogram(DISK_SECONDS);
@@ -54,7 +54,10 @@ export class MemberStats {
   readonly received: TransferStats = new TransferStats();
   /** The bytes of Raft messages and reports, by sender. */
   readonly peerBytesReceived: Map<MemberId, number> = new Map();
-  /** Grows with each read that needs this member, whether it serves the read or confirms its leader. */
+  /**
+   * Grows with each read that needs this member, whether the member serves the read or confirms the leader for its read index. A
+   * change of this number tells other code that clients are reading.
+   */
   readActivity = 0;
   /** Applies that exceeded --warning-apply-duration, including ranges. */
   slowApplies = 0;

@@ -1,4 +1,7 @@
-/** Tracks the median duration of a durable write. Unlike the mean, the median does not rise if a few writes wait for the CPU. */
+/**
+ * Tracks how long a durable write of the WAL usually takes, as the median of the recent writes. Unlike the mean, the median does
+ * not rise if a few writes wait for the CPU.
+ */
 
 const SAMPLES = 32;
 /** Larger writes are ignored, because they take long even on a good disk. */

@@ -15,7 +15,7 @@
  *   events                  what has happened to the member (node/recorder/event-file.ts)
  *   usage                   what has filled the store in the last 30 days (node/recorder/usage-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
- *   RUNS, SEEN              the runs of this member, and the newest run of each peer (runs.ts)
+ *   RUNS, SEEN              an id for each start of this member, and the newest id of each peer (node/admission/runs.ts)
  *   LIFE                    tells the next process that this one was not shut down, or had not caught up after a crash
  *   REPAIR                  only while the member is to be rebuilt from its peers: the reason, and its last vote
  *   FORCE                   only while the member is being turned into a new cluster of one: the new identity
@@ -58,9 +58,15 @@ import {
 /** The newest formats that this release reads. It reads all lower ones, too. */
 const FORMATS = { log: 1, store: 2, snapshot: 1 } as const;
 
-/** In format 1, LevelDB has all records. In format 2, any store of the directory may have value files. */
+/**
+ * In format 1, LevelDB has all records. In format 2, large values may be in value files. The format applies to every `store.<n>`
+ * in the data directory.
+ */
 export type StoreFormat = 1 | 2;
 
+/**
+ * The names of the entries that a member creates in member/ for its normal work. `.new` marks a draft that will replace a file.
+ */
 export const MEMBER_ENTRY: RegExp =
   /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|usage|times|authors)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
 const STORE = /^store\.\d+$/;
@@ -69,11 +75,14 @@ export const LOG_FILE: RegExp = /^(?:[0-9a-f]{16}\.wal|vote)(?:\.tmp)?$/;
 export interface Identity {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
-  /** Distinguishes clusters that were created with the same flags, for example by a restore. */
+  /**
+   * Distinguishes clusters that were created with the same flags, for example by a restore. This is not the incarnation that
+   * counts recoveries, which is `fenceIncarnation`.
+   */
   readonly incarnation: bigint;
   /**
-   * The recovery epoch, which an operator raises with each recovery of the cluster (src/api/boot.ts). It is 1 without an
-   * operator.
+   * The incarnation that the operator raises with each recovery of the cluster (src/api/boot.ts). The operator fences off a
+   * member with a lower one, so that it serves nothing. It is 1 without an operator.
    */
   readonly fenceIncarnation: number;
   /** Nonce of the last boot ticket that this disk used; null if there was none. */
@@ -170,6 +179,7 @@ export class DataDir {
     const found = readJson(path);
     for (const [what, ours] of Object.entries(FORMATS)) {
       const theirs = Number(found[what]);
+      // The negated test also rejects NaN, which results from a missing or invalid number.
       if (!(theirs <= ours)) {
         throw new QuorateError(
           "configuration",
@@ -224,10 +234,12 @@ export class DataDir {
     );
   }
 
+  /** Returns the directory of the store in use, which the file STORE names. */
   storePath(): string {
     const pointer = join(this.member, "STORE");
     const name = isThere(pointer) ? readFileSync(pointer, "utf8").trim() : "store.0";
     if (STORE.test(name)) return join(this.member, name);
+    // STORE is damaged. If there is only one store directory, that must be the one in use.
     const [only, another] = entriesOf(this.member).filter((entry) => STORE.test(entry.name));
     if (only !== undefined && another === undefined) return join(this.member, only.name);
     throw new QuorateError("corruption", `${pointer} is damaged: it names no store`);
@@ -293,8 +305,9 @@ export class DataDir {
   }
 
   /**
-   * Writes the file LIFE, or deletes it if `text` is null. The file is not synced: after a power cut only its existence matters,
-   * and each start syncs the directory when it writes RUNS. Errors are ignored, so that a member can start on a full disk.
+   * Writes the file LIFE (see last-run.ts), or deletes it if `text` is null. The file is not synced: after a power cut only its
+   * existence matters, and each start syncs the directory when it writes RUNS. Errors are ignored, so that a member can start on
+   * a full disk.
    */
   writeLastRun(text: string | null): void {
     const path = join(this.member, "LIFE");
@@ -302,7 +315,7 @@ export class DataDir {
       if (text === null) rmSync(path, { force: true });
       else writeFileSync(path, `${text}\n`, { mode: 0o600 });
     } catch {
-      // The next start verifies fewer checksums.
+      // At worst, the next start does not verify the store's checksums after a crash.
     }
   }
 
@@ -313,7 +326,7 @@ export class DataDir {
       await using file = await open(join(this.member, "LIFE"), O_WRONLY | O_TRUNC);
       await file.writeFile(`${text}\n`);
     } catch {
-      // The next start may verify the checksums needlessly.
+      // At worst, the next start verifies the store's checksums needlessly.
     }
   }
 
@@ -424,7 +437,7 @@ function hex(path: string, value: unknown): bigint {
 }
 
 /**
- * Reads the recovery epoch and the nonce. Both are absent without an operator's boot ticket, and in older releases' directories.
+ * Reads `fenceIncarnation` and the nonce. Both are absent without an operator's boot ticket, and in older releases' directories.
  */
 function fenceOf(
   path: string,

@@ -182,7 +182,7 @@ function hasInodes(path: string): boolean {
   for (let at = path; ; at = dirname(at)) {
     try {
       const { files, ffree, bavail } = statfsSync(at);
-      // A file system that reports no inodes has no limit.
+      // A file system that reports no inodes has no limit. If the blocks have run out too, the lack of space is reported.
       return files === 0 || ffree >= FREE_INODES_MIN || bavail < FREE_INODES_MIN;
     } catch {
       if (at === dirname(at)) return true;

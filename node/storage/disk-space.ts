@@ -1,7 +1,8 @@
 /**
  * Keeps the store from running into a full disk. LevelDB cannot continue after a write to a full disk, and it needs room even to
  * delete data and to open. The work space (`work`) is the free space that the store's largest step needs. The reserve is a file
- * that sets such space aside. Each line of this table applies once the free space falls below its amount:
+ * that sets such space aside, and gives it back by shrinking. A commit is a write of one batch to the store, not a commit in
+ * Raft. Each line of this table applies once the free space falls below its amount:
  *
  * ```
  * 4 GiB      the file RESERVE takes `work` bytes, in case another program fills the disk
@@ -23,12 +24,15 @@ import { type DiskSize, diskSizeNow, diskSizeOf } from "./free-space.ts";
 const MIB = 1024 * 1024;
 /** With more free space, no reserve is kept: there is time to write one before another program has filled the disk. */
 const PLENTY_BYTES = 4096 * MIB;
-/** These limits are multiples of the work space. A disk that counts as full stays so until `FULL_UNTIL` is free. */
+/** A disk that counts as full stays so until this many times the work space is free. */
 const FULL_UNTIL = 1.625;
-const GIVE_BACK_BELOW = 0.875;
+/** The reserve is given back when less than this many times the work space is free. */
+const RELEASE_RESERVE_BELOW = 0.875;
+/** A new log file must leave this many times the work space free. */
 const LOG_LEAVES = 0.625;
+/** A commit or a flush of the store waits until this many times the work space is free. */
 const STEP_NEEDS = { commit: 0.5, flush: 0.25 } as const;
-/** If a smaller share of the log's disk is free, the log no longer keeps entries for readers that are behind. */
+/** If a smaller share of the log's disk is free, the log no longer keeps old entries for readers that are behind. */
 const LOG_FREE_SHARE_MIN = 0.1;
 /**
  * The reserve is given back only after the free space has been steady this long. A program that is still filling the disk would
@@ -54,22 +58,22 @@ export class DiskSpace {
   readonly #logDirectory: string;
   readonly #reserve: string;
   /**
-   * Null unless the member is running. While it is null, nothing waits for space: a start or a stop must end, if necessary with
-   * an error.
+   * Returns the sizes of the store. It is null while the member starts or stops, which is how this class recognizes those phases.
+   * Nothing waits for space then, because a start or a stop must end, if necessary with an error.
    */
-  #store: (() => StoreBytes) | null = null;
+  #storeBytes: (() => StoreBytes) | null = null;
   #hasStarted = false;
   #size: DiskSize = UNLIMITED;
   #logSize: DiskSize = UNLIMITED;
   /** Whether log and store are on one file system. Null until both directories exist. */
   #isShared: boolean | null = null;
-  /** The size of the reserve. */
-  #heldBytes = 0;
+  #reserveBytes = 0;
   /** The latest measurement that was requested; null once it is done. */
   #measuring: Promise<number> | null = null;
   #tickedAtMs = Number.NEGATIVE_INFINITY;
   #isFull = false;
   #isGrowing = false;
+  /** How many steps of the store are waiting in `roomFor`. */
   #waiting = 0;
   /** The free space has stayed close to `bytes` since `sinceMs`. */
   #steady = { bytes: Number.POSITIVE_INFINITY, sinceMs: 0 };
@@ -96,16 +100,16 @@ export class DiskSpace {
   }
 
   start(store: () => StoreBytes): void {
-    this.#store = store;
+    this.#storeBytes = store;
     this.#hasStarted = true;
     this.#onSize(sizeNow(this.#directory));
   }
 
   stop(): void {
-    this.#store = null;
+    this.#storeBytes = null;
   }
 
-  /** Called at each heartbeat. */
+  /** Called at each heartbeat. Begins a measurement, unless one is in progress or a recent one has found plenty of space. */
   tick(nowMs: number): void {
     if (this.#measuring !== null) return;
     if (this.#isPlenty && nowMs - this.#tickedAtMs < PLENTY_PAUSE_MS) return;
@@ -119,7 +123,7 @@ export class DiskSpace {
    * the pool.
    */
   async measure(): Promise<number> {
-    const wasRunning = this.#store !== null;
+    const wasRunning = this.#storeBytes !== null;
     const begin = (): Promise<number> => this.#measureAlone(wasRunning);
     const own = this.#measuring?.then(begin) ?? begin();
     this.#measuring = own;
@@ -136,7 +140,7 @@ export class DiskSpace {
   /** Waits until there is room for this step of the store. Resolves with whether it had to wait. */
   async roomFor(step: keyof typeof STEP_NEEDS): Promise<boolean> {
     const lacksRoom = async (): Promise<boolean> =>
-      this.#store !== null && (await this.measure()) < this.#workBytes() * STEP_NEEDS[step];
+      this.#storeBytes !== null && (await this.measure()) < this.#workBytes() * STEP_NEEDS[step];
     if (!(await lacksRoom())) return false;
     this.#waiting++;
     do await sleep(POLL_MS);
@@ -147,7 +151,7 @@ export class DiskSpace {
 
   /** Returns the largest size that a new log file may have. */
   async logBytesMax(): Promise<number> {
-    if (this.#store === null || !this.#isPlenty) await this.measure();
+    if (this.#storeBytes === null || !this.#isPlenty) await this.measure();
     return this.#logSize.free - (this.#isShared === false ? 0 : this.#workBytes() * LOG_LEAVES);
   }
 
@@ -161,19 +165,26 @@ export class DiskSpace {
     return Math.min(this.#size.free, this.#logSize.free) > PLENTY_BYTES;
   }
 
+  /**
+   * Does the work of `measure`, never twice at a time. `wasRunning` tells whether the member was running when `measure` was
+   * called.
+   */
   async #measureAlone(wasRunning: boolean): Promise<number> {
     const size = await sizeOf(this.#directory);
     this.#isShared ??= await areOnOneDisk(this.#directory, this.#logDirectory);
     if (this.#isShared === false) this.#logSize = await sizeOf(this.#logDirectory);
     const left = this.#onSize(size);
     const { free } = size;
-    // Only this class creates the reserve, and never while space is plenty. So a running member need not look for a new one then.
-    if (this.#store === null || this.#heldBytes > 0 || free <= PLENTY_BYTES)
-      this.#heldBytes = await bytesOf(this.#reserve);
-    // The member stopped during the measurement. The code below would take that for a start, which may use up the reserve.
-    if (wasRunning && this.#store === null) return free;
-    const [held, work] = [this.#heldBytes, this.#workBytes()];
+    // Reads the size of the reserve. A running member without a reserve skips that while space is plenty, because only this class
+    // creates the reserve, and never does so then.
+    if (this.#storeBytes === null || this.#reserveBytes > 0 || free <= PLENTY_BYTES)
+      this.#reserveBytes = await bytesOf(this.#reserve);
+    // The member stopped during the measurement. `#reserveFor` would take the stop for a start, and could give back the whole
+    // reserve.
+    if (wasRunning && this.#storeBytes === null) return free;
+    const [held, work] = [this.#reserveBytes, this.#workBytes()];
     const wanted = this.#reserveFor(free, held, work);
+    // The reserve changes only by 1 MiB or more, and grows only if the disk does not count as full afterward.
     if (wanted >= held + MIB && left > work * FULL_UNTIL + MIB) void this.#grow();
     if (wanted > held - MIB) return free;
     await this.#shrink(wanted);
@@ -185,27 +196,32 @@ export class DiskSpace {
   #onSize(size: DiskSize): number {
     this.#size = size;
     if (this.#isShared !== false) this.#logSize = size;
-    const left = size.free - (this.#store?.().pendingBytes ?? 0);
+    const left = size.free - (this.#storeBytes?.().pendingBytes ?? 0);
     this.#isFull = left < this.#workBytes() * (this.#isFull ? FULL_UNTIL : FULL_BELOW);
     return left;
   }
 
+  /** Returns the size that the reserve should have. `held` is its current size. */
   #reserveFor(free: number, held: number, work: number): number {
     if (free + held > PLENTY_BYTES) return 0;
     const nowMs = performance.now();
     if (Math.abs(free - this.#steady.bytes) > MIB) this.#steady = { bytes: free, sinceMs: nowMs };
-    if (free >= work * GIVE_BACK_BELOW) return this.#store === null ? held : work + START_BYTES;
-    if (this.#store === null) return 0;
+    // While there is enough room, a running member builds up the whole reserve, and a starting member leaves it as it is.
+    if (free >= work * RELEASE_RESERVE_BELOW)
+      return this.#storeBytes === null ? held : work + START_BYTES;
+    // Space is short. A starting member gives back the whole reserve at once. A running member waits until the free space is
+    // steady, and keeps `START_BYTES`.
+    if (this.#storeBytes === null) return 0;
     return nowMs - this.#steady.sinceMs < STEADY_MS ? held : START_BYTES;
   }
 
   #workBytes(): number {
-    return workBytes(this.#store?.().liveBytes ?? 0);
+    return workBytes(this.#storeBytes?.().liveBytes ?? 0);
   }
 
   /** Adds 1 MiB to the reserve. The bytes are random, since a file system that compresses would set no space aside for zeros. */
   async #grow(): Promise<void> {
-    if (this.#isGrowing || this.#store === null) return;
+    if (this.#isGrowing || this.#storeBytes === null) return;
     this.#isGrowing = true;
     try {
       await appendFile(this.#reserve, randomBytes(MIB), { mode: 0o600 });

@@ -16,7 +16,10 @@ import type { CheckpointSource } from "../../src/mvcc/load-checkpoint.ts";
 const READ_BYTES = 1024 * 1024;
 /** With fewer new records, a start is fast without a checkpoint. */
 const RECORDS_MIN = 25_000;
-/** A checkpoint is due once this share of all records is newer than the last one. Writing it costs a microsecond per record. */
+/**
+ * A checkpoint is due once this share of all records is newer than the last checkpoint. Writing a checkpoint costs a microsecond
+ * per record.
+ */
 const NEW_RECORDS_SHARE = 1 / 8;
 /** This smaller share is enough once nothing has been written for `QUIET_MS`. */
 const QUIET_RECORDS_SHARE = 1 / 32;
@@ -89,9 +92,14 @@ export class IndexCheckpoints {
   readonly #storePath: () => string;
   readonly #flush: () => Promise<void>;
   readonly #logger: Logger;
-  #source: StateMachine | null = null;
-  /** Revision and record count of the last checkpoint, or of the start. */
-  #lastMain = 0;
+  /** The state machine to which the fields below refer. */
+  #trackedMachine: StateMachine | null = null;
+  /** The revision of the last checkpoint (`main` in its header), or 0 if there is none. */
+  #lastRevision = 0;
+  /**
+   * The value of `buffer.recordsPut`, which counts the records written since the store was opened, at the last checkpoint. It is
+   * negative if the store was opened with records that no checkpoint covers.
+   */
   #lastRecords = 0;
   #waitUntilMs = 0;
   /** `recordsPut` has had this value since `#quietSinceMs`. */
@@ -107,11 +115,11 @@ export class IndexCheckpoints {
     this.#logger = options.logger;
   }
 
-  /** Called about ten times a second. */
+  /** Called about ten times a second. Begins to write a checkpoint if one is due. */
   tick(nowMs: number): void {
     if (this.#stopped || this.#writing !== null) return;
     const machine = this.#machine();
-    if (machine !== this.#source) this.#begin(machine);
+    if (machine !== this.#trackedMachine) this.#begin(machine);
     if (!this.#isDue(machine, nowMs)) return;
     this.#writing = this.#write(machine, nowMs).finally(() => {
       this.#writing = null;
@@ -126,8 +134,8 @@ export class IndexCheckpoints {
 
   #begin(machine: StateMachine): void {
     const { loadedCheckpoint: loaded } = machine.store;
-    this.#source = machine;
-    this.#lastMain = loaded?.main ?? 0;
+    this.#trackedMachine = machine;
+    this.#lastRevision = loaded?.main ?? 0;
     // Existing records count as new unless the loaded checkpoint covers them. Each revision after it has at least one record.
     const before =
       loaded === null
@@ -151,7 +159,7 @@ export class IndexCheckpoints {
     const isQuiet = nowMs - this.#quietSinceMs >= QUIET_MS;
     if (isQuiet && since >= Math.max(RECORDS_MIN, count * QUIET_RECORDS_SHARE)) return true;
     // A compaction beyond the checkpoint's revision makes the checkpoint useless.
-    return store.compactRevision > this.#lastMain;
+    return store.compactRevision > this.#lastRevision;
   }
 
   /**
@@ -165,8 +173,10 @@ export class IndexCheckpoints {
       const header = await replaceFile(path, (file) => this.#draft(machine, file), {
         draft: `${path}.tmp`,
       });
-      if (header.compactRevision <= this.#lastMain) this.#waitUntilMs = 0;
-      this.#lastMain = header.main;
+      // The pause remains only if a compaction had passed the previous checkpoint, so that frequent compactions do not cause as
+      // many checkpoints.
+      if (header.compactRevision <= this.#lastRevision) this.#waitUntilMs = 0;
+      this.#lastRevision = header.main;
       this.#lastRecords = records;
     } catch (error) {
       const { code, message: reason } = QuorateError.from(error);

@@ -2,6 +2,9 @@
  * Detects that the previous process ended without a shutdown. If a damaged block breaks one of LevelDB's assertions, LevelDB
  * aborts the whole process without throwing an error, and each start would fail at the same block. If damage may have ended the
  * previous process, the next start therefore verifies the checksums of all store files before LevelDB opens them.
+ *
+ * Each process keeps a record in the file LIFE: its phase, "opening" or "serving", and the number of short runs in a row,
+ * counting itself. A proper shutdown deletes the record, or replaces it with `BEHIND`.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import { verifyFiles } from "../../src/backend/level/verify.ts";
@@ -61,6 +64,9 @@ export class LastRun {
     logger.info({ bytes }, "all store files are intact");
   }
 
+  /**
+   * Records that the store has opened. After `STABLE_MS`, this run is no longer short, so the number of short runs is reset to 0.
+   */
   onStoreOpen(): void {
     this.#record("serving", this.#previous.shortRuns + 1);
     this.#timer = setTimeout(() => void this.#dataDir.updateLastRun("serving 0"), STABLE_MS);

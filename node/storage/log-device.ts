@@ -184,9 +184,11 @@ export class FileLogDevice implements LogDevice {
         this.#files.set(name, { fd: handle.fd, size, handle });
         return;
       }
+      // An old log file is reused under the new name, which saves writing the zeros.
       const file = this.#file(recycled);
       assert(file.size === size, "a recycled file keeps its size");
-      // The cached folios have the bounds of the old batches, so each new batch would share a folio with the next: see `#fill`.
+      // Linux caches the file in folios (groups of pages) whose bounds are those of the old batches. Unless they are dropped,
+      // each new batch would share a folio with the next batch, which is slow: see `#fill`.
       await dropFromCache(file.fd, size);
       await rename(join(this.#directory, recycled), path);
       this.#files.delete(recycled);
@@ -226,6 +228,7 @@ export class FileLogDevice implements LogDevice {
     const file = await open(path, flags, 0o600);
     try {
       for (let done = 0; done < size;) {
+        // `needed` returns the share of the file that is needed by now, from 0 to 1. Ahead of that share, the work goes slowly.
         const isEarly = done >= (await needed()) * size;
         const length = Math.min(isEarly ? BACKGROUND_STEP_SIZE : ZEROS_SIZE, size - done);
         const { bytesWritten } = await file.write(ZEROS, 0, length, done);
@@ -339,7 +342,9 @@ export class FileLogDevice implements LogDevice {
   }
 }
 
-/** Closing a file that still has its name does not need a local disk. */
+/**
+ * Closes a file. A synchronous close is safe, because closing a file that has not been deleted does not wait for a local disk.
+ */
 async function closeFile({ fd, handle }: OpenFile): Promise<void> {
   if (handle === undefined) fs.closeSync(fd);
   else await handle.close();

@@ -1,4 +1,10 @@
-/** Starts the thread that writes the log, and passes writes to it. The thread's own code is in `log-writer-thread.ts`. */
+/**
+ * Starts the thread that writes the log, and passes writes to it. The thread's own code is in `log-writer-thread.ts`.
+ *
+ * The two threads communicate through slots in shared memory. This class fills in the slots of a write, and stores the next
+ * request number in the slot REQUEST. The thread writes, and then stores the same number in the slot DONE. The bytes come from
+ * one of two shared buffers, which the request names by number.
+ */
 import { Worker } from "node:worker_threads";
 import { threadScript } from "../../src/base/thread-script.ts";
 import { untilChanged } from "../../src/base/until-changed.ts";
@@ -106,6 +112,7 @@ export class LogThread {
     await ended;
   }
 
+  /** Fails the pending write, if the thread has ended without being asked to. */
   #onLost(): void {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
@@ -114,6 +121,7 @@ export class LogThread {
     Atomics.notify(this.#control, DONE);
   }
 
+  /** Shares a buffer with the thread, and returns its number. `role` is 0 for the buffer of batches, and 1 for that of copies. */
   #post(memory: SharedArrayBuffer, role: 0 | 1): number {
     this.#buffers += 1;
     const message: BufferMessage = { number: this.#buffers, role, memory };

@@ -6,7 +6,10 @@ import { writeSync } from "node:fs";
 import { parentPort, receiveMessageOnPort, workerData } from "node:worker_threads";
 import { collectGarbage } from "../../src/process/collect-garbage.ts";
 
-/** Slots of the `Int32Array` that the event loop and the thread share. */
+/**
+ * Slots of the `Int32Array` that the event loop and the thread share. REQUEST has the number of the latest request, and DONE that
+ * of the latest request that was completed. FD and SIZE have the file descriptor and the number of bytes to write.
+ */
 export const REQUEST = 0;
 export const DONE = 1;
 export const FD = 2;
@@ -17,7 +20,7 @@ export const START = 4;
 export const BUFFER = 5;
 /** 0 or a negative system error number. */
 export const ERRNO = 6;
-/** Byte at which two float64 values begin. */
+/** The byte of the shared memory at which a `Float64Array` begins. It has the next two slots. */
 export const FLOATS_BYTE = 32;
 /** Slot of the offset in the file. */
 export const OFFSET = 0;
@@ -52,6 +55,7 @@ function serve(control: Int32Array, floats: Float64Array, spins: number): void {
   collectGarbage();
   parentPort?.postMessage("ready");
   let seen = 0;
+  // The number and the memory of the current buffer, by role. -1 means that no buffer has arrived yet.
   const numbers: [number, number] = [-1, -1];
   const buffers: [Uint8Array, Uint8Array] = [new Uint8Array(0), new Uint8Array(0)];
   for (;;) {
@@ -63,6 +67,7 @@ function serve(control: Int32Array, floats: Float64Array, spins: number): void {
     const fd = control[FD] ?? STOP;
     if (fd === STOP) return;
     const wanted = control[BUFFER] ?? -1;
+    // The request names a new buffer, so the message with that buffer is already waiting.
     while (numbers[0] !== wanted && numbers[1] !== wanted) {
       const posted = receive();
       if (posted === null) break;

@@ -1,17 +1,21 @@
-/** Measures the store's size on disk, decides what counts toward the quota, and releases unused space. */
+/**
+ * Measures the store's size on disk, decides what counts toward the quota, and reclaims unused space.
+ *
+ * A compaction removes old records, but their space stays in the files. The remaining records are the live ones. Two operations
+ * reclaim the unused space. Tidying frees it in single value files. Defragmentation rewrites the whole store, which LevelDB and
+ * `Backend.compact` call compacting.
+ */
 import { systemScheduler } from "../runtime/scheduler.ts";
 import type { BackendBuffer } from "../../src/backend/buffer.ts";
 import type { StateMachine } from "../../src/state-machine/state-machine.ts";
 import type { DiskSpace } from "./disk-space.ts";
 
 const POLL_MS = 10;
-/**
- * A rewrite of the store is not worthwhile for less unused space than the smaller of these two limits. The share refers to the
- * disk's free space.
- */
+/** Less unused space than this is not worth a defragmentation. */
 const UNUSED_BYTES_MIN = 16 * 1024 * 1024;
+/** This share of the disk's free space replaces `UNUSED_BYTES_MIN` if it is smaller. */
 const UNUSED_SHARE_MIN = 1 / 256;
-/** Even when space is short, a rewrite must free at least this share of the bytes that it copies. */
+/** Even when space is short, a defragmentation must free at least this share of the bytes that it copies. */
 const FREED_SHARE_MIN = 1 / 8;
 /**
  * The files may exceed even a small quota by this much. A burst of writes can leave that much unused space before it is
@@ -30,10 +34,13 @@ export class StoreSpace {
   readonly #quotaBytes: number;
   #sample: Sample = { fileBytes: 1, committedBytes: 0 };
   #isTidying = false;
-  #compacting: Promise<void> | null = null;
-  /** How many records the compactions of the history had removed when the store was last rewritten. */
+  #defragmenting: Promise<void> | null = null;
+  /** How many records had been removed by compactions when the last defragmentation began. */
   #removedBefore = 0;
-  /** The result of `deletedBytesOf` at the last rewrite. There is no entry for a store that has arrived as a snapshot since. */
+  /**
+   * The result of `deletedBytesOf` at the last defragmentation. There is no entry for a store that has not been defragmented
+   * since it was opened or received as a snapshot.
+   */
   readonly #deletedBefore = new WeakMap<BackendBuffer, number>();
 
   constructor(machine: () => StateMachine, quotaBytes: number = Infinity) {
@@ -53,9 +60,10 @@ export class StoreSpace {
   }
 
   /**
-   * The bytes that count toward the quota. Normally that is the size of the records, which is less than in etcd's file, and the
-   * same on every member and in both store formats. Space that waits to be reclaimed fills the quota only once the files are
-   * twice as large as the quota. The result is never 0, which means "unknown" in responses.
+   * The bytes that count toward the quota. Normally that is the size of the live records. That size is less than in etcd's file,
+   * and is the same on every member, whether or not the member keeps large values in value files. Space that waits to be
+   * reclaimed fills the quota only once the files are twice as large as the quota. The result is never 0, which means "unknown"
+   * in responses.
    */
   get quotaUsedBytes(): number {
     const excessBytes = Math.max(this.#quotaBytes, EXCESS_BYTES_MIN);
@@ -67,7 +75,7 @@ export class StoreSpace {
     return this.#quotaBytes - this.quotaUsedBytes;
   }
 
-  /** Called once a second. */
+  /** Measures the size of the store's files. Called once a second. */
   async sample(): Promise<void> {
     const { backend, buffer } = this.#machine();
     // Read before the files are measured, so that data written meanwhile counts twice rather than not at all.
@@ -80,9 +88,9 @@ export class StoreSpace {
   }
 
   /**
-   * Reclaims the space of removed records. Value files are tidied first, each on its own. Then the store is rewritten if removed
-   * records take more space than live ones, which keeps the work in proportion to the writes. Near the quota and on a full disk,
-   * the rewrite comes sooner. Without a rewrite, LevelDB would keep the space until enough new data is written.
+   * Reclaims the space of removed records. Value files are tidied first. Then the store is defragmented if removed records take
+   * more space than live ones, which keeps the work in proportion to the writes. Near the quota and on a full disk, the store is
+   * defragmented sooner. Otherwise LevelDB would keep the space until enough new data is written.
    */
   async maybeReclaim(disk: DiskSpace): Promise<void> {
     if (this.#isTidying) return;
@@ -90,53 +98,59 @@ export class StoreSpace {
     await this.#machine()
       .backend.tidy()
       .finally(() => (this.#isTidying = false));
-    // Checks with the old sample first, because a new one takes a call for each file. Tidying can only have made a rewrite less
-    // worthwhile.
-    if (!this.#isWorthRewriting(disk)) return;
+    // Checks with the old sample first, because a new one takes a system call for each file. Tidying can only have made a
+    // defragmentation less worthwhile.
+    if (!this.#isWorthDefragmenting(disk)) return;
     await this.sample();
-    if (this.#isWorthRewriting(disk)) await this.#compactOnce();
+    if (this.#isWorthDefragmenting(disk)) await this.#defragmentOnce();
   }
 
-  #isWorthRewriting(disk: DiskSpace): boolean {
+  #isWorthDefragmenting(disk: DiskSpace): boolean {
     const { buffer, store } = this.#machine();
-    // During a compaction of the history, a rewrite would copy records that are about to be removed.
-    if (store.isCompacting || this.#compacting !== null) return false;
+    // During a compaction, a defragmentation would copy records that are about to be removed.
+    if (store.isCompacting || this.#defragmenting !== null) return false;
     if (store.counts.compactedRecords === this.#removedBefore) return false;
     const unused = this.#sample.fileBytes - buffer.liveBytes;
-    const least = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
-    const worth = disk.isFull
+    const unusedFloor = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
+    // A defragmentation copies all live records, so it should free more than it copies. On a full disk, a fraction is enough.
+    const threshold = disk.isFull
       ? buffer.liveBytes * FREED_SHARE_MIN
-      : Math.max(buffer.liveBytes, least);
-    return unused > worth || this.#crowdsQuota(unused);
+      : Math.max(buffer.liveBytes, unusedFloor);
+    return unused > threshold || this.#crowdsQuota(unused);
   }
 
-  /** Whether removed records take more than half of the room that the live records leave in the quota. */
+  /**
+   * Whether removed records take more than half of the room that the rest of the files leaves in the quota. They must also be
+   * enough to be worth the copying (`FREED_SHARE_MIN`).
+   */
   #crowdsQuota(unusedBytes: number): boolean {
     const { buffer } = this.#machine();
+    // Without an earlier defragmentation, `deleted` is Infinity, so all unused space is assumed to come from removed records.
     const deleted = deletedBytesOf(buffer) - (this.#deletedBefore.get(buffer) ?? -Infinity);
-    // The rest of the unused space is the overhead of the format, which no rewrite frees.
+    // The rest of the unused space is the overhead of the format, which no defragmentation frees.
     const freed = Math.min(unusedBytes, deleted);
-    const needed = this.#sample.fileBytes - freed;
-    return freed > Math.max((this.#quotaBytes - needed) / 2, needed * FREED_SHARE_MIN);
+    const remaining = this.#sample.fileBytes - freed;
+    return freed > Math.max((this.#quotaBytes - remaining) / 2, remaining * FREED_SHARE_MIN);
   }
 
-  /** Compacts the whole store while it stays in use. Concurrent calls share the work. */
+  /** Defragments the whole store while it stays in use. Concurrent calls share the work. */
   async defragment(): Promise<void> {
-    // Otherwise the records that the history compaction is deleting would keep their space.
+    // Otherwise the records that a running compaction is deleting would keep their space.
     while (this.#machine().store.isCompacting) await systemScheduler.sleep(POLL_MS);
+    // A defragmentation that began before the latest records were removed would miss them, so it is awaited rather than shared.
     if (this.#machine().store.counts.compactedRecords !== this.#removedBefore)
-      await this.#compacting;
-    await this.#compactOnce();
+      await this.#defragmenting;
+    await this.#defragmentOnce();
   }
 
-  async #compactOnce(): Promise<void> {
-    this.#compacting ??= this.#compact().finally(() => {
-      this.#compacting = null;
+  async #defragmentOnce(): Promise<void> {
+    this.#defragmenting ??= this.#runDefragmentation().finally(() => {
+      this.#defragmenting = null;
     });
-    await this.#compacting;
+    await this.#defragmenting;
   }
 
-  async #compact(): Promise<void> {
+  async #runDefragmentation(): Promise<void> {
     const { backend, buffer, store } = this.#machine();
     this.#removedBefore = store.counts.compactedRecords;
     this.#deletedBefore.set(buffer, deletedBytesOf(buffer));

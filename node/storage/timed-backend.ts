@@ -1,4 +1,7 @@
-/** Measures the store's commits, flushes and compactions, and lets each begin only when the disk has room for it. */
+/**
+ * Wraps the store's backend to measure its commits (writes of one batch), flushes, and defragmentations. Each of them may begin
+ * only when the disk has room for it. The backend calls a defragmentation `compact`, as LevelDB does.
+ */
 import type {
   Backend,
   BackendOperation,
@@ -17,9 +20,10 @@ export class TimedBackend implements Backend {
   readonly #inner: Backend;
   readonly #stats: MemberStats;
   readonly #space: DiskSpace | null;
+  /** The open views. A view reads the store as it was at one moment, for example to send a snapshot. */
   readonly #views = new Set<BackendView>();
-  /** Resolves when no view is open. Null unless a compaction waits for that. */
-  #unread: PromiseWithResolvers<void> | null = null;
+  /** Resolves when no view is open. Null unless `#mayRewrite` waits for that. */
+  #viewsClosed: PromiseWithResolvers<void> | null = null;
 
   constructor(inner: Backend, stats: MemberStats, space: DiskSpace | null) {
     this.#space = space;
@@ -56,7 +60,7 @@ export class TimedBackend implements Backend {
       close: () =>
         view.close().finally(() => {
           this.#views.delete(view);
-          if (this.#views.size === 0) this.#unread?.resolve();
+          if (this.#views.size === 0) this.#viewsClosed?.resolve();
         }),
     };
   }
@@ -90,7 +94,8 @@ export class TimedBackend implements Backend {
   }
 
   async tidy(): Promise<void> {
-    // Tidying rewrites LevelDB's tables only during a conversion to another store format. Only then must it wait for open views.
+    // Tidying frees space in value files, and converts the store between the formats with and without value files. Only the
+    // conversion rewrites LevelDB's tables, so only the conversion must wait for open views.
     await this.#inner.tidy(async () => {
       await (this.values.isConverted ? this.#space?.roomFor("commit") : this.#mayRewrite());
     });
@@ -103,9 +108,9 @@ export class TimedBackend implements Backend {
   async #mayRewrite(): Promise<void> {
     await this.#space?.roomFor("commit");
     if (this.#views.size === 0) return;
-    this.#unread ??= Promise.withResolvers();
-    await this.#unread.promise;
-    this.#unread = null;
+    this.#viewsClosed ??= Promise.withResolvers();
+    await this.#viewsClosed.promise;
+    this.#viewsClosed = null;
   }
 
   scan(bucket: Bucket, visit: RecordVisitor, from?: Uint8Array): Promise<void> {
@@ -125,6 +130,6 @@ export class TimedBackend implements Backend {
 
   close(): Promise<void> {
     this.#views.clear();
-    return this.#inner.close().finally(() => this.#unread?.resolve());
+    return this.#inner.close().finally(() => this.#viewsClosed?.resolve());
   }
 }

@@ -30,36 +30,43 @@ const DEBT_MS_MAX = 1.6;
  * After this many writes in a row without a read, blocking the event loop does little harm. It mostly delays other writes, which
  * have to wait for the disk anyway.
  */
-const UNREAD_WRITES_MIN = 16;
+const WRITES_WITHOUT_READ_MIN = 16;
 /**
  * While there are no reads, the times above are multiplied by this factor. The results are still far below a heartbeat interval.
  */
-const UNREAD_FACTOR = 8;
+const NO_READS_FACTOR = 8;
 
 export class WriteThreadChoice {
   readonly #reads: () => number;
   readonly #credit = new Credit();
-  readonly #unreadCredit = new Credit();
+  /** A more lenient credit, which applies while no client reads. */
+  readonly #creditWithoutReads = new Credit();
   #seenReads = 0;
-  #unreadWrites = 0;
+  #writesSinceRead = 0;
 
-  /** `reads` returns how many reads have needed this member so far. Without it, the class assumes that there always are reads. */
+  /**
+   * `reads` returns how many reads have needed this member so far. The default returns NaN, which differs from every earlier
+   * result, so the class then assumes that there always are reads.
+   */
   constructor(reads: () => number = () => Number.NaN) {
     this.#reads = reads;
   }
 
   /** Whether the event loop should write a batch of this size. */
   usesEventLoop(bytes: number): boolean {
-    const isUnread = this.#unreadWrites >= UNREAD_WRITES_MIN && this.#reads() === this.#seenReads;
-    return bytes <= LOOP_BYTES_MAX && (isUnread ? this.#unreadCredit : this.#credit).isEnough;
+    const hasNoReads =
+      this.#writesSinceRead >= WRITES_WITHOUT_READ_MIN && this.#reads() === this.#seenReads;
+    return (
+      bytes <= LOOP_BYTES_MAX && (hasNoReads ? this.#creditWithoutReads : this.#credit).isEnough
+    );
   }
 
   /** Records the duration of a write, whichever thread made it. */
   record(ms: number): void {
     this.#credit.record(ms);
-    this.#unreadCredit.record(ms / UNREAD_FACTOR);
+    this.#creditWithoutReads.record(ms / NO_READS_FACTOR);
     const reads = this.#reads();
-    this.#unreadWrites = reads === this.#seenReads ? this.#unreadWrites + 1 : 0;
+    this.#writesSinceRead = reads === this.#seenReads ? this.#writesSinceRead + 1 : 0;
     this.#seenReads = reads;
   }
 }

@@ -2,6 +2,9 @@
  * Holds the certificates for client connections or for peer connections, and reloads them when their files change. New handshakes
  * use the new certificates, and open connections stay as they are. If the new files are invalid, the member logs why and keeps
  * the old certificates.
+ *
+ * The material is the parsed content of the files. A flaw is a reason why a peer or a client would reject certificates that can
+ * be parsed. `Flaw` in `trial.ts` says which connections fail.
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
@@ -53,7 +56,7 @@ export class Credentials {
   #material: Material;
   #files: FileSet;
   /** The flaws that a trial handshake (`trial.ts`) has found in the current certificates. */
-  #tried: readonly Flaw[] = [];
+  #trialFlaws: readonly Flaw[] = [];
   #stopWatching: () => void = () => {};
   #settleTimer: NodeJS.Timeout | null = null;
   #checking = false;
@@ -78,7 +81,7 @@ export class Credentials {
     const files = await readFiles(settings);
     const material = buildMaterial(settings, files, new Date());
     const credentials = new Credentials(settings, logger, material, files);
-    credentials.#tried = await findFlaws(settings, material);
+    credentials.#trialFlaws = await findFlaws(settings, material);
     credentials.#warn();
     const paths = filesOf(settings).map(({ path }) => path);
     if (paths.length > 0) {
@@ -103,9 +106,10 @@ export class Credentials {
 
   /** The reasons why other members or clients would reject the current certificates. */
   get flaws(): readonly Flaw[] {
-    return [...this.#tried, ...this.#nameFlaws(this.#material)];
+    return [...this.#trialFlaws, ...this.#nameFlaws(this.#material)];
   }
 
+  /** Returns a flaw if the certificate is valid for none of the member's host names. */
   #nameFlaws({ leaf }: Material): Flaw[] {
     const { pair, selfSigned } = this.settings;
     if (pair === null || leaf === null || selfSigned !== null) return [];
@@ -116,7 +120,7 @@ export class Credentials {
   }
 
   #warn(): void {
-    const flaws = this.#tried.map(({ message }) => message);
+    const flaws = this.#trialFlaws.map(({ message }) => message);
     for (const text of new Set([...this.#material.warnings, ...flaws])) this.#logger.warn({}, text);
   }
 
@@ -207,6 +211,7 @@ export class Credentials {
     }, SETTLE_MS).unref();
   }
 
+  /** Reloads the files, one reload at a time. If they may have changed during a reload, another reload follows. */
   async #check(): Promise<void> {
     if (this.#checking) {
       this.#checkAgain = true;
@@ -235,9 +240,9 @@ export class Credentials {
       const files = await readFiles(this.settings);
       if (!areEqual(files, this.#files)) {
         const material = buildMaterial(this.settings, files, now);
-        const tried = await findFlaws(this.settings, material);
-        this.#rejectIfWorse(material, tried);
-        this.#adopt(material, tried);
+        const trialFlaws = await findFlaws(this.settings, material);
+        this.#rejectIfWorse(material, trialFlaws);
+        this.#adopt(material, trialFlaws);
         this.#files = files;
       }
       this.#invalid = null;
@@ -250,26 +255,30 @@ export class Credentials {
    * Throws if the new certificates would break connections that work now. Removing a CA is always allowed, since its key may have
    * been stolen.
    */
-  #rejectIfWorse(material: Material, tried: readonly Flaw[]): void {
-    const isSure = ({ fails }: Flaw): boolean => fails !== "sameTrust";
-    const failing = new Set(this.flaws.filter(isSure).map(({ role }) => role));
+  #rejectIfWorse(material: Material, trialFlaws: readonly Flaw[]): void {
+    // A "sameTrust" flaw may be harmless, because the other end may trust more CAs than this member does.
+    const isCertain = ({ fails }: Flaw): boolean => fails !== "sameTrust";
+    // The roles, server or client, in which the current certificates already fail.
+    const failing = new Set(this.flaws.filter(isCertain).map(({ role }) => role));
     // Clients verify with their own CAs, so an unchanged certificate is as good for them as before.
     const isSame =
       this.settings.side === "client" &&
       material.inUse?.certificate === this.#material.inUse?.certificate;
-    const worse = [...tried, ...this.#nameFlaws(material)].find((flaw) =>
+    // A flaw that fails all connections is worse unless the current certificates have one too. Another flaw is worse if it is
+    // certain, and breaks a role that works now.
+    const worse = [...trialFlaws, ...this.#nameFlaws(material)].find((flaw) =>
       flaw.fails === "all"
-        ? !this.#tried.some(({ fails }) => fails === "all")
-        : isSure(flaw) && !isSame && !failing.has(flaw.role),
+        ? !this.#trialFlaws.some(({ fails }) => fails === "all")
+        : isCertain(flaw) && !isSame && !failing.has(flaw.role),
     );
     if (worse !== undefined) throw new QuorateError("configuration", worse.message);
   }
 
-  #adopt(material: Material, tried: readonly Flaw[]): void {
+  #adopt(material: Material, trialFlaws: readonly Flaw[]): void {
     const { server } = material;
     if (server !== null) for (const each of this.#servers) each.setSecureContext(server);
     this.#material = material;
-    this.#tried = tried;
+    this.#trialFlaws = trialFlaws;
     this.reloads++;
     this.#warn();
     for (const { use, path, serial, notAfter } of material.loaded) {
@@ -280,6 +289,7 @@ export class Credentials {
     }
   }
 
+  /** Logs invalid files once the same reason has lasted for `HALF_WRITTEN_MS`. Until then, schedules another reload. */
   #onInvalid(reason: string, nowMs: number): void {
     if (this.#invalid?.reason !== reason) this.#invalid = { reason, sinceMs: nowMs, logged: false };
     if (nowMs - this.#invalid.sinceMs < HALF_WRITTEN_MS) {

@@ -22,6 +22,7 @@ export interface LoadedCertificate {
   readonly notAfter: Date;
 }
 
+/** The parsed and checked content of the TLS files. */
 export interface Material {
   /** For listeners. */
   readonly server: SecureContextOptions | null;
@@ -78,7 +79,8 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     const { flag, path } = pair.certificate;
     warnings.push(`--${flag}=${path}: contains no host names, so clients cannot verify it`);
   }
-  // Without `ca`, Node trusts the public CAs. An empty list trusts none.
+  // Without `ca`, Node trusts the public CAs. That is left so only if clients must present a certificate and no flag names a CA.
+  // An empty list trusts no CA.
   const trust =
     authorities !== null ? { ca: authorities } : settings.clientsMustProve ? {} : { ca: [] };
   const common = { ...protocol, honorCipherOrder: true };
@@ -109,6 +111,7 @@ function fingerprintOf(certificate: X509Certificate): string {
   return certificate.fingerprint256.replaceAll(":", "").toLowerCase();
 }
 
+/** Returns the TLS context for connections to peers, or null if no file is configured for them. */
 function outgoing(
   { protocol, pair, clientPair, trusted, selfSigned }: TlsSettings,
   authorities: readonly string[] | null,
@@ -190,6 +193,7 @@ function readAuthorities(
   if (!certificates.some(({ ca }) => ca)) {
     warnings.push(`--${file.flag}=${file.path}: none of its certificates may issue others`);
   }
+  // Of the CAs that are still valid, only the one that expires first is reported in the log and the metric.
   loaded.push(first);
   return certificates.map((each) => each.toString());
 }

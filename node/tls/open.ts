@@ -34,7 +34,7 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
     const { listenClientUrls, listenClientHttpUrls, listenMetricsUrls } = config;
     if ([...listenClientUrls, ...listenClientHttpUrls, ...listenMetricsUrls].some(isSecure))
       throw error;
-    // etcd reads these files only for a URL with TLS.
+    // No client URL uses TLS. etcd would not read the files then, so the member starts without them.
     logger.warn(
       { reason: QuorateError.from(error).message },
       "ignoring TLS files that no URL uses",
@@ -43,6 +43,7 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
     return await open({ ...config.clientTls, ...none, selfSigned: null });
   });
   const urls = [...config.listenClientUrls, ...config.listenClientHttpUrls];
+  // A flaw is a reason why the other end would reject the certificates. With "all", no TLS handshake succeeds at all.
   const flaw = client.flaws.find(({ fails }) => fails === "all");
   if (flaw !== undefined && urls.every(isSecure) && !config.clientTls.allowPlaintext) {
     client.close();
@@ -74,6 +75,8 @@ export function requirePeerCertificates(
     members()
       .list()
       .flatMap((each) => (each.id === id || each.isLearner ? [] : each.peerUrls.slice(0, 1)));
+  // The URLs for which this member's certificate must be valid. There are none if the member is the only voter, or if one of its
+  // URLs does not use TLS.
   const ownUrls = (): string[] => {
     const stored = members().get(id);
     if (stored !== null && voterUrls().length === 0) return [];
@@ -85,11 +88,14 @@ export function requirePeerCertificates(
   peer.hosts = () => ownUrls().map((url) => hostUrl(url).hostname);
   const isServer = ownUrls().length > 0;
   const others = voterUrls();
+  // The roles in which the certificates must work: as a server that peers connect to, and as a client of the other voters. A
+  // member that knows no other voter yet assumes that its peers use TLS if it does.
   const needs = { server: isServer, client: others.length > 0 ? others.every(usesTls) : isServer };
   // The other members may not ask for a client certificate at all. A member that has published its client URLs has worked with
   // them before, so a flaw in its client certificate does not stop it.
   if ((members().get(id)?.clientUrls.length ?? 0) > 0) needs.client = false;
-  // A flaw in the dates does not stop the start, because a reload or a corrected clock ends it.
+  // Two kinds of flaws do not stop the start. A reload or a corrected clock ends a flaw in the dates ("dated"), and the peers may
+  // trust a CA that this member does not ("sameTrust").
   const flaw = peer.flaws.find(
     ({ role, fails }) => needs[role] && (fails === "all" || fails === "verified"),
   );

@@ -55,16 +55,19 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
       : `no handshake succeeds with it (${cause}): reissue it with an RSA or P-256 key and keyUsage digitalSignature, or change --cipher-suites`;
     return [flawOf(pair.certificate, "server", "all", reason)];
   }
+  // A certificate from --auto-tls only encrypts, so the verdicts on it do not matter.
   if (selfSigned !== null) return [];
   const flaws: Flaw[] = [];
   const add = (file: NamedFile, role: Role): void => {
     const rejection = verdicts[role];
     if (rejection === null) return;
-    const isOwnTrust = rejection.isUnknownIssuer || rejection.datesOf === "trusted";
-    // On the client side, the member trusts the CAs of its clients. Those often differ from the CA of its own certificate.
-    if (isOwnTrust && side === "client") return;
+    // The trial verifies with this member's own CAs. If the issuer is not among them, or if the dates of one of them are wrong, a
+    // real peer or client with other CAs may still accept the certificate.
+    const dependsOnTrustedCas = rejection.isUnknownIssuer || rejection.datesOf === "trusted";
+    // For client connections, the member trusts the CAs of its clients. Those often differ from the CA of its own certificate.
+    if (dependsOnTrustedCas && side === "client") return;
     const sure = rejection.datesOf === "shown" ? "dated" : "verified";
-    const fails = isOwnTrust ? "sameTrust" : sure;
+    const fails = dependsOnTrustedCas ? "sameTrust" : sure;
     flaws.push(flawOf(file, role, fails, rejection.reason));
   };
   add(pair.certificate, "server");

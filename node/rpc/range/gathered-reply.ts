@@ -1,4 +1,7 @@
-/** Sends replies without copying their long rows. */
+/**
+ * Sends a reply without copying its long rows (encoded key-value pairs). The writer "gathers" such rows: it keeps references to
+ * them, and the reply is sent as a list of buffers.
+ */
 import { openWriter, type Writer } from "../../../src/api/writer.ts";
 import type { UnaryCall } from "../../../src/grpc/service.ts";
 

@@ -1,4 +1,11 @@
-/** The reply to a range of more than one key. Its rows are taken a part at a time, as the client receives them. */
+/**
+ * Sends the reply to a range of more than one key. The reply is one gRPC message, but its rows (encoded key-value pairs) are
+ * taken from `rows` one buffer, or part, at a time, as the client receives them. The memory of all replies counts toward one
+ * limit, the `ResponseBudget`.
+ *
+ * A row in a value file is read from disk only when its part is taken. Until then, a compaction must not delete the row, so a
+ * slow client can make a compaction wait.
+ */
 import { appendHeader, appendRangeBody } from "../../../src/api/fast-encoders.ts";
 import { openWriter } from "../../../src/api/writer.ts";
 import { giveBuffer, takeBuffer } from "../../../src/base/buffer-pool.ts";
@@ -9,29 +16,30 @@ import { RowFields } from "../../../src/mvcc/row-fields.ts";
 import type { KvContext } from "../context.ts";
 import type { OutgoingReply } from "./response-budget.ts";
 
-/** Up to this size it is cheaper to copy a reply than to have the socket read its parts. */
+/** Up to this size, copying a reply into one buffer is cheaper than passing several buffers to the socket. */
 const COPIED_BYTES_MAX = 16 * 1024;
 /** How often a reply checks whether a compaction waits for it. */
-const CHECK_MS = 1_000;
+const COMPACTION_CHECK_MS = 1_000;
 /** A reply that does not fit into memory is aborted once a compaction has waited for it this long. */
 const COMPACTION_WAIT_MS_MAX = 60_000;
 
 type Part = Buffer | Promise<Buffer>;
 
 export class RangeReply implements OutgoingReply, ReplySource {
-  readonly rows: RowFields = new RowFields(() => this.#count());
+  readonly rows: RowFields = new RowFields(() => this.#updateBudget());
+  /** When the connection last asked for a part. The budget uses this time to find clients that have stopped reading. */
   takenAtMs = 0;
   readonly #context: KvContext;
   readonly #call: UnaryCall;
   /** Parts that were taken from `rows` before the client can receive them, and their size. */
   readonly #ahead: Part[] = [];
   #aheadBytes = 0;
-  /** The probable memory of the reply while its rows are being read into it; else 0. */
+  /** The memory that the reply will probably need. It is reserved in the budget while rows are being read, and is 0 otherwise. */
   #expectedBytes: number;
   /** Size of the part that is being sent. */
   #partBytes = 0;
   /** Bytes of this reply in the `ResponseBudget`. */
-  #counted = 0;
+  #budgetBytes = 0;
   #timer: NodeJS.Timeout | null = null;
   #compactionWaitMs = 0;
   #isReleased = false;
@@ -40,7 +48,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.#context = context;
     this.#call = call;
     this.#expectedBytes = expectedBytes;
-    this.#count();
+    this.#updateBudget();
   }
 
   /** Sends `rows`, which must be complete. Returns a promise if the first rows must be read from disk, and null otherwise. */
@@ -53,6 +61,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     return null;
   }
 
+  /** Gives the connection the next part. Returns null if the reply was aborted. */
   next(): Part | null {
     if (this.#isReleased) return null;
     this.takenAtMs = performance.now();
@@ -76,7 +85,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.abort();
   }
 
-  /** Frees the memory. Ends the read or the reply if it is not complete. */
+  /** Frees the memory. This also runs after the last part. If the reply is not complete, the read or the reply ends early. */
   abort(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
@@ -84,9 +93,13 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.#ahead.length = 0;
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#context.responses.removeOutgoing(this);
-    this.#count();
+    this.#updateBudget();
   }
 
+  /**
+   * Sends the head, which has all fields except the rows, and the `first` part. A small reply is copied into one buffer, a reply
+   * with one part is sent at once, and any other reply is sent part by part.
+   */
   #begin({ revision, more, count }: RangeSummary, first: Buffer | null): void {
     if (this.#isReleased) return;
     const { rows } = this;
@@ -109,14 +122,17 @@ export class RangeReply implements OutgoingReply, ReplySource {
   }
 
   #sendParts(head: Uint8Array, first: Buffer): void {
+    // The head is copied, because all encoders share one output buffer.
     const own = takeBuffer(head.length).subarray(0, head.length);
     own.set(head);
     this.#ahead.push(own, first);
     this.#aheadBytes += own.length;
-    this.#count();
+    this.#updateBudget();
     this.takenAtMs = performance.now();
     this.#context.responses.addOutgoing(this);
-    if (this.rows.filed !== null) this.#timer = setInterval(() => this.#check(), CHECK_MS).unref();
+    // `filed` has the rows that are in value files. Only those rows can make a compaction wait.
+    if (this.rows.filed !== null)
+      this.#timer = setInterval(() => this.#checkCompaction(), COMPACTION_CHECK_MS).unref();
     this.#call.replyParts(own.length + this.rows.bytes, this);
   }
 
@@ -125,15 +141,16 @@ export class RangeReply implements OutgoingReply, ReplySource {
     const before = rows.takenBytes;
     const part = rows.take();
     this.#aheadBytes += rows.takenBytes - before;
-    this.#count();
+    this.#updateBudget();
     return part;
   }
 
+  /** Accounts for a part that goes to the connection, and frees the reply if that is the last part. */
   #passOn(part: Buffer): Buffer {
     this.#aheadBytes -= part.length;
     this.#partBytes = part.length;
     if (this.rows.isTaken && this.#ahead.length === 0) this.abort();
-    else this.#count();
+    else this.#updateBudget();
     return part;
   }
 
@@ -141,12 +158,13 @@ export class RangeReply implements OutgoingReply, ReplySource {
    * Reads the remaining rows into memory if a compaction waits for them, so that a slow client cannot keep the disk from being
    * freed.
    */
-  #check(): void {
+  #checkCompaction(): void {
     const { rows } = this;
-    // After a snapshot from a peer, the rows would keep the whole index of the old store in memory.
+    // The rows are lost if a snapshot from a peer has replaced the store. Without the abort, they would keep the whole index of
+    // the old store in memory.
     if (rows.filed?.isLost === true) this.abort();
     if (rows.filed?.delaysCompaction !== true) return;
-    this.#compactionWaitMs += CHECK_MS;
+    this.#compactionWaitMs += COMPACTION_CHECK_MS;
     if (rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes) {
       this.#readRest().catch(() => {});
     } else if (this.#compactionWaitMs >= COMPACTION_WAIT_MS_MAX) this.abort();
@@ -155,8 +173,8 @@ export class RangeReply implements OutgoingReply, ReplySource {
   async #readRest(): Promise<void> {
     const { rows } = this;
     if (this.#timer !== null) clearInterval(this.#timer);
-    this.#expectedBytes = this.#counted + rows.bytes - rows.takenBytes;
-    this.#count();
+    this.#expectedBytes = this.#budgetBytes + rows.bytes - rows.takenBytes;
+    this.#updateBudget();
     try {
       while (!this.#isReleased && !rows.isTaken) {
         const part = this.#take();
@@ -168,10 +186,10 @@ export class RangeReply implements OutgoingReply, ReplySource {
       this.#onFailed(error);
     }
     this.#expectedBytes = 0;
-    this.#count();
+    this.#updateBudget();
   }
 
-  /** The reply has begun, so the client learns only that it has failed. */
+  /** Logs the error and aborts. The reply has already begun, so the client learns only that it has failed. */
   #onFailed(error: unknown): never {
     this.#context.logger.error(
       { reason: String(error) },
@@ -181,11 +199,12 @@ export class RangeReply implements OutgoingReply, ReplySource {
     throw error;
   }
 
-  #count(): void {
+  /** Sets this reply's share of the budget to the memory that the reply holds, or expects to hold if that is more. */
+  #updateBudget(): void {
     const held = this.rows.heldBytes + this.#aheadBytes + this.#partBytes;
     const bytes = this.#isReleased ? 0 : Math.max(held, this.#expectedBytes);
-    const change = bytes - this.#counted;
-    this.#counted = bytes;
+    const change = bytes - this.#budgetBytes;
+    this.#budgetBytes = bytes;
     if (change >= 0) this.#context.responses.take(change);
     else this.#context.responses.give(-change);
   }

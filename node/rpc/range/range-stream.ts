@@ -1,6 +1,7 @@
 /**
- * KV.RangeStream: sends a range in messages of growing size, and reads further rows while the client receives them. If the client
- * pauses, the stream releases its revision and its memory. The remaining rows may then be compacted, as in etcd.
+ * KV.RangeStream: sends the rows (key-value pairs) of a range in messages of growing size, and reads further rows while the
+ * client receives them. Rows that were read ahead take memory, and keep a compaction from deleting their revision. If the client
+ * pauses, the stream therefore releases those rows. The remaining rows may then be compacted, as in etcd.
  */
 import { toError, type ApiError } from "../../../src/api/api-errors.ts";
 import { encodeRangeStreamHead } from "../../../src/api/fast-encoders.ts";
@@ -29,7 +30,7 @@ const NO_ROWS: Batch = {
   isLast: true,
   rest: null,
 };
-/** The next message is read while up to twice this many bytes are still queued, so that the socket stays busy meanwhile. */
+/** The next message is read once at most this many bytes are still queued, so that the socket stays busy meanwhile. */
 const WAITING_BYTES_MAX = 256 * 1024;
 /** Rows that were read ahead are released if the client has received nothing for this long. */
 const PAUSE_MS = 1_000;
@@ -39,7 +40,7 @@ export class RangeStream implements RequestStream {
   readonly #call: StreamCall;
   #reader: ReadAhead | null = null;
   /** This stream's share of `ResponseBudget.streamedBytes`. */
-  #counted = 0;
+  #budgetBytes = 0;
 
   constructor(context: KvContext, call: StreamCall) {
     this.#context = context;
@@ -56,7 +57,7 @@ export class RangeStream implements RequestStream {
 
   onClose(): void {
     this.#reader?.close();
-    this.#count(0);
+    this.#updateBudget(0);
   }
 
   /** Never rejects. */
@@ -72,10 +73,14 @@ export class RangeStream implements RequestStream {
     }
   }
 
-  /** Waits until the data is as new as the request requires. Resolves with an error if it cannot be, and with null otherwise. */
+  /**
+   * Waits until the data is as new as the request requires. Resolves with an error if it cannot be, and with null otherwise. A
+   * standby or a read replica follows another cluster, so its data can be too old even after a read index.
+   */
   async #errorBefore(serializable: boolean): Promise<ApiError | null> {
     const { freshness, machine } = this.#context;
     if (serializable) return freshness.error;
+    // Such a cluster first waits for everything that the followed cluster has acknowledged.
     const isFresh = machine.following.isActive;
     if (isFresh) await freshness.confirm();
     await linearize(this.#context);
@@ -99,7 +104,7 @@ export class RangeStream implements RequestStream {
     let sent = 0;
     for (let rowsMax = FIRST_ROWS; ;) {
       // The revision is checked before each message, so that a compaction ends the stream as in etcd. Rows that were read ahead
-      // pin their revision, and would not reveal the compaction.
+      // stay readable after a compaction, so taking them would not reveal it.
       const batch =
         machine.store.revisionError(query.revision > 0 ? query.revision : reader.revision) ??
         (await reader.take(rowsMax, responses.nextAheadBytes()));
@@ -111,6 +116,7 @@ export class RangeStream implements RequestStream {
       sent += batch.rows;
       if (batch.isLast) {
         const { revision } = reader;
+        // The last message has the count of the whole range, which includes the keys beyond the limit.
         const rest = batch.rest === null ? 0 : await this.#countFrom(batch.rest, query, revision);
         if (rest !== null) this.#finish(batch, revision, sent + rest);
         return;
@@ -129,8 +135,8 @@ export class RangeStream implements RequestStream {
   }
 
   /** Resolves with the number of keys from `from` on, or with null after ending the call with an error. */
-  async #countFrom(from: Key, query: RangeQuery, began: number): Promise<number | null> {
-    const revision = query.revision > 0 ? query.revision : began;
+  async #countFrom(from: Key, query: RangeQuery, firstRevision: number): Promise<number | null> {
+    const revision = query.revision > 0 ? query.revision : firstRevision;
     const rest: RangeQuery = { ...query, key: from, revision, limit: 0, countOnly: true };
     const outcome = await this.#context.machine.store.range(rest);
     if (outcome.kind === "rows") return outcome.count;
@@ -142,7 +148,7 @@ export class RangeStream implements RequestStream {
     const { parts, bytes } = batch;
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, null)), ...parts]);
     this.#call.onSent(() => freeBatch(batch));
-    this.#count(this.#call.queuedBytes);
+    this.#updateBudget(this.#call.queuedBytes);
   }
 
   #finish(batch: Batch, revision: number, count: number): void {
@@ -171,17 +177,18 @@ export class RangeStream implements RequestStream {
   #drained(reader: ReadAhead): Promise<void> {
     return new Promise((resolve) => {
       const pause = setTimeout(() => reader.release(), PAUSE_MS);
+      // `onDrained` calls back when the queue has shrunk to half of its argument.
       this.#call.onDrained(2 * WAITING_BYTES_MAX, () => {
         clearTimeout(pause);
-        this.#count(this.#call.queuedBytes);
+        this.#updateBudget(this.#call.queuedBytes);
         resolve();
       });
     });
   }
 
-  #count(queuedBytes: number): void {
+  #updateBudget(queuedBytes: number): void {
     const bytes = this.#call.ended ? 0 : queuedBytes;
-    this.#context.responses.streamedBytes += bytes - this.#counted;
-    this.#counted = bytes;
+    this.#context.responses.streamedBytes += bytes - this.#budgetBytes;
+    this.#budgetBytes = bytes;
   }
 }

@@ -1,11 +1,13 @@
 /**
- * KV.Range, and the ways that a range can take. A linearizable one first waits for its read index (`RangeCall`).
+ * Answers KV.Range. A linearizable range first waits for its read index (`RangeCall`). A row is one key-value pair of the result,
+ * and a list is a range that may return several rows. A range is large if its rows are expected to exceed `PART_BYTES`, and short
+ * otherwise. `DiskReads` limits the concurrent reads from disk, and `ResponseBudget` limits the memory of all replies.
  *
  * | the range | is answered | limited by |
  * | --- | --- | --- |
  * | is short, and needs no disk | at once | the backpressure of its connection |
  * | is short, and needs the disk | after one read | the same, and `DiskReads` |
- * | is larger than `PART_BYTES` | in parts of one message (range-reply.ts) | backpressure and `ResponseBudget` |
+ * | is large | in parts of one message (range-reply.ts) | backpressure and `ResponseBudget` |
  * | comes by KV.RangeStream | in many messages (range-stream.ts, read-ahead.ts) | `ResponseBudget`, which shrinks them |
  * | is part of a transaction | with all its operations (read-txn.ts, txn-response.ts) | backpressure, if it only reads |
  */
@@ -40,7 +42,7 @@ import { outdated, type Principal } from "../principal.ts";
 import { RangeReply } from "./range-reply.ts";
 import { ReadCall } from "./read-call.ts";
 
-/** The usual size of a row without its value. */
+/** The typical size of a row without its value. */
 const KEY_ROW_BYTES = 100;
 /** A get reads its record into this buffer, and copies the record to the connection before the next get begins. */
 const scratch: Buffer = Buffer.allocUnsafeSlow(64 * 1024);
@@ -80,6 +82,7 @@ export function toQuery(request: RangeRequest): RangeQuery {
 export class RangeCall extends ReadCall<RangeQuery> {
   serve(): void {
     const { context, call, request: query, principal } = this;
+    // `takeoverError` rejects the read if it could miss the writes of another cluster, for example because this one is frozen.
     const error = isPositionQuery(query) ? null : takeoverError(context, this.isFresh);
     if (error !== null) {
       fail(call, error);
@@ -96,14 +99,14 @@ export class RangeCall extends ReadCall<RangeQuery> {
 }
 
 /**
- * Whether this is the query with which a cluster that follows this one through etcd's API asks for the last revision. The query
- * is answered even after that cluster has frozen this one.
+ * Whether the query only asks for the current revision. A cluster that follows this one through etcd's API sends such queries.
+ * They are answered even after that cluster has frozen this one in order to take over.
  */
 function isPositionQuery({ key, end, countOnly }: RangeQuery): boolean {
   return countOnly && end === null && key === "\0";
 }
 
-/** The trace of a serializable range that could not be answered at once. */
+/** Describes a serializable range that could not be answered at once, in case it is logged as a slow request. */
 class LocalRange implements Trace {
   readonly #query: RangeQuery;
 
@@ -145,6 +148,7 @@ export function serveRange(
     return;
   }
   const { ranges } = context.stats;
+  // Only a sample of the ranges that are answered at once is timed. -1 means that this range is not in the sample.
   const beganMs = ranges.isSampled() ? performance.now() : -1;
   const reading = isList
     ? serveList(context, call, query, principal, expectedBytes)
@@ -156,8 +160,10 @@ export function serveRange(
   call.trace ??= new LocalRange(query);
   recordDuration(context.stats, context.config.warnApplyMs, reading);
   const ended = reading.catch((error: unknown) => {
+    // `RowsReleased` only means that the reply was aborted, for example because the client canceled the call.
     if (!(error instanceof RowsReleased)) failWith(call, error);
   });
+  // A short range counts toward the backpressure of its connection and toward `DiskReads` until its read has ended.
   if (isLarge) return;
   call.expectReply(context.diskReads.expectedBytes);
   void ended.finally(context.diskReads.beginRead(call.remoteAddress));
@@ -236,7 +242,7 @@ function serveList(
     if (outcome.kind === "rows" && (hasRoom || bytes <= PART_BYTES)) return reply.send(outcome);
     reply.abort();
     if (outcome.kind !== "rows") failRevision(call, outcome);
-    // The rows are larger than expected, so they must wait for the budget after all.
+    // The rows are larger than expected and the budget had no room, so the range starts over and waits for the budget.
     else serveRange(context, call, query, principal, bytes);
     return null;
   };
@@ -292,6 +298,7 @@ export function cancelRange(call: ServerCall): void {
 
 /** Whether a short range certainly needs no record from disk, so that it does not have to wait for reads that do. */
 function isInMemory(context: KvContext, query: RangeQuery): boolean {
+  // The key index is in memory. It answers some queries alone, and has the current `record` of some keys; null means on disk.
   if (query.countOnly || isIndexed(query)) return true;
   if (query.revision > 0) return false;
   const { store } = context.machine;

@@ -1,7 +1,10 @@
 /**
- * Reads a range ahead of the client that receives it. The store keeps its records in the order of revisions, so rows that are
- * adjacent in key order may lie far apart. The more rows are read together, the fewer blocks are read per row. For rows in value
- * files, only the revisions are read ahead.
+ * Reads the rows (key-value pairs) of a range ahead of the client that receives them. The store keeps its records in the order of
+ * revisions, so rows that are adjacent in key order may lie far apart. The more rows are read together, the fewer disk blocks are
+ * read per row. For rows in value files, only the revisions are read ahead.
+ *
+ * A window is the rows of one read from the store, and a page is the summary of that read. A batch is the rows of one message to
+ * the client. Batches are taken from the current window while the following window is being read.
  */
 import { giveBuffer } from "../../../src/base/buffer-pool.ts";
 import { type Key, successor } from "../../../src/base/bytes.ts";
@@ -9,9 +12,9 @@ import type { RangeQuery, RangeSummary, RevisionError } from "../../../src/mvcc/
 import { keyOf } from "../../../src/mvcc/record.ts";
 import { RowFields, RowsReleased, splitFields } from "../../../src/mvcc/row-fields.ts";
 
-/** Nothing is read ahead after a smaller batch, because the client may want no more rows. */
+/** Nothing is read ahead after a batch that is smaller than this, because the client may want no more rows. */
 const BATCH_BYTES_MIN = 256 * 1024;
-/** The rows that are read together take at most this many bytes, or twice the read-ahead size if that is larger. */
+/** A window may take this many bytes, or twice the `aheadBytes` of `take` if that is more. */
 const WINDOW_BYTES_MIN = 16 * 1024 * 1024;
 
 /** Adds the first `query.limit` rows of a range to `rows`, without counting the others. */
@@ -59,6 +62,7 @@ class Window {
     this.before = before;
     this.rows = new RowFields((bytes) => {
       onHeld(bytes);
+      // Stops the read once the window has outgrown its memory. A window of one row cannot be made smaller, so it may be larger.
       if (bytes > 0 && this.rows.heldBytes > bytesMax && query.limit > 1) throw new TooLarge();
     });
     this.page = read(query, this.rows);
@@ -71,26 +75,29 @@ export class ReadAhead {
   readonly #query: RangeQuery;
   readonly #read: ReadPage;
   readonly #onHeld: (bytes: number) => void;
-  readonly #rowsMax: number;
+  /** The query's limit, or Infinity if it has none. */
+  readonly #limit: number;
   #revision = 0;
   #current: Window | null = null;
   #following: Window | null = null;
   /** Where the next window begins if none was opened ahead. */
   #from: Key;
+  /** How many rows of the range were taken so far. */
   #taken = 0;
-  #last: Batch | null = null;
-  /** The last key of `#last`. */
-  #lastKey: Key | null = null;
+  /** The batch that `take` returned most recently. The size of its rows decides how many rows are read ahead. */
+  #previousBatch: Batch | null = null;
+  /** The last key of that batch. After `release`, the reading continues behind this key. */
+  #previousKey: Key | null = null;
   #isClosed = false;
   /** The most rows in a window. It is lowered when rows turn out to be large, and raised again with each window that fits. */
-  #sizeMax = Number.POSITIVE_INFINITY;
+  #windowRowsMax = Number.POSITIVE_INFINITY;
 
   /** `onHeld` is called with each change of the memory that is held for rows. */
   constructor(query: RangeQuery, read: ReadPage, onHeld: (bytes: number) => void) {
     this.#query = query;
     this.#read = read;
     this.#onHeld = onHeld;
-    this.#rowsMax = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
+    this.#limit = query.limit > 0 ? query.limit : Number.POSITIVE_INFINITY;
     this.#from = query.key;
   }
 
@@ -116,8 +123,9 @@ export class ReadAhead {
       if (page.kind !== "rows") return page;
       const window = this.#current;
       this.#revision ||= page.revision;
+      // `page.next` is the first key after the window, or null if the range has no more keys.
       const after = window.before + window.rows.count;
-      const isEnd = page.next === null || after >= this.#rowsMax;
+      const isEnd = page.next === null || after >= this.#limit;
       if (page.next !== null) {
         this.#from = page.next;
         const ahead = this.#rowsAhead(aheadBytes);
@@ -132,32 +140,34 @@ export class ReadAhead {
       bytes += window.rows.takenBytes - takenBytes;
       rows += window.rows.taken - taken;
       this.#taken = window.before + window.rows.taken;
-      if (window.rows.isTaken) this.#next(window);
+      if (window.rows.isTaken) this.#leaveWindow(window);
       const isLast = isEnd && window.rows.isTaken;
+      // The window has ended before the batch is full, so the next window supplies the other rows.
       if (!isLast && rows < rowsMax) continue;
       const rest = isLast ? page.next : null;
-      this.#lastKey = isLast
+      this.#previousKey = isLast
         ? null
         : keyOf(splitFields(parts.at(-1) as Uint8Array).at(-1) as Uint8Array);
-      return (this.#last = { kind: "batch", parts, bytes, rows, isLast, rest });
+      return (this.#previousBatch = { kind: "batch", parts, bytes, rows, isLast, rest });
     }
   }
 
-  #next(window: Window): void {
+  #leaveWindow(window: Window): void {
     window.rows.release();
-    this.#sizeMax *= 2;
+    this.#windowRowsMax *= 2;
     this.#current = this.#following;
     this.#following = null;
   }
 
   /**
-   * Frees the memory and the revision while the client does not read. Rows that were not taken are read again when it continues.
+   * Frees the windows while the client does not read, which also lets a compaction delete their revision. Rows that were not
+   * taken are read again when the client continues.
    */
   release(): void {
-    if (this.#lastKey !== null) this.#from = successor(this.#lastKey);
+    if (this.#previousKey !== null) this.#from = successor(this.#previousKey);
     this.#current?.rows.release();
     this.#following?.rows.release();
-    this.#current = this.#following = this.#last = null;
+    this.#current = this.#following = this.#previousBatch = null;
   }
 
   /** Like `release`, but for good: a `take` in progress rejects. */
@@ -166,15 +176,19 @@ export class ReadAhead {
     this.release();
   }
 
+  /** Returns how many rows fit into `bytes`, judging by the previous batch. Returns 0 if nothing should be read ahead. */
   #rowsAhead(bytes: number): number {
-    if (this.#last === null || this.#last.bytes < BATCH_BYTES_MIN) return 0;
-    return Math.min(this.#sizeMax, Math.floor((bytes / this.#last.bytes) * this.#last.rows));
+    if (this.#previousBatch === null || this.#previousBatch.bytes < BATCH_BYTES_MIN) return 0;
+    return Math.min(
+      this.#windowRowsMax,
+      Math.floor((bytes / this.#previousBatch.bytes) * this.#previousBatch.rows),
+    );
   }
 
   #open(key: Key, before: number, size: number, bytesMax: number): Window {
     if (this.#isClosed) throw new RowsReleased();
     const revision = this.#query.revision > 0 ? this.#query.revision : this.#revision;
-    const limit = Math.min(size, this.#rowsMax - before);
+    const limit = Math.min(size, this.#limit - before);
     const query = { ...this.#query, key, revision, limit };
     return new Window(query, before, bytesMax, this.#read, this.#onHeld);
   }
@@ -189,8 +203,8 @@ export class ReadAhead {
         if (!(error instanceof TooLarge)) throw error;
         window.rows.release();
         const { key, limit } = window.query;
-        this.#sizeMax = Math.ceil(limit / 4);
-        this.#current = this.#open(key, window.before, this.#sizeMax, WINDOW_BYTES_MIN);
+        this.#windowRowsMax = Math.ceil(limit / 4);
+        this.#current = this.#open(key, window.before, this.#windowRowsMax, WINDOW_BYTES_MIN);
       }
     }
   }

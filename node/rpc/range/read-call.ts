@@ -13,7 +13,7 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
   protected readonly call: UnaryCall;
   protected readonly request: Request;
   protected readonly principal: Principal | null;
-  /** See `whenFresh`. */
+  /** Whether the read has waited for the cluster that this one follows, as a standby or a read replica must. See `whenFresh`. */
   protected readonly isFresh: boolean;
   /** Null until the read index is applied. */
   protected times: ReadTimes | null = null;
@@ -47,7 +47,10 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
     fail(this.call, READ_ERRORS[failure]);
   }
 
-  /** Clients repeat a read after this status, and the member forwards the next attempt. */
+  /**
+   * Ends the call because this member's disk has stalled. Clients repeat a read after this status, and the member forwards the
+   * next attempt to a peer.
+   */
   onStalled(): void {
     this.call.end(Status.unavailable, this.context.states.reason);
   }

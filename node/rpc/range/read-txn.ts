@@ -16,7 +16,10 @@ import { outdated, type Principal } from "../principal.ts";
 import { ReadCall } from "./read-call.ts";
 import { replyOp } from "./txn-response.ts";
 
-/** `request` must own its bytes. */
+/**
+ * Serves the transaction. `request` must not borrow the received bytes, because it may have to wait. In a standby or a read
+ * replica, `whenFresh` first waits for the followed cluster, and `whenNewEnough` rejects the call if the data is too old.
+ */
 export function readOnlyTxn(
   context: KvContext,
   call: UnaryCall,
@@ -50,8 +53,8 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
   }
 
   /**
-   * Evaluates the comparisons and replies, synchronously unless the disk is needed. All reads use one pinned revision, because
-   * entries are applied while the disk is read.
+   * Evaluates the comparisons and replies, synchronously unless the disk is needed. Entries are applied while the disk is read,
+   * so all reads use one revision. That revision is pinned, which keeps a compaction from deleting its records.
    */
   async #compare(): Promise<void> {
     const { context, call } = this;
@@ -59,6 +62,7 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
     const executor = new Executor(machine.store, machine.lessor);
     const pin = machine.store.pin(executor.currentPosition());
     try {
+      // `work` is a generator. It yields the records that it needs from disk, and returns the branch that the comparisons choose.
       const work = executor.loadBranch(this.request, pin);
       let step = work.next();
       if (step.done !== true) call.expectReply(context.diskReads.expectedBytes);
@@ -70,15 +74,20 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
       if (context.machine === machine) failWith(call, error);
     }
     pin.release();
-    // A snapshot has replaced the store.
+    // If a snapshot has replaced the state machine meanwhile, the transaction starts over on the new one.
     if (context.machine !== machine && !call.ended) await this.#compare();
   }
 
-  /** Releases `pin` once the ranges are read. */
+  /**
+   * Checks that the transaction may still be answered, reads the ranges of `branch`, and replies. Releases `pin` once the ranges
+   * are read.
+   */
   #reply(executor: Executor, branch: Branch, pin: Pin): void {
     const { context, call, request } = this;
+    // Fails if users or roles have changed since the caller was authorized. An empty transaction needs no user.
     const check = (): ApiError | null =>
       isEmptyTxn(request) ? null : outdated(context, this.principal);
+    // A linearizable transaction fails if it could miss the writes of another cluster, for example because this one is frozen.
     const takeover = this.times === null ? null : takeoverError(context, this.isFresh);
     const error = takeover ?? check() ?? executor.check(branch, context.machine.versions, pin.main);
     if (error === null) {

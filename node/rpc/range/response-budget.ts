@@ -3,7 +3,8 @@
 const MESSAGE_BYTES_MIN = 16 * 1024;
 const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
 /**
- * A client that reads nothing for this long loses its reply if other ranges wait for the memory. This equals the ping timeout.
+ * A client that reads nothing for this long loses its reply if other ranges wait for the memory. The time equals the default
+ * timeout of a keepalive ping.
  */
 const STALL_MS = 20_000;
 
@@ -28,7 +29,7 @@ export class ResponseBudget {
   readonly #waiting: (() => void)[] = [];
   /** Runs while ranges wait. */
   #timer: NodeJS.Timeout | null = null;
-  #wakes = false;
+  #isWakeQueued = false;
   readonly #outgoing = new Set<OutgoingReply>();
 
   constructor(bytesMax: number, stallMs: number = STALL_MS) {
@@ -41,14 +42,17 @@ export class ResponseBudget {
   }
 
   /**
-   * A response may start while this is positive. A started response may exceed the limit, because it would otherwise wait for
-   * itself.
+   * A reply may start while this is positive. A reply that has started may exceed the limit, because it would otherwise wait for
+   * memory that only it can free.
    */
   get freeBytes(): number {
     return this.#bytesMax - this.#bytes;
   }
 
-  /** The size of the next message of a range stream. It shrinks as more bytes wait, so that no stream has to stop. */
+  /**
+   * The size of the next message of a range stream. All streams together aim at half of the limit, and a message gets a sixteenth
+   * of what is left of that half. Messages thus shrink as more bytes wait, so that no stream has to stop.
+   */
   messageBytes(hasBackpressure: boolean): number {
     if (hasBackpressure) return MESSAGE_BYTES_MIN;
     return Math.max(MESSAGE_BYTES_MIN, (this.#bytesMax / 2 - this.streamedBytes) / 16);
@@ -61,8 +65,8 @@ export class ResponseBudget {
   }
 
   /**
-   * Calls back once, in turn, when a response may start. The callback must `take` its bytes at once, or else all waiting
-   * responses would start.
+   * Calls back once, in turn, when a reply may start. The callback must `take` its bytes at once, or else all waiting
+   * replies would start.
    */
   onRoom(callback: () => void): void {
     this.#waiting.push(callback);
@@ -75,15 +79,15 @@ export class ResponseBudget {
 
   give(bytes: number): void {
     this.#bytes -= bytes;
-    if (this.#wakes || this.#waiting.length === 0 || this.freeBytes <= 0) return;
-    // Deferred, because the caller is in the middle of another response.
-    this.#wakes = true;
+    if (this.#isWakeQueued || this.#waiting.length === 0 || this.freeBytes <= 0) return;
+    // Deferred, because the caller is in the middle of another reply.
+    this.#isWakeQueued = true;
     queueMicrotask(() => this.#wake());
   }
 
   #wake(): void {
     while (this.freeBytes > 0 && this.#waiting.length > 0) this.#waiting.shift()?.();
-    this.#wakes = false;
+    this.#isWakeQueued = false;
     if (this.#waiting.length > 0 || this.#timer === null) return;
     clearInterval(this.#timer);
     this.#timer = null;
