@@ -14,7 +14,9 @@ import { GROUP, QUORATE_BACKUP, QUORATE_CLUSTER, QUORATE_USER } from "./kube/res
 
 /** The kinds that may have a finalizer. */
 const HELD: readonly Resource[] = [QUORATE_CLUSTER, QUORATE_BACKUP, QUORATE_USER];
+/** The time between two checks of a namespace. */
 const LOOK_MS = 1_500;
+/** How many objects are patched at the same time. */
 const AT_ONCE = 16;
 
 export function namespaceController(): ControllerDefinition {
@@ -27,7 +29,8 @@ export function namespaceController(): ControllerDefinition {
         namespace !== undefined && finalizers.some(isOwn) ? [namespace] : [],
     })),
     build: ({ api }) => ({
-      // The periodic resync passes the keys of the watched objects, which are ignored. Only the key of a namespace counts.
+      // This controller's keys are the names of namespaces, and such a key has no namespace part. The periodic resync also passes
+      // the keys of the watched objects, which are ignored.
       reconcile: async ({ namespace, name }) =>
         namespace === null ? await lookAt(api, name) : { afterMs: null },
     }),

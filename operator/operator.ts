@@ -31,6 +31,7 @@ const RECONCILE_MS_MAX = 10 * 60_000;
 /** Time for sending the last events during shutdown. */
 const FLUSH_MS_MAX = 3_000;
 
+/** One controller: the `Runner` with its watches and queue, and the functions that its definition has built. */
 interface Part {
   readonly controller: Runner;
   readonly built: BuiltController;
@@ -114,6 +115,7 @@ export class Operator {
     });
     const observe = metrics.observer(name);
     const resource = sources[0]?.resource;
+    // If the reconciled kind has conditions (`onFailure`), reconciles that keep failing are reported in the object's status.
     const reconcile =
       onFailure === undefined || resource === undefined
         ? built.reconcile

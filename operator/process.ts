@@ -71,7 +71,8 @@ async function run(config: OperatorConfig, credentials: Credentials): Promise<vo
     random: new Prng(Date.now()),
     logger,
     metrics,
-    // Rights that are granted in a namespace are deleted with it, so a further controller removes finalizers before that.
+    // An operator that watches only some namespaces gets its rights from RoleBindings in them, and loses those rights when a
+    // namespace is deleted. A further controller removes the operator's finalizers in time, so that the deletion can finish.
     controllers: config.namespaces === null ? CONTROLLERS : [...CONTROLLERS, namespaceController()],
     onLost: (reason) => exit("lost the leader election lease, exiting", new Error(reason)),
   });

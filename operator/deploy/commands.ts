@@ -67,8 +67,9 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
 
 function readFlags(name: string, table: FlagTable, args: string[]): Values {
   const flags = Object.keys(table);
-  // npm treats flags before `--` as its own settings. The command would then silently use another context than the one that was
-  // named.
+  // npm takes the flags before `--` as its own settings, and passes them on only as `npm_config_` variables. Without this check,
+  // the command would silently use another context than the one that the user named. `registry` is exempt, because npm has a
+  // setting of that name.
   const taken = flags.find(
     (flag) => flag !== "registry" && `npm_config_${flag.replace("-", "_")}` in process.env,
   );

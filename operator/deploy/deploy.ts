@@ -1,6 +1,9 @@
 /**
- * Implements `npm run deploy`, which goes from a checkout to a cluster that has answered a put. The command changes only the
- * objects that an earlier run has created.
+ * Implements `npm run deploy`, which builds the image, installs the operator, and creates the sample: a small cluster to try out.
+ * It also creates the shell, a Deployment in whose pod `quorate ctl` is connected to the sample.
+ *
+ * The command labels what it creates, and changes only objects with that label (`isOurs`). If Quorate was installed in another
+ * way, the command only provides the image and prints how to upgrade.
  */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { KubeObject } from "../kube/api.ts";
@@ -66,6 +69,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
   const { namespace, objects } = operatorObjects(image);
   const shell = shellDeployment(kubectl.namespace, image.name);
   const existing = findExisting(kubectl, objects, shell);
+  // The fields of `spec.storage` for a new sample; null if the sample exists already.
   const storage =
     existing.sample === undefined ? chooseStorage(kubectl, options["storage-class"]) : null;
   const hasData = kubectl.get(["persistentvolumeclaims", OF_SAMPLE]).length > 0;

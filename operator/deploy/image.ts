@@ -97,11 +97,14 @@ export function saveImage(builder: Builder, image: string, path: string): void {
 function npmSecrets(): Record<"npmrc" | "ca", string> {
   const setting = (name: string): string => capture(["npm", "config", "get", name]).trim();
   const read = (path: string): string => (existsSync(path) ? readFileSync(path, "utf8") : "");
+  // The `cafile` setting is removed, because its path does not exist in the build.
   const files = [setting("globalconfig"), setting("userconfig")].map((path) =>
     read(path).replaceAll(/^\s*cafile\s*=.*/gm, ""),
   );
   const own = read(setting("cafile"));
   const hasExtra = getCACertificates("extra").length > 0;
+  // npm trusts only its `cafile` if it has one, and otherwise the default CAs of Node.js. The build needs a copy of the default
+  // CAs only if NODE_EXTRA_CA_CERTS has added to them.
   const trusted = own === "" ? (hasExtra ? getCACertificates("default") : []) : [own];
   const cafile = trusted.length === 0 ? [] : ["cafile=/run/secrets/ca"];
   return {

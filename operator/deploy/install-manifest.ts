@@ -1,4 +1,10 @@
-/** Turns helm's output into a manifest for `kubectl apply`: without hooks and helm's labels. */
+/**
+ * Builds the install manifest for `kubectl apply`, which is helm's output without hooks and helm's labels. The manifest is
+ * committed with a checksum of the chart's templates, so that it can be refreshed without helm while the templates are unchanged.
+ *
+ * No image is published under the default name, so the manifest has the pull policy Never. `withImage` puts in a real image, and
+ * allows pulling it.
+ */
 import { createHash } from "node:crypto";
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -14,7 +20,7 @@ export const NAMESPACE = "quorate-system";
 export const CHART_PATH = "charts/quorate-operator";
 export const DEFAULT_IMAGE: string = `${DEFAULT_REPOSITORY}:${QUORATE_VERSION}`;
 const HELM_ONLY: ReadonlySet<string> = new Set(["app.kubernetes.io/managed-by", "helm.sh/chart"]);
-/** A line of the install manifest and of the chart's values. */
+/** Matches the comment about the default image, which is in the install manifest and in the chart's values. */
 const UNPUBLISHED = /^ *# No image is published under the default name.*\n/gm;
 const HEAD = `# Generated from charts/quorate-operator by \`npm run generate\`.
 # No image is published under the default name, and none is pulled: replace it as docs/kubernetes.md shows.
@@ -98,7 +104,8 @@ function formatDeployment(deployment: Rendered): string {
   const document = new Document(deployment, { aliasDuplicateObjects: false });
   const container = document.getIn(["spec", "template", "spec", "containers", 0]);
   if (!isMap(container)) throw new Error("the operator's Deployment has no container");
-  // The last entry needs no comma after it.
+  // Moves the image and the pull policy to the end of the container, and writes the container in flow style (`{ a: 1, b: 2 }`),
+  // which allows two entries on one line. Their line then has no final comma that the user's replacement would remove.
   for (const key of ["image", "imagePullPolicy"]) {
     const value = container.get(key);
     container.delete(key);

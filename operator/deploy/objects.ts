@@ -1,6 +1,7 @@
 /**
- * Builds the objects that `npm run deploy` creates. Each has a label, and objects without that label are never changed or
- * deleted.
+ * Builds the objects that `npm run deploy` creates: the operator, a sample cluster, and a shell pod from which to try the sample.
+ * Each object has the label `MANAGED_BY`, by which `deploy` and `undeploy` recognize it. They never change or delete an object
+ * that they do not recognize.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -18,7 +19,7 @@ export const SAMPLE = "kv";
 export const OF_SAMPLE: string = `--selector=${CLUSTER_LABEL}=${SAMPLE}`;
 export const SHELL: string = `${SAMPLE}-shell`;
 export const OPERATOR = "quorate-operator";
-/** Arguments of `kubectl get`. */
+/** The arguments with which `kubectl get` finds every operator, however it was installed. */
 export const ALL_OPERATORS: readonly string[] = [
   "deployments",
   "--all-namespaces",
@@ -72,7 +73,8 @@ export function sampleCluster(namespace: string, storage: object): KubeObject {
 }
 
 /**
- * Builds a Deployment in whose pod `quorate ctl` is connected to the sample cluster. A pod without an owner would block drains.
+ * Builds a Deployment in whose pod `quorate ctl` is connected to the sample cluster. It is not a bare pod, because a pod without
+ * an owner would block drains.
  */
 export function shellDeployment(namespace: string, image: string): KubeObject {
   const names = clusterNames(SAMPLE);

@@ -125,7 +125,8 @@ export class Progress {
       this.#kubectl
         .get<Pod>(["pods", selector], namespace)
         .filter(({ metadata }) => metadata.deletionTimestamp === undefined);
-    // Deletes the pods that an earlier run has left without their image, since they may wait five minutes before the next pull.
+    // An earlier run may have left pods that could not pull the image. They are deleted so that they are recreated, because the
+    // kubelet may wait five minutes before it tries the pull again.
     this.#kubectl.send(
       ["delete", "--wait=false"],
       pods().filter((pod) => this.#missingImage(pod) !== null),
@@ -148,6 +149,7 @@ export class Progress {
     );
   }
 
+  /** Returns the kubelet's message, which may be empty, if the pod cannot pull the image of this run. Otherwise returns null. */
   #missingImage({ spec, status }: Pod): string | null {
     const waiting = status?.containerStatuses?.[0]?.state?.waiting;
     const isMissing =

@@ -109,8 +109,8 @@ function fileIn(output: string, ending: string): string {
 }
 
 /**
- * Writes the SBOM. npm leaves out development dependencies, so npm runs on a copy of the package that lists the bundled
- * dependencies as ordinary ones.
+ * Writes the software bill of materials (SBOM). The SBOM omits development dependencies, but the build contains those in
+ * `BUNDLED`. So `npm sbom` runs on a copy of the package that lists them as ordinary dependencies.
  */
 function writeBillOfMaterials(file: string): void {
   const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<

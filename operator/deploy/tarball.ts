@@ -9,6 +9,7 @@ import { Failure, ROOT, outputFolder, say, show, withFolder } from "./programs.t
 export const ARCHITECTURES = ["amd64", "arm64"] as const;
 type Architecture = (typeof ARCHITECTURES)[number];
 
+/** The name of each architecture in Node.js. */
 const IN_NODE: Readonly<Record<Architecture, string>> = { amd64: "x64", arm64: "arm64" };
 const EXECUTABLE = 0o755;
 /** The magic number, the method deflate, no flags and no time, and the system Unix. */
@@ -61,7 +62,8 @@ export function writeTarball(
     const bytes = readFileSync(join(folder, "quorate"));
     const entries: TarEntry[] = [
       { path: top, bytes: new Uint8Array(), mode: EXECUTABLE },
-      // These are copies and not links, because tar cannot unpack a link without its target.
+      // The three programs are copies and not links, because an installer may unpack only one of them, and tar cannot unpack a
+      // link without its target.
       ...["etcd", "etcdctl", "etcdutl"].map((name) => ({
         path: top + name,
         bytes,
@@ -83,14 +85,17 @@ export function writeTarball(
 }
 
 /**
- * Compresses the parts into one gzip stream. A part that occurs several times is compressed only once, which saves most of the
- * build's time.
+ * Compresses the parts into one gzip stream. The tarball has the same large program three times, so each distinct part is
+ * compressed only once, which saves most of the build's time.
  */
 function gzip(parts: readonly Uint8Array[]): Buffer {
+  // A full flush ends a part's blocks without ending the stream. The blocks refer to no earlier data, so they can be repeated.
   const unfinished = { finishFlush: constants.Z_FULL_FLUSH };
   const deflated = new Map(
     [...new Set(parts)].map((part) => [part, deflateRawSync(part, unfinished)]),
   );
+  // The trailer has the CRC-32 and the length of the uncompressed data. Empty parts are skipped, because `crc32` may return 0 for
+  // them instead of the sum so far.
   const trailer = Buffer.alloc(8);
   trailer.writeUInt32LE(
     parts.reduce((sum, part) => (part.length === 0 ? sum : crc32(part, sum)), 0),
@@ -100,5 +105,6 @@ function gzip(parts: readonly Uint8Array[]): Buffer {
     4,
   );
   const blocks = parts.flatMap((part) => deflated.get(part) ?? []);
+  // `deflateRawSync("")` is an empty final block, which ends the stream.
   return Buffer.concat([GZIP_HEADER, ...blocks, deflateRawSync(""), trailer]);
 }

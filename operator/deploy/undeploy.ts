@@ -50,13 +50,14 @@ function removeOperator(
   if (installed.length === 0) return say("The operator is not installed.");
   if (!installed.every(isOurs))
     return say("The operator stays, because it was installed in another way.");
-  // Deleting a definition deletes all resources of its kind, and breaks other operators.
+  // Deleting a CRD would delete all resources of its kind, and break other installations of the operator. So the operator and its
+  // CRDs stay as long as such resources or installations exist.
   const resources = kinds.length === 0 ? [] : kubectl.get([kinds.join(","), "--all-namespaces"]);
   const operators = kubectl.get(ALL_OPERATORS);
-  const users = [...resources, ...operators.filter((operator) => !isOurs(operator))];
-  if (users.length > 0)
+  const dependents = [...resources, ...operators.filter((operator) => !isOurs(operator))];
+  if (dependents.length > 0)
     return say(
-      `The operator stays. To remove it, delete these and run the command again: ${users.map(nameOf).join(", ")}.`,
+      `The operator stays. To remove it, delete these and run the command again: ${dependents.map(nameOf).join(", ")}.`,
     );
   remove(kubectl, installed);
   say(`The namespace ${NAMESPACE} stays, with anything else that you have put there.`);

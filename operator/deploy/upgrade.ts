@@ -36,11 +36,16 @@ export function describeOperatorUpgrades(
       if (commands === null)
         return `\nAnother tool manages the ${nameOf(operator)}. Give ${handOver}`;
       const purpose = `To upgrade the ${nameOf(operator)}, which restarts no member:`;
-      // The warning is needed because Argo CD can also track objects by a label that any other tool may set.
+      // The warning is needed because GitOps cannot always be detected: Argo CD can also track objects by a label that any other
+      // tool may set.
       return `${offer(purpose, commands)}\n\nIf a GitOps tool manages the operator, do not run this. Give ${handOver}`;
     });
 }
 
+/**
+ * Returns the commands that upgrade an operator that was installed with helm or from the install manifest. Returns null if
+ * another tool manages the operator.
+ */
 function operatorCommands(
   kubectl: Commands,
   { metadata }: Deployment,
@@ -51,15 +56,17 @@ function operatorCommands(
   const release = annotations["meta.helm.sh/release-name"];
   if (release !== undefined) {
     const where = [`--kube-context=${kubectl.name}`, `--namespace=${namespace}`];
-    // A digest would win over the tag. With --reuse-values, the defaults of the new chart would be missing.
+    // The digest is cleared, because it would take precedence over the tag. --reset-then-reuse-values is used because
+    // --reuse-values would leave out the defaults of the new chart.
     const values = `--set-string=image.repository=${image.repository},image.tag=${image.tag},image.digest=`;
     const flags = [...where, "--reset-then-reuse-values", values, "--wait"];
     return [typed(["helm", "upgrade", release, join(ROOT, CHART_PATH), ...flags])];
   }
+  // An operator from the install manifest has this name and namespace, and no label that names a managing tool.
   if (name !== OPERATOR || namespace !== NAMESPACE || MANAGED_BY in labels) return null;
   // The pattern also replaces the rest of the line, which has the pull policy for the default image.
   const edit = typed(["sed", `s|${DEFAULT_IMAGE}.*|${image.name}|`, join(ROOT, INSTALL_PATH)]);
-  // After `kubectl set image`, the image belongs to another field manager.
+  // --force-conflicts is needed if the user has run `kubectl set image`, which gives the image to another field manager.
   const apply = ["apply", "--server-side", "--force-conflicts", "--filename=-"];
   return [
     `${edit} | ${typed(kubectl.command(apply, NAMESPACE))}`,
@@ -85,7 +92,7 @@ export function describeMemberUpgrades(
   const detours: string[] = [];
   for (const { metadata, status } of clusters) {
     if (status?.image === undefined || status.image === name) continue;
-    // Without a running member, the status has no version.
+    // Without a running member, the status has no version, so the image's tag is used.
     const version = status.version ?? status.image.slice(repositoryOf(status.image).length + 1);
     if (skipsMinor(version, tag)) {
       const [major, minor] = majorMinorOf(version);
@@ -96,7 +103,7 @@ export function describeMemberUpgrades(
     }
     const changes = {
       ...(repositoryOf(status.image) === repository ? {} : { repository }),
-      // A digest would win over the tag.
+      // The digest is removed, because it would take precedence over the tag.
       ...(status.image.includes("@") ? { digest: null } : {}),
     };
     const image = Object.keys(changes).length === 0 ? undefined : changes;

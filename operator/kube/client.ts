@@ -67,7 +67,7 @@ export class KubeClient implements KubeApi, KubeExtras {
 
   async get<T extends KubeObject>(resource: Resource, ref: ObjectRef): Promise<T | null> {
     const path = objectPath(resource, ref);
-    const call = this.#transport.call({ method: "GET", path, ...named("get", resource) });
+    const call = this.#transport.call({ method: "GET", path, ...metricLabels("get", resource) });
     return call.then((body) => asObject<T>(body), ifNotFound(ref, null));
   }
 
@@ -100,7 +100,7 @@ export class KubeClient implements KubeApi, KubeExtras {
           limit: pageItems === null ? undefined : String(pageItems),
           continue: from,
         },
-        ...named("list", resource),
+        ...metricLabels("list", resource),
       })) as Page;
       for (const each of page.items ?? []) {
         const item = withKind(resource, each as T);
@@ -119,7 +119,7 @@ export class KubeClient implements KubeApi, KubeExtras {
   ): Promise<T> {
     const path = collectionPath(resource, namespaceOf(resource, object));
     const query = { fieldManager: this.#fieldManager, ...(dryRun ? { dryRun: "All" } : {}) };
-    const verb = named("create", resource);
+    const verb = metricLabels("create", resource);
     return asObject(
       await this.#transport.call({ method: "POST", path, query, body: object, ...verb }),
     );
@@ -131,7 +131,7 @@ export class KubeClient implements KubeApi, KubeExtras {
     }
     const path = objectPath(resource, refOf(resource, object));
     const query = { fieldManager: this.#fieldManager };
-    const verb = named("update", resource);
+    const verb = metricLabels("update", resource);
     return asObject(
       await this.#transport.call({ method: "PUT", path, query, body: object, ...verb }),
     );
@@ -152,7 +152,7 @@ export class KubeClient implements KubeApi, KubeExtras {
       query: { fieldManager: this.#fieldManager, force: "true" },
       body: object,
       contentType: APPLY,
-      ...named(subresource === undefined ? "apply" : "applyStatus", resource),
+      ...metricLabels(subresource === undefined ? "apply" : "applyStatus", resource),
     });
   }
 
@@ -169,7 +169,7 @@ export class KubeClient implements KubeApi, KubeExtras {
         query: { fieldManager: this.#fieldManager, ...(dryRun ? { dryRun: "All" } : {}) },
         body: patch,
         contentType: MERGE,
-        ...named("patch", resource),
+        ...metricLabels("patch", resource),
       }),
     );
   }
@@ -186,7 +186,7 @@ export class KubeClient implements KubeApi, KubeExtras {
         propagationPolicy: propagation,
         gracePeriodSeconds,
       },
-      ...named("delete", resource),
+      ...metricLabels("delete", resource),
     });
     return call.then(() => true, ifNotFound(ref, false));
   }
@@ -201,7 +201,7 @@ export class KubeClient implements KubeApi, KubeExtras {
         metadata: { name: ref.name, namespace: ref.namespace },
         deleteOptions: { preconditions },
       },
-      ...named("evict", POD),
+      ...metricLabels("evict", POD),
     });
   }
 
@@ -225,7 +225,7 @@ export class KubeClient implements KubeApi, KubeExtras {
           timeoutSeconds: String(timeoutSeconds),
         },
         signal,
-        ...named("watch", resource),
+        ...metricLabels("watch", resource),
       }));
     } catch (thrown) {
       if (signal.aborted) return;
@@ -240,7 +240,7 @@ export class KubeClient implements KubeApi, KubeExtras {
       const body = await this.#transport.call({
         method: "GET",
         path,
-        ...named("discover", resource),
+        ...metricLabels("discover", resource),
       });
       const { resources = [] } = body as { resources?: readonly { name: string; kind: string }[] };
       return resources.some(({ name, kind }) => name === resource.plural && kind === resource.kind);
@@ -252,7 +252,11 @@ export class KubeClient implements KubeApi, KubeExtras {
 
   async readScale(resource: Resource, ref: ObjectRef): Promise<number> {
     const path = objectPath(resource, ref, "scale");
-    const body = await this.#transport.call({ method: "GET", path, ...named("get", resource) });
+    const body = await this.#transport.call({
+      method: "GET",
+      path,
+      ...metricLabels("get", resource),
+    });
     return (body as { spec?: { replicas?: number } }).spec?.replicas ?? 0;
   }
 
@@ -263,7 +267,7 @@ export class KubeClient implements KubeApi, KubeExtras {
       query: { fieldManager: this.#fieldManager },
       body: { spec: { replicas } },
       contentType: MERGE,
-      ...named("patch", resource),
+      ...metricLabels("patch", resource),
     });
   }
 
@@ -283,7 +287,7 @@ export class KubeClient implements KubeApi, KubeExtras {
         tailLines: tailLines?.toString(),
       },
       signal,
-      ...named("logs", POD),
+      ...metricLabels("logs", POD),
     });
     try {
       for await (const chunk of body as AsyncIterable<Uint8Array>) yield chunk;
@@ -299,7 +303,8 @@ export class KubeClient implements KubeApi, KubeExtras {
   }
 }
 
-function named(verb: string, resource: Resource): { verb: string; resource: string } {
+/** Returns the labels under which a request is counted in the metrics. */
+function metricLabels(verb: string, resource: Resource): { verb: string; resource: string } {
   return { verb, resource: resource.plural };
 }
 

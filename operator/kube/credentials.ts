@@ -44,8 +44,8 @@ export interface CredentialSource {
 }
 
 /**
- * Records the TLS options of a kubeconfig without opening connections. @kubernetes/client-node would open a new one for each
- * request.
+ * A KubeConfig that only records the TLS and proxy options for a request, so that `Credentials` can build one long-lived
+ * dispatcher (undici's pool of connections) from them. The library's own KubeConfig would open a new connection for each request.
  */
 class RecordingConfig extends KubeConfig {
   recorded: DispatcherOptions | null = null;
@@ -83,7 +83,7 @@ class RecordingConfig extends KubeConfig {
   }
 }
 
-/** Keeps one undici Agent until the TLS options change. */
+/** Provides the `Access` for each request. All requests share one dispatcher until the TLS options change. */
 export class Credentials {
   readonly #source: CredentialSource;
   readonly #time: Time;
@@ -132,10 +132,13 @@ export class Credentials {
     const config = this.#config;
     const server = (config.getCurrentCluster()?.server ?? "").replace(/\/+$/, "");
     const context = new RequestContext(server, HttpMethod.GET);
+    // The library treats `context` as a request: it sets the headers on it, and passes the TLS options to
+    // `createDispatcherOptions`, which records them.
     await config.applySecurityAuthentication(context);
     const options = config.recorded ?? { type: "none" };
     const dispatcher = this.#dispatcherFor(options);
     const access = { server, headers: context.getHeaders(), dispatcher };
+    // If `onRejected` has replaced the config in the meantime, this result may have the rejected token, so it is not cached.
     if (config === this.#config) {
       this.#access = access;
       this.#readAt = this.#time.now();
@@ -172,6 +175,7 @@ function load({ kubeconfig, context }: CredentialSource): RecordingConfig {
   if (cluster === null) {
     throw new QuorateError("configuration", "the kubeconfig's context does not specify a cluster");
   }
+  // If the library finds no kubeconfig, it falls back to http://localhost:8080. Plain HTTP therefore has to be asked for.
   if (cluster.server.startsWith("http:") && cluster.skipTLSVerify !== true) {
     const text = `no kubeconfig found, and ${cluster.server} uses no TLS: set --kubeconfig, or insecure-skip-tls-verify in the kubeconfig`;
     throw new QuorateError("configuration", text);

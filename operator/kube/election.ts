@@ -71,7 +71,7 @@ export class Elector {
     return this.#isLeader;
   }
 
-  /** The holder when the lease was last read; null before the first read. */
+  /** The holder when the lease was last read: empty if the lease was released, and null before the first read. */
   get holder(): string | null {
     return this.#holder;
   }

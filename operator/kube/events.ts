@@ -1,6 +1,7 @@
 /**
- * Kubernetes events, as shown by `kubectl events`. A reconcile must neither wait for an event nor fail because of one. So events
- * are queued, sent in the background, joined if they repeat, and dropped if there are too many.
+ * Records Kubernetes events, as shown by `kubectl events`. A reconcile must neither wait for an event nor fail because of one. So
+ * events are queued, sent in the background, and dropped if there are too many. Repetitions of an event form a series: one Event
+ * object with a count.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import { EVENT, apiVersion } from "./resources.ts";
@@ -26,11 +27,12 @@ export interface EventsOptions {
 const NOTE_BYTES_MAX = 1024;
 /** A repetition after this time is a new event. */
 const SERIES_MS = 6 * 60_000;
-/** Interval at which a growing count is written. */
+/** The count of a series is written at its first repetition, and from then on at most once in this time. */
 const HEARTBEAT_MS = 30_000;
 /** How many events with the same reason an object may record at once. One more is allowed after each `TOKEN_MS`. */
 const BURST = 25;
 const TOKEN_MS = 60_000;
+/** How many series, and how many token buckets, are remembered. */
 const SERIES_MAX = 2_000;
 const QUEUED_MAX = 200;
 
@@ -43,7 +45,7 @@ interface Series {
   writtenCount: number;
 }
 
-interface Allowance {
+interface TokenBucket {
   tokens: number;
   at: number;
 }
@@ -51,7 +53,7 @@ interface Allowance {
 export class Events {
   readonly #options: EventsOptions;
   readonly #known = new Map<string, Series>();
-  readonly #allowances = new Map<string, Allowance>();
+  readonly #buckets = new Map<string, TokenBucket>();
   readonly #waiting: (() => Promise<void>)[] = [];
   #sending: Promise<void> | null = null;
   #made = 0;
@@ -71,7 +73,7 @@ export class Events {
       this.#repeat(known, now);
       return;
     }
-    if (!this.#allowed(`${uid} ${reason}`, now)) {
+    if (!this.#takeToken(`${uid} ${reason}`, now)) {
       this.#drop();
       return;
     }
@@ -111,16 +113,19 @@ export class Events {
     });
   }
 
-  /** A token bucket for each object and reason, so that frequent events cannot crowd out rare ones. */
-  #allowed(key: string, now: number): boolean {
-    const allowance = this.#allowances.get(key) ?? { tokens: BURST, at: now };
-    allowance.tokens = Math.min(BURST, allowance.tokens + (now - allowance.at) / TOKEN_MS);
-    allowance.at = now;
-    this.#allowances.delete(key);
-    this.#allowances.set(key, allowance);
-    removeOldest(this.#allowances);
-    if (allowance.tokens < 1) return false;
-    allowance.tokens--;
+  /**
+   * Takes a token and returns true, or returns false if there is none. Each object and reason has its own token bucket, so that
+   * frequent events cannot crowd out rare ones.
+   */
+  #takeToken(key: string, now: number): boolean {
+    const bucket = this.#buckets.get(key) ?? { tokens: BURST, at: now };
+    bucket.tokens = Math.min(BURST, bucket.tokens + (now - bucket.at) / TOKEN_MS);
+    bucket.at = now;
+    this.#buckets.delete(key);
+    this.#buckets.set(key, bucket);
+    removeOldest(this.#buckets);
+    if (bucket.tokens < 1) return false;
+    bucket.tokens--;
     return true;
   }
 
@@ -180,7 +185,10 @@ export class Events {
   }
 }
 
-/** Removes the least recently used entries. */
+/**
+ * Removes the first entries until `SERIES_MAX` are left. The callers delete a key before they set it, so the first entries are
+ * those that were set longest ago.
+ */
 function removeOldest(map: Map<string, unknown>): void {
   for (const key of map.keys()) {
     if (map.size <= SERIES_MAX) return;

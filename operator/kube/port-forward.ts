@@ -10,7 +10,7 @@ import type { Access } from "./credentials.ts";
 const PROTOCOL = "v4.channel.k8s.io";
 const DATA = 0;
 const FAILURE = 1;
-/** Each channel of the kubelet starts with the number of the port. */
+/** The kubelet starts each channel with a header of this length, which has the number of the port. */
 const PORT_BYTES = 2;
 
 /** Resolves when the kubelet has accepted the connection. Rejects with the WebSocket's error, which does not name the reason. */
@@ -38,6 +38,7 @@ export async function openPort(access: Access, path: string, userAgent: string):
  */
 class PodConnection extends Duplex {
   readonly #socket: WebSocket;
+  /** For each channel, the bytes of its header that are still to be skipped. */
   readonly #headerLeft = new Map([
     [DATA, PORT_BYTES],
     [FAILURE, PORT_BYTES],
@@ -71,6 +72,7 @@ class PodConnection extends Duplex {
     done(error);
   }
 
+  /** Handles one WebSocket message, whose first byte is the number of its channel. */
   #receive(frame: Buffer): void {
     const [channel = DATA] = frame;
     const left = this.#headerLeft.get(channel) ?? 0;

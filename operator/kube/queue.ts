@@ -1,7 +1,8 @@
 /**
  * The queue of keys to reconcile. A key is queued at most once, and no two workers reconcile it at the same time. A key that is
- * added while it is being reconciled is reconciled again afterward. Failures are retried with a growing delay, and a key that is
- * reconciled too often is slowed down.
+ * added while it is being reconciled is reconciled again afterward. Failures are retried with a growing delay.
+ *
+ * Two token buckets limit how often reconciles start: one that all keys share (`RATE`), and one for each key (`KEY_RATE`).
  */
 import type { Random } from "../../src/base/ports.ts";
 import type { Time } from "../../src/process/time.ts";
@@ -11,7 +12,7 @@ import { type Backoff, backoffMs } from "../../src/base/backoff.ts";
 /** Says when to reconcile a key again: after `afterMs` milliseconds or, if that is null, only after the next `add`. */
 export interface ReconcileResult {
   readonly afterMs: number | null;
-  /** A check that can start the next reconcile earlier. */
+  /** An early check, which can start the next reconcile before `afterMs` has passed. */
   readonly lookout?: EarlyCheck;
 }
 
@@ -46,12 +47,13 @@ export interface QueueObserver {
 const BACKOFF: Backoff = { firstMs: 100, longestMs: 60_000 };
 const RATE = { burst: 100, perSecond: 20 };
 /**
- * The token bucket of each single key. Its reconciles may trigger each other without end, as when another controller undoes each
- * change.
+ * The token bucket of each key, which gains one token every `everyMs`. It is needed because the reconciles of a key may trigger
+ * each other without end, as when another controller undoes each change.
  */
 const KEY_RATE = { burst: 100, everyMs: 500 };
 
 interface Item {
+  /** "waiting": the key waits for a worker. "working": it is being reconciled. An "idle" key may still have a timer. */
   state: "idle" | "waiting" | "working";
   /** Whether the key was added while it was being reconciled. */
   again: boolean;
@@ -70,13 +72,15 @@ export class WorkQueue {
   readonly #running = new Set<Promise<void>>();
   readonly #abort = new AbortController();
   readonly #startedAt = new Map<string, number>();
-  /** When the bucket of each key is full again, the least recently used first. */
+  /** The token bucket of each key, stored as the time at which it will be full again. The least recently used key comes first. */
   readonly #refilledAt = new Map<string, number>();
   #working = 0;
   #started = false;
+  /** The tokens in the shared bucket at the time `#tokensAt`. */
   #tokens: number;
   #tokensAt: number;
-  #refill: (() => void) | null = null;
+  /** Cancels the timer that waits for the shared bucket's next token; null if there is no such timer. */
+  #cancelRefill: (() => void) | null = null;
 
   constructor(options: QueueOptions) {
     this.#options = options;
@@ -143,7 +147,7 @@ export class WorkQueue {
   /** Drops all keys. Resolves when the running reconciles have ended. */
   async stop(): Promise<void> {
     this.#abort.abort();
-    this.#refill?.();
+    this.#cancelRefill?.();
     for (const item of this.#items.values()) {
       item.scheduled?.cancel();
       item.endLookout?.();
@@ -171,7 +175,7 @@ export class WorkQueue {
 
   #startNext(): void {
     while (this.#started && this.#working < this.#options.workers && this.#waiting.length > 0) {
-      if (!this.#takeToken()) return;
+      if (!this.#takeSharedToken()) return;
       const key = this.#waiting.shift() ?? "";
       this.#reportDepth();
       // Counted before the call, which may add keys synchronously.
@@ -216,12 +220,12 @@ export class WorkQueue {
       if (error === null) this.add(key);
     }
     if (afterMs !== null) this.addAfter(key, afterMs);
-    if (lookout !== undefined && item.scheduled !== null) this.#lookOut(key, item, lookout);
+    if (lookout !== undefined && item.scheduled !== null) this.#startEarlyCheck(key, item, lookout);
     if (item.state === "idle" && item.scheduled === null) this.#items.delete(key);
   }
 
-  /** Repeats the check until the next reconcile starts. */
-  #lookOut(key: string, item: Item, { everyMs, isDue }: EarlyCheck): void {
+  /** Repeats the early check until it is due, or until the next reconcile starts. */
+  #startEarlyCheck(key: string, item: Item, { everyMs, isDue }: EarlyCheck): void {
     const { time } = this.#options;
     let ended = false;
     let cancel: () => void = () => {};
@@ -252,10 +256,13 @@ export class WorkQueue {
   /** Takes a token from the key's bucket and returns 0, or returns the milliseconds until the bucket has one. */
   #takeKeyToken(key: string): number {
     const now = this.#options.time.now();
+    // A full bucket needs no entry.
     for (const [other, at] of this.#refilledAt) {
       if (at > now) break;
       this.#refilledAt.delete(other);
     }
+    // Each token that is taken postpones the time at which the bucket is full by `everyMs`. The bucket has no token left if that
+    // time would be more than `burst` such intervals away.
     const at = Math.max(now, this.#refilledAt.get(key) ?? now) + KEY_RATE.everyMs;
     const pauseMs = Math.ceil(at - now - KEY_RATE.burst * KEY_RATE.everyMs);
     if (pauseMs > 0) return pauseMs;
@@ -264,7 +271,8 @@ export class WorkQueue {
     return 0;
   }
 
-  #takeToken(): boolean {
+  /** Takes a token from the shared bucket. If there is none, returns false, and calls `#startNext` once there is one. */
+  #takeSharedToken(): boolean {
     const { time } = this.#options;
     const { burst, perSecond } = this.#rate;
     const now = time.now();
@@ -274,8 +282,8 @@ export class WorkQueue {
       this.#tokens--;
       return true;
     }
-    this.#refill ??= time.after(((1 - this.#tokens) / perSecond) * 1000 + 1, () => {
-      this.#refill = null;
+    this.#cancelRefill ??= time.after(((1 - this.#tokens) / perSecond) * 1000 + 1, () => {
+      this.#cancelRefill = null;
       this.#startNext();
     });
     return false;

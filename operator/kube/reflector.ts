@@ -38,7 +38,7 @@ const WATCH_SECONDS_MAX = 600;
 export class Reflector {
   readonly #options: ReflectorOptions;
   readonly #objects = new Map<string, KubeObject>();
-  /** The current run. Results of earlier runs are ignored. */
+  /** The current run, which lasts from `start` to `stop`; null while stopped. Results of earlier runs are ignored. */
   #run: AbortController | null = null;
   #synced = false;
   /** Where the next watch continues; null: list first. */
@@ -95,6 +95,7 @@ export class Reflector {
         if (this.#run === run) onRestart?.("end");
       } catch (thrown) {
         if (this.#run !== run) return;
+        // An attempt that has lasted for a while starts the backoff over.
         failures = time.now() - began < WATCH_MS_MIN ? failures + 1 : 1;
         waitMs = this.#onError(thrown);
       }

@@ -1,4 +1,7 @@
-/** Runs a controller: watches report changed objects, their keys wait in a queue, and workers reconcile one key at a time. */
+/**
+ * Runs a controller: watches report changed objects, their keys wait in a queue, and workers reconcile one key at a time. Each
+ * watched kind is a source. The first source, the primary one, is the kind that the controller reconciles.
+ */
 import type { Logger, Random } from "../../src/base/ports.ts";
 import type { Time } from "../../src/process/time.ts";
 import type { KubeApi, KubeObject, ObjectRef, Resource } from "./api.ts";

@@ -1,4 +1,7 @@
-/** Talks to members: through the client library, and over plain HTTP for `/boot`. */
+/**
+ * Implements `Admin` and `AdminPool`, through which the operator calls the members of a cluster as root. Calls go through the
+ * client library, except that `/boot` is read over plain HTTP. port.ts describes each method.
+ */
 import { CANARY_KEY } from "../../src/api/impairments.ts";
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";
 import type { BootReport } from "../../src/api/boot.ts";
@@ -32,7 +35,7 @@ const ATTEMPT_MS = 2_000;
 /** Deadline of calls that read or rewrite a database of some gigabytes. */
 const LONG_MS = 600_000;
 /** The deadline of a call for which the leader has to ask another cluster. */
-const OTHER_PLACE_MS = 20_000;
+const OTHER_CLUSTER_MS = 20_000;
 
 interface Entry {
   readonly digest: string;
@@ -173,6 +176,7 @@ export class MemberAdmin implements Admin {
     const { vitals } = await this.#call((client) =>
       client.call(Events.list, request, "local", { endpoint }),
     );
+    // The vitals are the member's current measurements. A size of 0 means that the member has not reported that size.
     const { isFull, freeBytes, totalBytes, quotaUsedBytes } = vitals?.disk ?? diskVitals();
     return {
       isFull,
@@ -212,6 +216,8 @@ export class MemberAdmin implements Admin {
   }
 
   async disarm({ memberId, alarm }: RaisedAlarm): Promise<void> {
+    // A switch freezes a cluster with a CORRUPT alarm that has a special member ID. If that alarm were cleared, both clusters
+    // would accept writes.
     if (isFreezeId(idOf(memberId)))
       throw new ClientError(
         "configuration",
@@ -281,7 +287,7 @@ export class MemberAdmin implements Admin {
   }
 
   async beginFollowing(): Promise<void> {
-    const options = { timeoutMs: OTHER_PLACE_MS, attemptTimeoutMs: OTHER_PLACE_MS };
+    const options = { timeoutMs: OTHER_CLUSTER_MS, attemptTimeoutMs: OTHER_CLUSTER_MS };
     await this.#call((client) => client.call(Follow.begin, {}, "write", options));
   }
 
@@ -348,6 +354,7 @@ export class MemberAdmin implements Admin {
   }
 }
 
+/** Gives root this password and the role root, and enables authentication. Skips the steps that are already done. */
 async function enableAuth(auth: Client["auth"], password: string): Promise<void> {
   const hasRoot = (await auth.users()).includes("root");
   if (!hasRoot) await auth.addUser("root", password);

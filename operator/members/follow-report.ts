@@ -19,5 +19,6 @@ export function toFollowReport(answer: FollowStatusResponse): FollowReport {
 function phaseOf({ state, freezeId, thaws }: StoredFollow): FollowReport["phase"] {
   if (state === FollowState.off) return "Off";
   if (state === FollowState.diverged) return "Diverged";
+  // `freezeId` is set when a switch begins. `thaws` means that this switch was given up.
   return freezeId !== 0n && !thaws ? "Switching" : "Following";
 }

@@ -6,8 +6,9 @@ import { UsageKind, type UsageResponse } from "../../src/api/gen/usage.ts";
 import { printable } from "../../src/reports/report.ts";
 import type { LargestPrefix } from "./port.ts";
 
+/** The time between two counts. */
 export const RECOUNT_MS = 300_000;
-/** The wait after a failed count. A count always fails on members of older releases, which cannot count. */
+/** The wait after a failed count. A count always fails on members of older releases, which lack this call. */
 const RETRY_MS = 30_000;
 const STALE_MS = 3 * RECOUNT_MS;
 const NAME_BYTES_MAX = 120;

@@ -1,7 +1,10 @@
-/** Declares the interface to the members of a cluster. `client.ts` implements it over the network, and tests do so in memory. */
+/**
+ * Declares the interface through which the operator calls the members of a cluster. `client.ts` implements it over the network,
+ * and tests do so in memory. A parameter `member` is the name of a pod. IDs are lowercase hexadecimal, without leading zeros.
+ */
 import type { BootReport } from "../../src/api/boot.ts";
 
-/** Ids are lowercase hexadecimal, without leading zeros, as in boot reports. */
+/** An entry of the cluster's member list. */
 export interface MemberEntry {
   readonly id: string;
   /** Empty until the member has started once. */
@@ -68,6 +71,7 @@ export interface MemberAddress {
   readonly name: string;
   /** Client URL, with the scheme that the member serves. */
   readonly client: string;
+  /** URL of the port for probes, which serves `/boot`. */
   readonly probe: string;
 }
 
@@ -120,7 +124,7 @@ export interface FollowReport {
   readonly lagMs: number | null;
   /** When the data of both clusters was last found equal, in milliseconds since 1970. Null if that never happened. */
   readonly hashEqualAt: number | null;
-  /** Whether the followed cluster no longer has the changes that are needed next. */
+  /** Whether the data must be copied again, because the followed cluster no longer has the changes that are needed next. */
   readonly needsSeed: boolean;
 }
 
@@ -160,7 +164,7 @@ export interface Admin {
   reachedLimits(member: string): Promise<readonly ReachedLimit[]>;
   hashKv(member: string, revision: number): Promise<HistoryHash>;
   alarms(): Promise<readonly RaisedAlarm[]>;
-  /** Clears an alarm. Rejects if the alarm freezes the cluster. */
+  /** Clears an alarm. Rejects for the alarm with which a switch has frozen the cluster. */
   disarm(alarm: RaisedAlarm): Promise<void>;
   /** Compacts the history. Also succeeds if the history was already compacted to this revision. */
   compact(revision: number): Promise<void>;
@@ -189,11 +193,12 @@ export interface Admin {
    */
   beginFollowing(): Promise<void>;
   /**
-   * Returns the largest prefix from the latest count, or null if no member has counted recently or is able to count. If the count
-   * is old, asks this member for a new count, but does not wait for the answer.
+   * Returns the prefix that takes the most space. A member has to count all keys to find it, so the result comes from the latest
+   * count, and is null if no count has succeeded recently. If a new count is due, asks this member for it, but does not wait for
+   * the answer.
    */
   largestPrefix(member: string): LargestPrefix | null;
-  /** GET /boot, which a member answers without a quorum too. */
+  /** Resolves to the member's report on its start, identity, and certificates (GET /boot). Needs no quorum. */
   boot(member: string): Promise<BootReport>;
 }
 

@@ -32,8 +32,8 @@ export async function setUser(
   await setPermissions(auth, ownRole, user.permissions);
   const exists = (await auth.users()).includes(name);
   if (!exists) await auth.addUser(name, password);
-  // An empty password removes the hash, so that no password is accepted. Deleting and recreating the user would end the calls of
-  // the user's applications.
+  // A user who logs in only with certificates gets the empty password, which removes the stored hash, so that no password is
+  // accepted. The user is not deleted and recreated instead, because that would end the calls of the user's applications.
   else if (renewsCredential) await auth.changePassword(name, password ?? "");
   await setRoles(auth, name, [ownRole, ...user.roles]);
 }

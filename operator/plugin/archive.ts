@@ -1,6 +1,6 @@
 /**
- * Implements `archive`, which shows the moments to which a cluster can be restored. The command asks the archiver, because the
- * status can be a minute old.
+ * Implements `archive`, which shows the moments to which a cluster can be restored. The command asks the archiver, the pod that
+ * writes the cluster's archive, because the copy of its answer in the cluster's status can be a minute old.
  */
 import { Timer } from "../../src/base/timer.ts";
 import type { ArchiveStatus, MomentSpec, QuorateCluster, RestoreSource } from "../api/gen/types.ts";
@@ -45,7 +45,10 @@ export const ARCHIVE_COMMAND = command({
   },
 });
 
-/** Describes what the archive can restore in one line, whose times can be passed to `restore --at`. */
+/**
+ * Describes in one line what the archive can restore. The times can be passed to `restore --at`. An archive is "proved" when a
+ * test restore has matched the cluster's data.
+ */
 export function archiveText(
   { restorableFrom, restorableTo, revision, provedAt }: ArchiveStatus,
   now: number,

@@ -1,4 +1,9 @@
-/** The command line of `kubectl quorate`: a command, its operands and flags. */
+/**
+ * Parses the command line of `kubectl quorate`: a command, its operands and flags.
+ *
+ * Some commands, such as `doctor` and `history`, are passed on to the `quorate ctl` command of the same name. For such a passed
+ * command, the plugin parses only the cluster's name and its own global flags, and leaves the other words to `quorate ctl`.
+ */
 import { fitsUsage, flagLines, synopsis } from "../../src/process/command.ts";
 import { type Dialect, parseFlags, PLAIN, takesNext } from "../../src/process/flag-parser.ts";
 import type { Flag, FlagTable, FlagValues } from "../../src/process/flag.ts";
@@ -90,10 +95,11 @@ function readPassed({ command, own, rest: [cluster = "-", ...rest] }: Split): Ar
   return { command, flags, operands: [cluster, ...format, ...rest], ignored: [] };
 }
 
-/** Returns the help of a command that is passed on, adapted from the help of `quorate ctl`. */
+/** Returns the help of a passed command, adapted from the help of `quorate ctl`. */
 export async function passedHelp({ command: { words }, rest }: Split): Promise<string> {
   const ask = (...more: string[]): Promise<string> => programOutput(["ctl", words, ...more, "-h"]);
-  // In `lease kv history`, a word after the cluster continues the command's name.
+  // The word after the cluster may be a subcommand: `lease CLUSTER history` runs `quorate ctl lease history`. So the help is
+  // first requested with that word, and without it if that fails.
   const text = await ask(...rest.slice(1, 2)).catch(() => ask());
   const own = text
     .replace(`quorate ctl ${words}`, `kubectl quorate ${words} CLUSTER`)
@@ -115,10 +121,13 @@ export function readArguments(args: readonly string[]): Arguments {
     throw usageError(`unknown command "${word}": ${hint}`);
   }
   const usage = `usage: kubectl quorate ${synopsis(command)}`;
+  // If the command's usage has `--`, the words after `--` are for another program, and are not checked against the usage.
   const dashes = usage.includes(" -- ") ? line.operandsBeforeDashes : null;
   if (!fitsUsage(command, line.operands.slice(1, dashes ?? undefined))) throw usageError(usage);
+  // Flags of other commands are ignored, except for those in `rejects`, which name something that this command would not act on.
   for (const name of command.rejects ?? []) {
     const value = line.given.get(name);
+    // --to does no harm if it only repeats the last operand, as in `move-leader kv kv-0 --to=kv-0`.
     const repeatsTarget = name === "to" && value === operands.at(-1);
     if (value !== undefined && !repeatsTarget)
       throw usageError(`${word} has no --${name}; ${usage}`);

@@ -91,7 +91,7 @@ async function journalOf(session: Session, name: string): Promise<Journal | null
   return readJournal(map, cluster).journal?.document ?? null;
 }
 
-/** Resolves with the task's entry in the history, or with null if no operation has begun for it. */
+/** Waits for the task's operation to end. Resolves with its entry in the journal's history, or with null if it never began. */
 async function awaitEnd(
   session: Session,
   cluster: string,
@@ -99,7 +99,8 @@ async function awaitEnd(
   timeoutMs: number,
 ): Promise<FinishedOperation | null> {
   const { time, signal } = session;
-  // A task that a tool has recreated stands for the operation of the original task.
+  // A task that a tool such as Velero has recreated has a new UID. The operation of the original task is then found by the ID in
+  // the task's status.
   const isOwn = ({ id, task }: Pick<FinishedOperation, "id" | "task">): boolean =>
     task === metadata.uid || id === status?.operationID;
   const start = time.now();
@@ -111,6 +112,7 @@ async function awaitEnd(
       volumeMove,
     } = (await journalOf(session, cluster)) ?? {};
     const waitedMs = time.now() - start;
+    // A move to other volumes consists of several operations, so the journal has a separate record of it.
     const isMoving = volumeMove !== undefined && volumeMove.task === metadata.uid;
     if (isMoving || (operation !== null && isOwn(operation))) {
       if (!hasBegun)
@@ -119,6 +121,7 @@ async function awaitEnd(
     } else {
       const ended = history.findLast(isOwn) ?? null;
       if (ended !== null) return ended;
+      // Neither the journal nor the task's status has shown an operation, and it is too late for one to begin.
       if (
         !hasBegun &&
         status?.operationID === undefined &&

@@ -60,8 +60,9 @@ interface Declaration<Own extends flag.FlagTable, Usage extends string> extends 
   Usage
 > {
   /**
-   * The flags of other commands that are errors for this command, because it would not act on what they name. Any other flag of
-   * another command is ignored with a warning.
+   * The flags of other commands that are errors for this command. Ignoring such a flag would mislead the user, because the
+   * command would act on another target, or with other data, than the flag names. Any other flag of another command is ignored
+   * with a warning.
    */
   readonly rejects?: readonly (keyof typeof NAMING_FLAGS)[];
   /**

@@ -1,6 +1,10 @@
 /**
- * Implements `ctl`, which runs `quorate ctl` on this machine and connects it to the members through the API server. Files, pipes,
- * prompts, Ctrl-C, and exit codes therefore work as for any local command, and the command uses none of a member's memory.
+ * Implements `ctl`, which runs `quorate ctl` on this machine and connects it to the members through a local proxy and the API
+ * server. Files, pipes, prompts, Ctrl-C, and exit codes therefore work as for any local command, and the command uses none of a
+ * member's memory.
+ *
+ * If the cluster has authentication, the command logs in as root unless its flags or variables name a user. The certificates and
+ * root's password come from the cluster's Secrets.
  */
 import { type StdioOptions, execFile, spawn } from "node:child_process";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
@@ -44,8 +48,8 @@ export interface CtlOptions {
   readonly stdio?: StdioOptions;
   readonly env?: Environment;
   /**
-   * If true, the command logs in as root with the operator's certificate, provided that the user may read it. A login with a
-   * certificate works without a quorum, unlike a login with a password.
+   * If true, the command logs in as root with the operator's certificate, provided that the person who runs it may read that
+   * Secret. A login with a certificate works without a quorum, unlike a login with a password.
    */
   readonly needsNoQuorum?: boolean;
 }
@@ -74,18 +78,19 @@ export async function runCtl(
   const endpoint = cluster.status?.endpoint;
   if (endpoint === undefined) throw usageError(`${name} has not started yet`);
   const isTls = endpoint.startsWith("https:");
-  const isRoot = needsNoQuorum && isTls && (await mayUseRootCertificate(session, cluster, passed));
-  const logins = isRoot ? [] : await rootLogins(session, cluster, passed);
+  const usesRootCertificate =
+    needsNoQuorum && isTls && (await mayUseRootCertificate(session, cluster, passed));
+  const logins = usesRootCertificate ? [] : await rootLogins(session, cluster, passed);
   const { clientTls, operatorTls } = clusterNames(name);
   const folder = await mkdtemp(join(tmpdir(), "kubectl-quorate-"));
   const proxy = new MemberProxy(session, name);
   let ended: number | NodeJS.Signals;
   try {
-    const secret = isRoot ? operatorTls : clientTls;
+    const secret = usesRootCertificate ? operatorTls : clientTls;
     const certificates = isTls ? await writeCertificates(session, secret, folder) : {};
     const added = await prepare?.(session, cluster, passed, folder);
     await proxy.start();
-    // If a flag is repeated, the last one counts. So the user's flags come last.
+    // The added flags go right after the command's name, before the user's flags, because the last of a repeated flag counts.
     const args = passed.toSpliced(1, 0, ...(added?.args ?? []));
     ended = await runLoggedIn(args, logins, stdio, {
       ...withoutConnection(process.env),
@@ -94,7 +99,7 @@ export async function runCtl(
       // grpc-js would print each failed connection.
       GRPC_VERBOSITY: "NONE",
       grpc_proxy: proxy.url,
-      // Overrides no_proxy, and matches no host.
+      // The hosts that bypass the proxy. "/" matches no host, and keeps grpc-js from using the user's no_proxy instead.
       no_grpc_proxy: "/",
       QUORATECTL_ENDPOINTS: endpoint,
       ...certificates,
@@ -118,6 +123,7 @@ async function mayUseRootCertificate(
   { metadata, spec }: QuorateCluster,
   passed: readonly string[],
 ): Promise<boolean> {
+  // In the mode Server, the members request no client certificate, so a certificate cannot log in.
   if (spec.auth === undefined || spec.tls?.client?.mode === "Server") return false;
   if (namesUser(passed, process.env)) return false;
   const ref = refOf(session, clusterNames(metadata.name).operatorTls);
@@ -143,8 +149,9 @@ async function writeCertificates(
 }
 
 /**
- * Returns the variables for each possible login as root, the most likely first. Returns none if the cluster has no
- * authentication, or if the command names a user.
+ * Returns the variables for each possible login as root, the most likely first. One Secret can mean several passwords, because
+ * releases differ in whether they strip bytes such as a final newline. Returns none if the cluster has no authentication, or if
+ * the command names a user.
  */
 async function rootLogins(
   session: Session,
@@ -172,9 +179,11 @@ async function runLoggedIn(
   stdio: StdioOptions,
   env: Environment,
 ): Promise<number | NodeJS.Signals> {
+  // A single login needs no trial.
   for (const login of logins.length > 1 ? logins : []) {
     const tried = await runProgram(["auth", "status"], { ...env, ...login }, "ignore");
     if (tried === 0) return await runProgram(passed, { ...env, ...login }, stdio);
+    // A signal, such as Ctrl-C, has ended the trial.
     if (typeof tried === "string") return tried;
   }
   return await runProgram(passed, { ...env, ...logins[0] }, stdio);

@@ -38,7 +38,10 @@ function follows({ status }: QuorateCluster): boolean {
   return findCondition(status?.conditions, "Following")?.status === "True";
 }
 
-/** Makes the cluster follow `to`. All other sources are set to null, because a merge patch removes only the fields it names. */
+/**
+ * Makes the cluster follow `to`. The fields that name a followed cluster in any other way are set to null, because a merge patch
+ * keeps the fields that it does not name.
+ */
 async function setFollowed(session: Session, name: string, to: string): Promise<void> {
   if (to === name) throw usageError(`${name} cannot follow itself: specify the other cluster`);
   await clusterOf(session, to);

@@ -1,4 +1,7 @@
-/** Implements `fence` and `unfence`, which edit the cluster's annotation and wait until the member stops or resumes serving. */
+/**
+ * Implements `fence` and `unfence`. A fenced member serves nothing, but keeps its pod and volume for inspection. The commands
+ * edit the cluster's annotation that lists the fenced members, and wait until the operator has carried out the change.
+ */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { sleep } from "../../src/process/time.ts";
@@ -33,9 +36,9 @@ async function setFence(
   fenced: boolean,
 ): Promise<void> {
   const cluster = await clusterOf(session, name);
-  // The annotation may name a member that is gone.
-  const isStale = !fenced && fencedMembers(cluster.metadata.annotations).includes(member);
-  if (!isStale && memberOf(cluster, member) === undefined)
+  // The annotation may name a member that is gone, so any name in the annotation can be unfenced.
+  const removesListedName = !fenced && fencedMembers(cluster.metadata.annotations).includes(member);
+  if (!removesListedName && memberOf(cluster, member) === undefined)
     throw usageError(`${name} has no member ${member}`);
   await annotate(session, name, member, fenced);
   const done = fenced ? "is fenced: its pod and volume are kept" : "serves again";
@@ -82,6 +85,7 @@ async function awaitMember(
     if (fenced ? phase === "Fenced" : ready === true) return;
     const refusal = fenced ? refusalOf(cluster, member) : null;
     if (refusal !== null) {
+      // The request is withdrawn, or the operator would fence the member later, after this command has reported a failure.
       await annotate(session, name, member, false);
       throw new QuorateError("aborted", refusal);
     }

@@ -1,4 +1,8 @@
-/** Lets a command on this machine read a cluster's archive, by giving it the same flags, files, and variables that a Job gets. */
+/**
+ * Lets a command on this machine read a cluster's archive. The operator's Jobs read archives too, and `Attached` describes the
+ * flags, mounted Secrets, and variables that they get. This file builds the same description, and turns it into local files and
+ * variables. A store here is the bucket or folder that holds the archive, not the members' key-value store.
+ */
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";
@@ -26,6 +30,7 @@ export async function archiveAccess(
   folder: string,
 ): Promise<Addition> {
   const isGiven = (flag: RegExp): boolean => passed.some((word) => flag.test(word));
+  // With --cluster, the user names an archive, and with --no-archive the user wants none.
   if (archive === undefined || isGiven(/^--(cluster(=|$)|no-archive$)/)) return NONE;
   const path = archivePath(archive.path, session.namespace);
   const keys = archive.encryptionKeySecretRef?.name ?? null;
@@ -58,10 +63,15 @@ async function attachStore(session: Session, name: string | undefined): Promise<
   const attached = attachStorage(bucketOf(store), true);
   const { s3, gcs, azure } = store.spec;
   if ((s3 ?? gcs ?? azure)?.credentialsSecretRef !== undefined) return attached;
+  // The error suggests the store's flags, without those that only work in a Job's pod.
   const flags = attached.args.filter((arg) => !/^--[\w-]+-(file|provider)=/.test(arg)).join(" ");
   throw usageError(`its store has no Secret; to use this machine's credentials, add ${flags}`);
 }
 
+/**
+ * Does on this machine what the kubelet does for a Job: writes each mounted Secret into `folder`, and reads the variables from
+ * their Secrets. Returns those variables, and the flags with the local paths in place of the mount paths.
+ */
 async function localize(session: Session, attached: Attached, folder: string): Promise<Addition> {
   const dataOf = async (name: string): Promise<Readonly<Record<string, string>>> => {
     const secret = await session.api.get<Secret>(SECRET, refOf(session, name));

@@ -29,10 +29,10 @@ interface Connection {
 export class MemberProxy {
   readonly #session: Session;
   readonly #cluster: string;
-  /** Keeps other users of this machine out. */
+  /** The proxy's password, which keeps other users of this machine out. */
   readonly #password: string = randomBytes(16).toString("hex");
   readonly #server: Server = createServer((_request, response) => response.writeHead(405).end());
-  /** Members whose last connection ended before they had sent anything. They are tried last. */
+  /** Members that have sent nothing on their latest connection. They are tried after other members that are equally ready. */
   readonly #silent = new Set<string>();
   readonly #streams = new Set<Duplex>();
   /** The connection that `start` has opened, kept for the first client. */
@@ -105,12 +105,17 @@ export class MemberProxy {
     throw usageError(`${target} is not a member of ${this.#cluster}`);
   }
 
+  /** Returns the spare connection if it is still open, and otherwise a new connection to any member. */
   async #takeAny(): Promise<Connection> {
     const spare = this.#spare;
     this.#spare = null;
     return spare === null || spare.stream.closed ? await this.#openAny() : spare;
   }
 
+  /**
+   * Connects to any member. Tries one more pod whenever all attempts so far have failed or `PATIENCE_MS` has passed. Keeps the
+   * first connection that opens, and closes the others. If all attempts fail, rejects with the first pod's error.
+   */
   async #openAny(): Promise<Connection> {
     const { time, signal } = this.#session;
     const attempts: Promise<Connection>[] = [];
@@ -159,6 +164,8 @@ export class MemberProxy {
 
   /** Stores the error in `problem`, unless the error only means that a client has hung up. */
   #record(thrown: unknown): void {
+    // Errors of the connection to a pod are `KubeError`s. Any other error with a code, such as EPIPE, is from the client's
+    // socket.
     const isClientGone =
       thrown instanceof Error && !(thrown instanceof KubeError) && "code" in thrown;
     if (thrown instanceof Error && !isClientGone) this.problem = thrown.message;

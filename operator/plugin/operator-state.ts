@@ -1,6 +1,7 @@
 /**
  * Checks whether an operator is keeping a cluster's status up to date. The age of the status does not show that, because the
- * status is written only when it changes.
+ * status is written only when it changes. Instead, the status names the operator's leader election Lease, which a running
+ * operator keeps renewing.
  */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { KubeError } from "../kube/api.ts";

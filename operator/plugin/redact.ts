@@ -1,11 +1,12 @@
 /**
- * Removes confidential data from a report. A report never contains Secrets, so this file handles passwords and keys in other
- * places, and the values of environment variables.
+ * Removes confidential data from the file that `kubectl quorate report` writes. That file never contains Secrets, so what is left
+ * to remove are passwords and keys in other places, and the values of environment variables.
  */
 
 const REMOVED = "[removed]";
 const PRIVATE_KEY =
   /-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)/g;
+/** Matches text such as `password=…` or `"token": "…"`. The group is the part before the value, which is kept. */
 const CREDENTIAL =
   /((?:password|passwd|secret|token|access_?key(?:_?id)?|authorization)["']?\s*[:=]\s*["']?(?:Bearer |Basic )?)[^\s"',;&}]+/gi;
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";

@@ -1,5 +1,6 @@
 /**
- * Implements `report`, which collects objects, logs, and the report of `doctor` in one file. Secrets are read only to connect.
+ * Implements `report`, which collects a cluster's objects, its logs, and the diagnosis of `quorate ctl doctor` in one tar.gz
+ * file. That file has no Secrets. The command reads Secrets only to connect `doctor` to the members.
  */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -154,7 +155,8 @@ class Report {
         stdio: ["ignore", "ignore", "inherit"],
         needsNoQuorum: true,
       });
-      // Only a missing report counts as a failure, because `doctor` also exits with an error when it finds a problem.
+      // The exit code does not show a failure, because `doctor` also exits with an error when it finds a problem. A missing file
+      // does.
       const text = await readFile(file, "utf8").catch(() => null);
       if (text === null) throw new Error(`it ended with ${ended}, and wrote no report`);
       this.#add(DOCTOR_FILE, text);

@@ -4,6 +4,7 @@ import { type PluginCommand, command } from "./command.ts";
 import { type CtlOptions, runCtl } from "./ctl.ts";
 import { archiveAccess } from "./local-archive.ts";
 
+/** Declares a command whose arguments are passed on to `quorate ctl`. */
 function passed(
   words: string,
   operands: string,
@@ -19,6 +20,7 @@ function passed(
       const flags = Object.entries({ kubeconfig, context, namespace: session.namespace }).flatMap(
         ([flag, value]) => (value === null ? [] : [`--${flag}=${value}`]),
       );
+      // The console shows the `ctl` command that would undo a change. The variable tells it how to run that through the plugin.
       const call = ["kubectl", "quorate", "ctl", name, ...flags, "--"];
       const env = { [PLUGIN_CALL_VARIABLE]: JSON.stringify(call) };
       return runCtl(session, name, [words, ...rest], { needsNoQuorum: true, env, ...options });

@@ -92,8 +92,8 @@ function memberCount({ spec, status }: QuorateCluster): number {
 }
 
 /**
- * Resolves to the unfinished task that moves volumes, if there is one. The tasks are read because a move consists of several
- * operations, so the cluster's status does not show the move.
+ * Resolves to the unfinished task that moves the members to new volumes, if there is one and the user may list tasks. The
+ * cluster's status does not show such a move, because it shows one operation at a time, and a move consists of several.
  */
 async function moveOf(
   { api }: Session,
@@ -114,8 +114,8 @@ function isRunning(task: QuorateTask | undefined): boolean {
 }
 
 /** The state of a cluster in a word or two. */
-function headline({ metadata, spec, status }: QuorateCluster, isOutdated: boolean): string {
-  if (isOutdated) return "Unknown: no operator";
+function headline({ metadata, spec, status }: QuorateCluster, hasNoOperator: boolean): string {
+  if (hasNoOperator) return "Unknown: no operator";
   const is = (type: string): Condition | undefined =>
     status?.conditions?.find((each) => each.type === type && each.status === "True");
   if (is("QuorumLost") !== undefined) return "QuorumLost";
@@ -123,6 +123,7 @@ function headline({ metadata, spec, status }: QuorateCluster, isOutdated: boolea
   if ((status?.observedGeneration ?? 0) < (metadata.generation ?? 0)) return "SpecNotSeenYet";
   if (is("Stalled") !== undefined) return `Stalled: ${is("Stalled")?.reason ?? ""}`;
   const ready = findCondition(status?.conditions, "Ready");
+  // A hibernating cluster, which is scaled to 0 members, can be Ready too, but is shown as Hibernating.
   if (ready?.status === "True" && ready.reason !== "Hibernating") return "Ready";
   return ready?.reason ?? "Unknown";
 }
@@ -172,7 +173,10 @@ function membersText(cluster: QuorateCluster): string {
   return `${readyReplicas} of ${count} ready${desired}, leader ${leader}`;
 }
 
-/** Returns the text about a move or about outdated volumes, or null if there is neither. */
+/**
+ * Returns the text about a move to new volumes, or else about outdated volumes, which no longer match `spec.storage`. Returns
+ * null if there is neither.
+ */
 function volumesText(
   { metadata, status }: QuorateCluster,
   move: QuorateTask | undefined,
@@ -202,8 +206,8 @@ function problemTables({ spec, status }: QuorateCluster, width: number | null): 
 }
 
 /**
- * Returns the text for an operation. Unless the operation is waiting, the status has only the journal's name for the step. The
- * text then gives the purpose of the operation, which says more.
+ * Returns the text for an operation. A waiting operation has a message, which is shown with its step. Otherwise the text gives
+ * the purpose of the operation, which tells a user more than the internal name of the step.
  */
 function operationText(
   { type, member, step, startedAt, message }: OperationStatus,

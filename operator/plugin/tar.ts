@@ -19,12 +19,18 @@ export function tarParts(entries: readonly TarEntry[], seconds: number): Uint8Ar
   const parts: Uint8Array[] = [];
   for (const { path, bytes, mode = 0o644 } of entries) {
     parts.push(header(path, bytes.length, mode, seconds), bytes);
+    // Pads the content to whole blocks.
     parts.push(new Uint8Array((BLOCK - (bytes.length % BLOCK)) % BLOCK));
   }
+  // Two empty blocks end the archive.
   parts.push(new Uint8Array(2 * BLOCK));
   return parts;
 }
 
+/**
+ * Builds an entry's header. The fields are written in this order: path, mode, user ID, group ID, size, modification time,
+ * checksum, type ("5" for a folder, "0" for a file), and the format's name and version.
+ */
 function header(path: string, size: number, mode: number, seconds: number): Uint8Array {
   const block = Buffer.alloc(BLOCK);
   const octal = (value: number, at: number, length: number): void => {

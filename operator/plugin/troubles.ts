@@ -20,7 +20,10 @@ const TROUBLED: Readonly<Record<ClusterConditionType, ConditionStatus | null>> =
   Following: "False",
 };
 
-/** With these reasons, a condition is False because the user has asked for that. */
+/**
+ * With these reasons, a condition is False because the user has asked for that: no TLS, a cluster that is scaled to 0 members (it
+ * hibernates), or a standby that has taken over and follows no longer ("Done").
+ */
 const CHOSEN: ReadonlySet<string> = new Set<Reason>(["Plaintext", "Hibernating", "Done"]);
 
 /**
@@ -29,7 +32,7 @@ const CHOSEN: ReadonlySet<string> = new Set<Reason>(["Plaintext", "Hibernating",
  */
 export function troublesOf(conditions: readonly Condition[], isHibernating: boolean): Condition[] {
   const troubles = conditions.filter(({ type, status, reason }) => {
-    // A newer operator may have more conditions.
+    // A newer operator may write conditions that this plugin does not know. They are shown, since they may be problems.
     if (!Object.hasOwn(TROUBLED, type)) return true;
     if (type === "Available" && isHibernating) return false;
     return status === TROUBLED[type as ClusterConditionType] && !CHOSEN.has(reason);

@@ -176,7 +176,10 @@ export function ownImage({ operatorImage, repository }: OperatorConfig, version:
   return operatorImage ?? `${repository}:${version}`;
 }
 
-/** Returns the tag of the operator's own build in the members' default repository. */
+/**
+ * Returns the default image tag for members. That is the tag of the operator's own image, which may add a commit and a digest to
+ * `version`. If the operator's image is in another repository than the members', or has another version, it is `version`.
+ */
 export function ownTag({ operatorImage, repository }: OperatorConfig, version: string): string {
   const [name = ""] = (operatorImage ?? "").split("@");
   const tag = name.startsWith(`${repository}:`) ? name.slice(repository.length + 1) : version;

@@ -1,4 +1,7 @@
-/** Reports a persistent reconcile error in the object's status. Otherwise, the status would still show the last success. */
+/**
+ * Reports a persistent reconcile error in the object's status. Otherwise, the status would still show the last success. A report
+ * is a set of conditions with the reason `RECONCILE_FAILED`. It is withdrawn when a reconcile succeeds again.
+ */
 import { timeText } from "../../src/base/time-text.ts";
 import { RECONCILE_FAILED, setConditions } from "../api/conditions.ts";
 import type { Condition } from "../api/gen/types.ts";
@@ -7,6 +10,7 @@ import type { Reconcile } from "../kube/runner.ts";
 import { apiVersion } from "../kube/resources.ts";
 import type { FailureConditions, OperatorContext } from "./context.ts";
 
+/** The conditions that a report sets on a kind with Ready, Reconciling, and Stalled. */
 export const OBJECT_FAILS: FailureConditions = {
   Ready: "Unknown",
   Reconciling: "False",
@@ -27,8 +31,10 @@ export interface FailureOptions extends Pick<OperatorContext, "api" | "time" | "
   readonly watched: (ref: ObjectRef) => KubeObject | null;
 }
 
+/** Wraps `reconcile`, so that its persistent errors are reported. The errors are still thrown. */
 export function reportingFailures(options: FailureOptions, reconcile: Reconcile): Reconcile {
   const { time, conditions, watched } = options;
+  // The objects whose reconciles are failing. `reportedAt` is -Infinity before the first report, which is therefore due at once.
   const failing = new Map<string, { readonly since: number; reportedAt: number }>();
   return async (ref, signal) => {
     const key = `${ref.namespace}/${ref.name}`;
@@ -45,6 +51,7 @@ export function reportingFailures(options: FailureOptions, reconcile: Reconcile)
       const now = time.now();
       const streak = failing.get(key) ?? { since: now, reportedAt: -Infinity };
       failing.set(key, streak);
+      // If the API server has rejected a request as forbidden or invalid, a retry will not help, so there is no reason to wait.
       const isLasting = isRefusal(thrown) || now - streak.since >= PATIENCE_MS;
       if (isLasting && now - streak.reportedAt >= PATIENCE_MS) {
         streak.reportedAt = now;
@@ -68,7 +75,7 @@ async function report(options: FailureOptions, ref: ObjectRef, thrown: unknown):
   const before = object.status?.conditions ?? [];
   if (before.some((each) => isReport(conditions, each) && each.message === message)) return;
   recorder.event(object, "Warning", RECONCILE_FAILED, message);
-  // A backup that has failed keeps its reason.
+  // A backup that has already failed gets only the event, so that its conditions keep the reason for that failure.
   if (before.some(({ type, status }) => type === "Failed" && status === "True")) return;
   const observations = Object.entries(conditions)
     .filter(([type]) => type === "Stalled" || before.some((each) => each.type === type))
@@ -77,7 +84,7 @@ async function report(options: FailureOptions, ref: ObjectRef, thrown: unknown):
   const now = timeText(time.wall());
   await write(options, object, {
     conditions: setConditions(before, observations, generation, now),
-    // Tools ignore the conditions of an earlier generation.
+    // Tools that wait for an object ignore its conditions unless `observedGeneration` is current.
     ...("Stalled" in conditions ? { observedGeneration: generation } : {}),
   });
 }

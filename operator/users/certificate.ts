@@ -15,9 +15,12 @@ import type { Secret } from "../cluster/model/kube-types.ts";
 const VALID_MS = 365 * 86_400_000;
 
 export interface CertificateSources {
-  /** The certificate authority of the cluster. */
+  /** The Secret with the cluster's certificate authority (CA); null if it does not exist. */
   readonly authority: Secret | null;
-  /** The Secret with the certificate for all clients. While the CA is being replaced, it shows which CA signs for clients now. */
+  /**
+   * The Secret with the client certificate that all applications may share. Its `ca.crt` has the trusted CAs. During a rotation
+   * of the CA, the signer of its certificate shows which CA is to sign for clients now.
+   */
   readonly clientTls: Secret;
   /** The Secret of the user; null if it does not exist. */
   readonly held: Secret | null;
@@ -38,7 +41,7 @@ export function certificateFor(
   const trusted = splitBundle(textOf(clientTls, "ca.crt") ?? "");
   const isUsable =
     parsed !== null &&
-    names(parsed, commonName) &&
+    hasCommonName(parsed, commonName) &&
     now < Date.parse(parsed.validTo) &&
     trusted.some((pem) => isSignedBy(parsed, pem));
   const signer = signerOf(authority, clientTls);
@@ -65,11 +68,15 @@ function pairIn(secret: Secret | null): Pair | null {
   return certificate === null || key === null ? null : { certificate, key };
 }
 
-function names({ subject }: X509Certificate, commonName: string | null): boolean {
+function hasCommonName({ subject }: X509Certificate, commonName: string | null): boolean {
   const line = subject.split("\n").find((each) => each.startsWith("CN="));
   return (line?.slice("CN=".length) ?? null) === commonName;
 }
 
+/**
+ * Returns the CA that has signed the shared client certificate, or null if the operator does not have that CA's key. The CA's
+ * Secret has the current CA in `tls.*` and, during a rotation, the new CA in `next.*`.
+ */
 function signerOf(authority: Secret | null, clientTls: Secret): CertificateAuthority | null {
   const current = parse(textOf(clientTls, "tls.crt") ?? "");
   if (authority === null || current === null) return null;

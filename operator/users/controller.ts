@@ -10,8 +10,8 @@ import { MemberAdminPool } from "../members/client.ts";
 import { reconcileUser } from "./reconcile-user.ts";
 
 /**
- * Reconciles the users of a cluster when the cluster changes. Secrets cannot be watched, but the cluster's condition `TLSReady`
- * changes whenever a certificate or a CA does.
+ * Reconciles the users of a cluster when the cluster changes. A user's certificate depends on the cluster's Secrets, which the
+ * operator may not watch. But the cluster's condition `TLSReady` changes whenever a certificate or a CA does.
  */
 const CLUSTERS: Source = {
   resource: QUORATE_CLUSTER,

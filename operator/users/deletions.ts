@@ -1,4 +1,7 @@
-/** Records that a user was deleted, so that the cluster's controller can remove the user again after a restore. */
+/**
+ * Keeps the record of a cluster's deleted users, a ConfigMap with their names. A restore of older data brings deleted users back.
+ * The cluster's controller then removes each user that is in the record and has no QuorateUser.
+ */
 import type { QuorateCluster } from "../api/gen/types.ts";
 import { DELETED_USERS_KEY, deletedUsersIn, isRecordOf } from "../cluster/model/deleted-users.ts";
 import type { ConfigMap } from "../cluster/model/kube-types.ts";
@@ -64,6 +67,7 @@ async function writeRecord(
     return;
   }
   const { deletedUsers } = clusterNames(cluster.metadata.name);
+  // The record has no owner, because backups outlive their cluster. `NOT_PRUNED` keeps Argo CD from deleting it as a leftover.
   const { ownerReferences: _, ...metadata } = metadataOf(cluster, deletedUsers, {
     annotations: NOT_PRUNED,
   });

@@ -1,6 +1,9 @@
 /**
- * Reconciles one QuorateUser, which has a user and a role in the cluster, and a Secret for applications. The Secret is written
- * first, so that the members never require a password that has been lost.
+ * Reconciles one QuorateUser. For each, the operator keeps a user and a role in the cluster, and a Secret with which applications
+ * log in. The Secret is written first, so that the members never require a password that has been lost.
+ *
+ * The members do not reveal a user's password. So each password has a random ID, and `status.credentialID` records which one was
+ * set in which cluster, as `PASSWORD_ID/CLUSTER_ID`. The password is set again when either part changes.
  */
 import { QUORATE_CLUSTER, QUORATE_USER, SECRET } from "../kube/resources.ts";
 import { withUserDefaults } from "../api/apply-defaults.ts";
@@ -38,8 +41,9 @@ export interface UserContext {
   readonly wall: () => number;
 }
 
+/** The reason of the Ready condition while the cluster has authentication off, and so enforces no permissions. */
 const NOT_ENFORCED = "NotEnforced";
-/** In `status.credentialID`, in place of the ID of a password. */
+/** Takes the place of the password's ID in `status.credentialID` if the user logs in with a certificate. */
 const BY_CERTIFICATE = "certificate";
 const FINALIZER = "quorate.io/user";
 /**
@@ -48,7 +52,7 @@ const FINALIZER = "quorate.io/user";
 const READY_MS = 300_000;
 const RETRY_MS = 10_000;
 /** The time between reconciles while the cluster has authentication off. Authentication may be turned on soon. */
-const OPEN_MS = 60_000;
+const NOT_ENFORCED_MS = 60_000;
 
 /** A user with everything that its decisions need. */
 interface Subject {
@@ -75,10 +79,10 @@ export async function reconcileUser(
   };
   const at = { namespace, name: spec.clusterRef.name };
   const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, at);
-  const isHeld = finalizers.includes(FINALIZER);
+  const hasFinalizer = finalizers.includes(FINALIZER);
   if (deletionTimestamp !== undefined)
-    return isHeld ? await release(context, subject, cluster) : NOTHING_MORE;
-  if (!isHeld && spec.deletionPolicy === "Delete") {
+    return hasFinalizer ? await release(context, subject, cluster) : NOTHING_MORE;
+  if (!hasFinalizer && spec.deletionPolicy === "Delete") {
     await setFinalizer(kube, QUORATE_USER, user, FINALIZER, true);
     return { afterMs: 0 };
   }
@@ -86,7 +90,7 @@ export async function reconcileUser(
   if (outcome === null) return { afterMs: READY_MS };
   await reportOutcome(context, user, subject, outcome);
   if (outcome.status === "False") return { afterMs: RETRY_MS };
-  return { afterMs: outcome.reason === NOT_ENFORCED ? OPEN_MS : READY_MS };
+  return { afterMs: outcome.reason === NOT_ENFORCED ? NOT_ENFORCED_MS : READY_MS };
 }
 
 /** Whether the user and its Secret match the current spec, as far as the operator knows. */
@@ -116,18 +120,22 @@ async function provide(
   if (endpoint === undefined || clusterID === undefined)
     return waiting("ClusterNotReady", `the cluster ${name} has not started yet`);
   const login = await loginFor(context, subject, cluster, endpoint);
+  // Only an `Outcome` has a reason.
   if ("reason" in login) return login;
-  // A hibernating cluster keeps its users, so the user stays ready. Otherwise tools that wait for the user would wait forever.
+  // A cluster that is scaled to 0 members keeps its users, so the user stays ready. Otherwise tools that wait for the user would
+  // wait forever.
   if (cluster.spec.replicas === 0 && isProvided(user)) return null;
   const admin = await connectAsRoot(kube, admins, cluster);
   if (admin === null)
     return waiting("ClusterNotReady", `no member of the cluster ${name} has an address`);
+  // If a user of this name was deleted earlier, the name has to leave the record of deleted users before the user is recreated.
   await forgetDeletion(kube, cluster, userName);
   const credentialID = `${login.password?.id ?? BY_CERTIFICATE}/${clusterID}`;
   const enforced = await setUser(admin, storeUser(subject, login), {
     known: user.status?.credentialID ?? "",
     wanted: credentialID,
   });
+  // A call has failed, and `enforced` is the `Outcome`.
   if (typeof enforced !== "boolean") return enforced;
   if (!enforced && cluster.spec.auth !== undefined)
     return waiting(
@@ -163,6 +171,7 @@ async function setUser(
   }
 }
 
+/** Turns an error of the members into an outcome. Rethrows errors of the Kubernetes API. */
 function refused(thrown: unknown): Outcome {
   if (!(thrown instanceof Error) || thrown instanceof KubeError) throw thrown;
   return waiting("MembersRefused", `could not update the cluster's users: ${thrown.message}`);
@@ -196,6 +205,8 @@ async function loginFor(
       `the cluster ${cluster.metadata.name} does not request client certificates: set credential to Password`,
     );
   const given = spec.passwordSecretRef?.name;
+  // Reads the password from `passwordSecretRef`. The password in use is passed too, so that it stays the same if an earlier
+  // release has decoded that Secret in another way.
   const { password: chosen, problem } = givenPassword(
     given === undefined ? undefined : ((await read(given)) ?? undefined),
     held === null ? [] : [verbatimPassword(held) ?? ""],
@@ -289,7 +300,8 @@ async function release(
     spec.deletionPolicy === "Retain" ||
     (await namesakes(kube, subject)).length > 0;
   if (!isKept) {
-    // The user loses its access first, because a quota may reject the record.
+    // The deletion is recorded, so that the user is removed again if a restore brings it back. The user is removed first, because
+    // a ResourceQuota may reject the record's ConfigMap. Each step resolves to null on success.
     const outcome =
       (await removeUser(await connectAsRoot(kube, admins, cluster), userName)) ??
       (await recordDeletion(kube, cluster, userName));

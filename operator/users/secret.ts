@@ -10,7 +10,7 @@ import { CLUSTER_LABEL } from "../cluster/model/names.ts";
 import { verbatimPassword } from "../cluster/model/passwords.ts";
 import type { Secret } from "../cluster/model/kube-types.ts";
 
-/** An annotation on the Secret of a user with a password. Its random value changes with the password, and reveals nothing. */
+/** The annotation with the password's ID. The ID is random, so it reveals nothing, and it changes whenever the password does. */
 const CREDENTIAL_ANNOTATION = "quorate.io/credential";
 const PASSWORD_BYTES = 24;
 
@@ -37,7 +37,10 @@ export function isOrphanOfUser(secret: Secret, cluster: KubeObject, userName: st
   return isOrphanOf(secret, cluster) && textOf(secret, "username") === userName;
 }
 
-/** Returns the password in the Secret, or a new one. `given` is a password that the user has chosen, or null to generate one. */
+/**
+ * Returns the password that is in the user's Secret (`held`), or else a new password with a new ID. `given` is the password from
+ * `spec.passwordSecretRef`, or null if the operator generates the password.
+ */
 export function passwordFor(held: Secret | null, given: string | null): Password {
   const text = held === null ? null : verbatimPassword(held);
   const id = held?.metadata.annotations?.[CREDENTIAL_ANNOTATION];

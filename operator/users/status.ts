@@ -13,9 +13,9 @@ export interface Outcome {
   readonly status: "True" | "False";
   readonly reason: UserReason;
   readonly message: string;
-  /** The operator cannot go on until a person changes something. */
+  /** Whether the operator cannot go on until a person changes something. "User" here means that person, not the QuorateUser. */
   readonly needsUser: boolean;
-  /** Null: unchanged. */
+  /** Identifies the password or other credential that is now set in the cluster. Null: unchanged. */
   readonly credentialID: string | null;
   /** Milliseconds since 1970; null: there is no certificate, or nothing changed. */
   readonly certificateEnd: number | null;
@@ -51,7 +51,8 @@ export async function reportOutcome(
   const status: QuorateUserStatus = {
     observedGeneration: generation,
     userName,
-    // The name of the Secret that exists: a later reconcile deletes it if the spec names another one.
+    // The status keeps the name of the previous Secret until the user is ready. If the spec names another Secret, a later
+    // reconcile needs that name to delete the previous one.
     ...(ready === "True" ? { secretName } : optional("secretName", before?.secretName)),
     ...optional("credentialID", credentialID),
     ...optional("certificateExpires", ends),

@@ -198,7 +198,7 @@ export const API_ERRORS: Readonly<Record<ApiErrorName, ApiError>> = {
   downgradeInProcess: etcdError(precondition, "cluster has a downgrade job in progress"),
   noInflightDowngrade: etcdError(precondition, "no inflight downgrade job"),
 
-  /** From etcd's client library. Servers send `contextCanceled`. */
+  /** Only etcd's client library uses this error. Servers send `contextCanceled` instead. */
   canceled: etcdError("cancelled", "request canceled"),
   /** The server itself canceled the proposal. */
   requestCancelled: etcdError("unknown", "request cancelled"),
@@ -229,7 +229,8 @@ export const GRPC_STATUS: Readonly<Record<ErrorCode, number>> = {
   unavailable: 14,
   dataLoss: 15,
   unauthenticated: 16,
-  // Quorate's own codes come last, so that `codeOfStatus` finds those of gRPC.
+  // The remaining codes are Quorate's own, and share their numbers with codes of gRPC. They come last, because `codeOfStatus`
+  // returns the first code with a given number.
   corruption: 15,
   logCorruption: 15,
   storage: 14,
@@ -271,7 +272,7 @@ export function toError(error: ApiError, cause?: unknown): QuorateError {
   return new QuorateError(error.code, error.text, cause);
 }
 
-/** Formats an error as Go prints a status. A watch that its user may not open gets this text as its cancel reason. */
+/** Formats an error as Go prints a gRPC status. A watch that is rejected for lack of permission has this as its cancel reason. */
 export function statusText(error: ApiError): string {
   return `rpc error: code = ${STATUS_NAMES[GRPC_STATUS[error.code]] ?? "Unknown"} desc = ${error.text}`;
 }
@@ -288,7 +289,7 @@ export const WATCH_REASONS = {
   compacted: "etcdserver: mvcc: required revision has been compacted",
 } as const;
 
-/** The statuses for which a client is not to blame, unlike for a compacted revision or a missing permission. */
+/** The gRPC statuses for which the cluster is to blame. Others, such as that of a missing permission, are the client's fault. */
 const SERVER_STATUSES = [
   "unavailable",
   "deadlineExceeded",
@@ -296,6 +297,7 @@ const SERVER_STATUSES = [
   "internal",
   "dataLoss",
 ];
+/** The names of those statuses, and the names of all errors in `API_ERRORS` that have one of them. */
 const SERVER_ERRORS: ReadonlySet<string> = new Set([
   ...SERVER_STATUSES,
   ...Object.entries(API_ERRORS).flatMap(([name, { code }]) =>

@@ -1,7 +1,10 @@
 /**
- * The boot protocol between the operator and the members that it runs. The operator writes a boot file for each member, and the
- * member reports its state as JSON at `/boot`. operator/DESIGN.md explains the terms. 64-bit ids are lowercase hexadecimal
- * strings.
+ * The boot protocol between the operator and the members that it runs. A member with an empty disk cannot tell whether it is new
+ * or has lost its data, and a member with data cannot tell whether the cluster has continued without it. So the operator writes a
+ * boot file for each member, which says whether the member may start. A member that may not start with its data is fenced: its
+ * process runs, but serves nothing.
+ *
+ * The member reports its state as JSON at `/boot`. 64-bit ids are lowercase hexadecimal strings. operator/DESIGN.md has more.
  */
 import type { Formats } from "../base/releases.ts";
 
@@ -23,8 +26,8 @@ export interface BootTicket {
   /** Unique. A member stores the nonce of the last ticket that it used, so that it uses none twice. */
   readonly nonce: string;
   /**
-   * The recovery epoch: 1 for a new cluster, and one more after each recovery. A member with data of an earlier epoch is fenced,
-   * because the cluster has continued without these data.
+   * 1 for a new cluster, and one more after each recovery. A member with data of a lower incarnation is fenced, because the
+   * cluster has continued without that data.
    */
   readonly incarnation: number;
   /** Null if not known yet. A member with data of another cluster is fenced. */
@@ -33,7 +36,7 @@ export interface BootTicket {
   readonly initialCluster: string;
 }
 
-/** The conditions under which a member may start with the data on its disk. Otherwise it is fenced: it serves nothing. */
+/** What the data on a member's disk must match. A member whose data has a lower incarnation, or other ids, is fenced. */
 export interface BootFence {
   readonly incarnation: number;
   readonly clusterId: string | null;
@@ -92,7 +95,10 @@ export interface BootReport {
   readonly isImpaired?: true;
   /** A name in `member-states.ts`. Absent while the member is not running, and absent in the reports of releases before 0.3.0. */
   readonly state?: string;
-  /** The namespace from which the pod or its disk was copied. Such a member is fenced, or it would join the original cluster. */
+  /**
+   * The namespace from which the pod or its disk was copied. Such a member is fenced, because it would otherwise join the
+   * original cluster.
+   */
   readonly copyOf?: string;
   /**
    * The certificates in use, from which the operator sees that new ones were loaded. Fingerprints are SHA-256 in lowercase hex.
@@ -141,13 +147,16 @@ export function parsePodUrl(url: string): PodUrl | null {
     : { pod, service, namespace };
 }
 
-/** Why a running member serves no data, in `/boot` and its status. Other versions compare the texts, so they must not change. */
+/**
+ * `SUSPENDED` and `OTHER_HISTORY` are the two reasons why a running member serves no data, as shown in `/boot` and in its status.
+ * Other releases compare these texts, so they must not change.
+ */
 export const SUSPENDED =
   "this member's disk lacks data that it had before, so its vote is suspended. It catches up and serves again once every voter is running. If the wrong disk is mounted, restart the member on the right one";
 export const OTHER_HISTORY =
   "this member has another history than the majority, because one side has continued from empty disks or older copies. This disk may have the only copy of acknowledged writes, and is left as it is. Save it, then replace the member";
 
-/** Whether `reason` is one of the two above. Such a member's state describes only its own disk, and not the cluster. */
+/** Whether a running member serves no data. The status of such a member describes only its own disk, and not the cluster. */
 export function isSidelined(reason: string): boolean {
   return reason === SUSPENDED || reason === OTHER_HISTORY;
 }

@@ -1,13 +1,15 @@
 /**
- * Lists the kinds of `MemberEvent`, each with its causes and the fields that it uses. Kinds and causes are text on the wire, and
- * a newer member may send others.
+ * Lists the kinds of `MemberEvent`, the record that a member keeps of something notable, such as an election or a slow disk. Each
+ * property below is a kind, and its type lists the possible causes ("" if the kind has none). Its comment names the fields of
+ * `MemberEvent` that the kind uses. Kinds and causes are text on the wire, and a newer member may send others.
  *
  * An episode is a single event for a condition that lasts or repeats. It begins at `unixMs` and lasts `durationMs`. Its `count`,
  * `totalMs`, and `worstMs` summarize what happened in that time.
  */
 export interface EventCauses {
   /**
-   * The member started, with `version`. The cause is how the previous run ended, which lasted at least until `lastSeenUnixMs`.
+   * The member started, with `version`. The cause says how the previous run ended. That run lasted at least until
+   * `lastSeenUnixMs`.
    */
   readonly start: "first" | "clean" | "unclean";
   /** The member was shut down. */
@@ -21,11 +23,11 @@ export interface EventCauses {
   readonly noLeader: LeaderLoss | "transfer" | "start" | "unknown";
   /** The member follows `peer` in `term` without an election: after its start, or after `totalMs` without contact. */
   readonly leaderFound: "start" | "contact";
-  /** An episode of slow writes. `worstMs` also grows while a write of the WAL hangs. */
+  /** An episode of slow disk writes. `worstMs` also grows while a write of the WAL hangs. */
   readonly slowDisk: "wal" | "store";
   /**
    * An episode in which the event loop stood still. It was "busy" with work, waited for the "disk", was "throttled" by its CPU
-   * limit, "starved" by other processes, or else "paused": stopped, frozen, swapped out, or blocked in a system call.
+   * limit, "starved" by other processes, or else "paused": stopped, suspended, swapped out, or blocked in a system call.
    */
   readonly stall: "busy" | "disk" | "throttled" | "starved" | "paused";
   /**
@@ -55,7 +57,8 @@ export interface EventCauses {
   readonly failedCalls: string;
   /**
    * An episode of calls that took longer than --warning-unary-request-duration, with the same fields as `failedCalls`. The cause
-   * is the phase that took longest. `allCalls` counts all calls during the episode, slow or not.
+   * is the phase of the call that took longest, such as "replicate" or "apply". `allCalls` counts all calls during the episode,
+   * slow or not.
    */
   readonly slowCalls: string;
   /**
@@ -104,7 +107,11 @@ export interface EventCauses {
    * "differs" in its hash, or has "diverged" and stopped following.
    */
   readonly following: "unreadable" | "outrun" | "replaced" | "behind" | "differs" | "diverged";
-  /** An episode on the leader: the cluster at --follow-endpoints "writes" too, has "refused" to answer, or is "unreachable". */
+  /**
+   * An episode in which the leader cannot rule out that two clusters with a common history both accept writes. The leader
+   * regularly asks the cluster at --follow-endpoints whether it has taken over. That cluster accepts "writes" too, has "refused"
+   * to answer, or is "unreachable".
+   */
   readonly secondWriter: "writes" | "refused" | "unreachable";
   /**
    * A lease has ended, and the cause is the reason (see `lease-ends.ts`). Uses `leaseId`, `ttlSeconds`, `keys`, `revision`,

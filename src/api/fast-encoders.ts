@@ -1,13 +1,17 @@
 /**
- * Hand-written encoders of the most frequent responses. They copy parts that are already encoded, such as stored rows, and
- * write the same bytes as the generated encoders of these messages.
+ * Hand-written protobuf encoders of the most frequent responses. They copy parts that are already encoded, such as stored
+ * key-value pairs, and write the same bytes as the generated encoders of these messages.
  *
- * Each returns a view of the shared output buffer, which is valid until anything else is encoded.
+ * `Writer` writes backwards, from the last byte to the first. So each function writes the fields in descending order, the header
+ * last, and lists from their end. The number before each value is the field's tag: field number * 8 + wire type. For
+ * example, 24 is the integer in field 3, and 18 is the bytes in field 2. As always in protobuf, zeros are left out.
+ *
+ * Each `encode…` function returns a view of the shared output buffer, which is valid until anything else is encoded.
  */
 import { appendResponseHeader, responseHeader } from "./gen/header.ts";
 import { openWriter, Writer } from "./writer.ts";
 
-/** The tag of the field `header` in every response. A tag is field number * 8 + wire type. */
+/** The tag of the field `header` in every response. */
 const HEADER_TAG = 1 * 8 + 2;
 /** The tag of the field `range_response` in a RangeStreamResponse. */
 const RANGE_RESPONSE_TAG = 1 * 8 + 2;
@@ -19,6 +23,7 @@ export class HeaderIds {
   constructor(clusterId: bigint, memberId: bigint) {
     const writer = new Writer();
     appendResponseHeader(writer, responseHeader({ clusterId, memberId }));
+    // Copies the bytes out of the writer's buffer. A Buffer's own `slice` would return a view.
     this.encoded = Uint8Array.prototype.slice.call(writer.finish());
   }
 }
@@ -90,8 +95,8 @@ export function encodeRangeResponseRaw(
 }
 
 /**
- * Encodes the beginning of a RangeStreamResponse. The caller sends `rowsBytes` bytes of encoded `kvs` fields after it. `end` is
- * null except in the last message of the stream.
+ * Encodes the beginning of a RangeStreamResponse. The caller sends the encoded `kvs` fields, which take `rowsBytes` bytes, after
+ * it. `end` is null except in the last message of the stream.
  */
 export function encodeRangeStreamHead(
   rowsBytes: number,
@@ -102,7 +107,8 @@ export function encodeRangeStreamHead(
     appendRangeBody(writer, [], end.more, end.count);
     appendHeader(writer, end.header.ids, end.header.revision, end.header.raftTerm);
   }
-  // Writes the tag and the length of the field. A length is a varint, as an integer is.
+  // Starts the field `range_response`, whose length includes what the caller sends. `int` can write it, since a length is a
+  // varint.
   writer.int(RANGE_RESPONSE_TAG, writer.size + rowsBytes);
   return writer.finish();
 }

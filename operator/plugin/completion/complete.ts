@@ -22,10 +22,12 @@ const NAMED: Readonly<Record<string, Resource>> = {
   CLAIM: PERSISTENT_VOLUME_CLAIM,
   BACKUP: QUORATE_BACKUP,
 };
-/** The last line of the output tells kubectl whether to offer files if nothing else matches. Cobra defines the numbers. */
+/** The last line of the output is a directive of Cobra, kubectl's command-line library. This one means: offer no file names. */
 const NO_FILES = ":4\n";
+/** The directive to offer file names if nothing else matches. */
 const FILES = ":0\n";
 
+/** A connection to the Kubernetes cluster. This is not a QuorateCluster. */
 export interface Cluster {
   readonly api: Pick<KubeApi, "get" | "list">;
   readonly namespace: string;
@@ -36,6 +38,7 @@ export async function completePlugin(
   words: readonly string[],
   connect: () => Cluster,
 ): Promise<string> {
+  // The command without a name makes the global flags available before any command is typed.
   const commands = [{ words: "", help: "", flags: {} }, ...COMMANDS].map((each) =>
     commandWords({ ...each, flags: { ...GLOBAL_FLAGS, ...each.flags } }),
   );
@@ -46,6 +49,8 @@ export async function completePlugin(
       .filter((name) => name.startsWith(typed))
       .map((name) => `${name}\n`)
       .join("") + NO_FILES;
+  // Commands such as `history` are passed on to `quorate ctl`. Once the cluster is named, `quorate ctl` therefore completes their
+  // words, except for the value of one of the plugin's global flags.
   const passed = splitPassed(words.slice(0, -1));
   const isOwnValue = found.kind === "value" && found.flag in GLOBAL_FLAGS;
   if (passed !== null && passed.rest.length > 0 && !isOwnValue) {
@@ -55,6 +60,7 @@ export async function completePlugin(
   switch (found.kind) {
     case "words":
       return linesOf(found.candidates) + NO_FILES;
+    // The words after `--`.
     case "passed":
       return found.command === "ctl" ? (await completeCtl(found.words)) + FILES : NO_FILES;
     case "operand": {
@@ -62,10 +68,12 @@ export async function completePlugin(
       if (cluster === undefined) return offer(await objectNames(connect(), QUORATE_CLUSTER));
       if (found.command === CANCEL_COMMAND.words)
         return offer((await tasksOf(connect(), cluster)).map(({ metadata }) => metadata.name));
+      // For the other commands, every operand after the cluster is a member.
       const { max } = operandsOf(COMMANDS.find((each) => each.words === found.command) ?? {});
       return offer(max > 1 ? await memberNames(connect(), cluster) : []);
     }
     default: {
+      // The value of a flag.
       const { flag, prefix, before } = found;
       const { placeholder = "" } = ALL_FLAGS[flag] ?? {};
       const resource = NAMED[placeholder];
