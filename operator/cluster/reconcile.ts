@@ -1,4 +1,8 @@
-/** One reconcile of one cluster: observe, plan, act, write the status. */
+/**
+ * Runs one reconcile of one cluster: observe, plan, act, and write the status. An action that keeps failing is a setback
+ * (`model/setbacks.ts`). It is set aside, which means that the plan continues without it, and it is retried when there is nothing
+ * else to do.
+ */
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
 import type { Observation } from "../api/conditions.ts";
@@ -36,8 +40,9 @@ export interface ClusterReconciler extends Observer {
 const IDLE_MS = 30_000;
 
 /**
- * Runs one reconcile. Rejects if a call has failed and its action is not set aside (`model/setbacks.ts`). The queue then retries
- * with increasing delays.
+ * Runs one reconcile, and returns when the next one is due. The returned `lookout` polls the members until then, and can ask for
+ * an earlier reconcile. Rejects if a call has failed and its action is not set aside. The queue then retries with increasing
+ * delays.
  */
 export async function reconcileCluster(
   reconciler: ClusterReconciler,
@@ -94,6 +99,7 @@ async function perform(
     const failure = await act(reconciler, admin, observed, part).then(
       () => null,
       (thrown: unknown): Failure =>
+        // If a frozen cluster cannot begin to follow, the action is set aside at once, and the status shows the error.
         part.kind === "beginFollowing" && thrown instanceof Error
           ? {
               thrown,

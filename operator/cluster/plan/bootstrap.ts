@@ -1,7 +1,14 @@
 /**
- * Creates a cluster: the first member gets the only ticket that lets an empty disk start a cluster. The ticket is revoked before
- * other members join. If older claims turn out to hold data, no cluster is created, and the journal is rebuilt from the running
- * members. If they have no quorum, a recovery or a restore takes the place of this operation.
+ * Runs the operation `Bootstrap`, which creates a cluster. The first member gets the only boot ticket that lets an empty disk
+ * start a cluster. The ticket is revoked before other members join.
+ *
+ * Prior claims, which are claims that existed before the operation, are examined first. They may be left from an earlier cluster
+ * or from a lost journal, or they may be copies from another namespace (`copyOf`). If they hold data, no cluster is created, and
+ * the journal is rebuilt from the running members. If those members have no quorum, a recovery or a restore takes the place of
+ * this operation.
+ *
+ * A slot's `boot` is the member's report about its disk. The journal's `boot` has each member's boot file, with the ticket and
+ * the fence. A fence says which disk the member may run with.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -28,6 +35,7 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
   const first = slotOf(view, podName(view.observed.cluster.metadata.name, 0));
   if (first === null || first.pod === null)
     return wait("AwaitPods", "the pod of the first member does not exist yet");
+  // The operation has a nonce once the ticket is issued.
   if (operation.nonce !== null) return planFirstMember(view, operation, first);
   const prior = view.slots.filter(
     ({ claim }) => claim !== null && operation.priorClaims.includes(claim.metadata.uid ?? ""),
@@ -44,11 +52,11 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
     );
   const source = firstSource(view.observed.cluster);
   if (source === null) return issueFirstTicket(view, operation, first);
-  // All older disks are empty, so the first data can be put there.
+  // All prior claims are empty, so the initial data can be restored. The pods stop, because the restore's Job needs the disk.
   return begin(view, firstRestore(view.observed, source, view.journal.size), { size: 0 });
 }
 
-/** Decides what to do about the claims that are older than the cluster. Returns null if all of them are empty. */
+/** Decides what to do about the prior claims. Returns null if all of them are empty and none is a copy. */
 function planPriorClaims(
   view: ClusterView,
   operation: Operation<"Bootstrap">,
@@ -58,10 +66,13 @@ function planPriorClaims(
   const holding = prior.filter(({ boot }) => boot !== null && boot.memberId !== null);
   const names = holding.map(({ name }) => name).join(", ");
   const hasQuorum = view.memberList !== null && view.memberList.length > 0;
+  // The members are this cluster's own if one of them is listed with the peer URL of a pod here. Copies have the URLs of the
+  // original cluster.
   if (holding.length > 0 && hasQuorum)
     return view.unknownMembers.length < (view.memberList?.length ?? 0) && copyOf === undefined
       ? planJournalRebuild(view, names)
       : wait("AwaitPriorClaims", `the members ${names} are copies, and have not been fenced yet`);
+  // A member that has not reported yet whether its disk has data.
   const silent = prior.find(
     ({ boot }) => boot === null || (boot.memberId === null && boot.phase !== "AwaitingTicket"),
   );
@@ -71,6 +82,7 @@ function planPriorClaims(
   if (incarnation > view.journal.incarnation) return write(view, { incarnation });
   const recovery = planRecoveryTask(view) ?? (copyOf === undefined ? null : planCopyRecovery(view));
   if (recovery !== null) return recovery;
+  // A copy recovers on its own once all members have reported. So it waits for them until the deadline, even if data was found.
   const isStarting = copyOf !== undefined && !isLate(view, operation);
   if (silent !== undefined && (holding.length === 0 || isStarting)) {
     const claim = silent.claim?.metadata.name ?? "";
@@ -106,6 +118,7 @@ function issueFirstTicket(
   return proceed(view, operation, { step: "StartSeed", nonce }, { boot });
 }
 
+/** Plans the steps after the ticket is issued. In the names of steps and reasons, "seed" means the first member. */
 function planFirstMember(
   view: ClusterView,
   operation: Operation<"Bootstrap">,
@@ -122,6 +135,7 @@ function planFirstMember(
   }
   if (boot === null || boot.memberId === null || boot.clusterId === null)
     return wait("AwaitSeed", `${first.name} has not started: ${describePod(view, first)}`);
+  // The member has started the cluster. This write revokes the ticket, and records the IDs of the cluster and of the member.
   if (ticket !== null || view.journal.clusterId === null) {
     const { incarnation } = view.journal;
     const { clusterId, memberId } = boot;

@@ -1,6 +1,10 @@
 /**
- * Replaces the CA in three operations: trust both CAs, sign with the new one, and trust only the new one. Each operation ends
- * when all listeners report the change. Between the operations, clients have time to follow, and the cluster works as usual.
+ * Replaces the CA in three phases: trust both CAs, sign with the new one, and trust only the new one. Each phase is a separate
+ * operation, which ends when all members report the change. Between the phases, the cluster works as usual, and clients have
+ * `tls.authorityOverlap` to load the new certificates.
+ *
+ * The CA's Secret shows how far a rotation has come. `tls.crt` is the CA that signs. `next.crt` is the new CA before it signs,
+ * and `previous.crt` is the old CA while it is still trusted.
  */
 import type { BootReport } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";
@@ -31,8 +35,9 @@ export const ROTATE_ANNOTATION = "quorate.io/rotate-authority";
 export function planCaRotationStart(view: ClusterView): Action | null {
   const { observed, journal } = view;
   const asked = observed.cluster.metadata.annotations?.[ROTATE_ANNOTATION] ?? null;
+  // `journal.rotated` is the last value of the annotation that was handled.
   const isAsked = asked !== null && asked !== journal.rotated;
-  // Without TLS there is no CA.
+  // Without TLS there is no CA, so a request is only marked as handled.
   if (!isWithTls(view)) return isAsked ? write(view, { rotated: asked }) : null;
   // A member without certificates would never report the new CA.
   if (!view.slots.every(({ transport }) => transport === null || hasCertificates(transport)))
@@ -108,11 +113,15 @@ export function planCaRotationStep(
 
 type TrustCheck = (trusted: readonly string[], leaf: ManagedCertificate) => boolean;
 
+/**
+ * The old CA has already left the trust bundle. So a listener has dropped that CA if it trusts no more CAs than the bundle has.
+ */
 function hasNoOlderCa(view: ClusterView): TrustCheck {
   return (trusted, leaf) =>
     trusted.length <= splitBundle(bundleOf(view.observed, leaf) ?? "").length;
 }
 
+/** Returns a wait until every pod trusts the CA whose certificate is `authority`, and then null. */
 function awaitTrustIn(view: ClusterView, authority: string | null): Action | null {
   const print = fingerprint(authority ?? "") ?? "";
   return authority === null
@@ -121,7 +130,8 @@ function awaitTrustIn(view: ClusterView, authority: string | null): Action | nul
 }
 
 /**
- * Returns the boot report of each pod. Terminating pods are left out, because their successors start with the new certificates.
+ * Returns what each pod reports at `/boot`, which includes the certificates and CAs in use. Terminating pods are left out,
+ * because their successors start with the new certificates.
  */
 function reportsOf(
   view: ClusterView,
@@ -135,6 +145,7 @@ function reportsOf(
 function awaitTrust(view: ClusterView, what: string, holds: TrustCheck): Action | null {
   const [server, peer] = managedCertificatesOf(view);
   for (const { name, boot } of reportsOf(view)) {
+    // `asks` is whether the listener asks for client certificates. A listener that does not ask needs to trust no CA.
     const sides = [
       { leaf: server, used: boot?.tls.client, asks: view.spec.tls?.client.mode !== "Server" },
       { leaf: peer, used: boot?.tls.peer, asks: true },

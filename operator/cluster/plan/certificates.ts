@@ -1,4 +1,7 @@
-/** Plans the issuing or copying of a cluster's certificates. The CA that signs them is created first. */
+/**
+ * Plans a cluster's certificates. The operator either issues a certificate with the cluster's own CA, which it creates first, or
+ * copies a certificate that a user or cert-manager supplies.
+ */
 import { type Action, stalled } from "../model/action.ts";
 import { isUpToDate, managedCertificatesOf, textOf } from "../model/certificates.ts";
 import { type ClusterView, isWithTls } from "../model/cluster-view.ts";
@@ -11,6 +14,8 @@ export function planCertificates(view: ClusterView): readonly Action[] {
   if (!isWithTls(view)) return [];
   const authority = observed.secrets.get(clusterNames(observed.cluster.metadata.name).authority);
   if (textOf(authority, "tls.crt") === null) return [{ kind: "createCa" }];
+  // A CA without a key cannot sign, so a rotation replaces it. This happens after the CA's Secret was deleted, because only the
+  // CA's certificate can be recovered from the trust bundles.
   if (textOf(authority, "tls.key") === null && textOf(authority, "next.key") === null)
     return [{ kind: "rotateCa", stage: "introduce" }];
   return managedCertificatesOf(view).flatMap((leaf): Action[] => {

@@ -1,4 +1,10 @@
-/** Creates the journal of a cluster, before anything else is written. */
+/**
+ * Creates the journal of a cluster, before anything else is written. The cluster is either new, or it exists and has lost its
+ * journal. In the second case, the settings are read from the existing StatefulSet, pods, and claims, so that no member restarts.
+ *
+ * The journal has the accepted spec, which is the spec that the operator works toward. It also has the pinned settings, such as
+ * the image's version, which are stored so that an upgrade of the operator does not change them.
+ */
 import { versionInTag } from "../../../src/base/version.ts";
 import { SECURITY_CONTEXT_CONSTRAINTS } from "../../kube/resources.ts";
 import { withAccessMode } from "../model/access-mode.ts";
@@ -75,8 +81,8 @@ export function planClusterCreation(observed: ObservedState): Action {
 }
 
 /**
- * Deletes a claim that is left from a restore whose cluster or journal was deleted. Returns null if there is no such claim. A pod
- * with that claim would start a member of another cluster.
+ * Deletes a claim that a restore has copied from a VolumeSnapshot, if the cluster or its journal was deleted before the restore
+ * finished. A pod with that claim would start a member of another cluster. Returns null if there is no such claim.
  */
 function planUnfinishedCopy({ claims }: ObservedState): Action | null {
   for (const claim of claims.values()) {
@@ -102,6 +108,7 @@ function acceptFirstSpec(
   const wanted = initialSettings(observed);
   const running = runningImage(observed);
   if (running === null) return acceptSpec(spec, generation, wanted, null);
+  // The members keep their tag if the spec names no version, that tag, or the version in that tag.
   const isKept = [undefined, running.version, versionInTag(running.version)].includes(spec.version);
   const version = isKept ? running.version : wanted.version;
   const { repository, digest, ...rest } = spec.image;
@@ -115,7 +122,10 @@ function acceptFirstSpec(
   return acceptSpec(spec, generation, { ...wanted, repository: kept.repository, version }, null);
 }
 
-/** Returns the spec without unproven volume settings. After the loss of a journal, the claim template has the proven settings. */
+/**
+ * Returns the spec with the StorageClass and size of the existing claim template, if the spec asks for another class or a smaller
+ * size that no member has yet. Such settings are accepted only once they are proven to work (`model/proven-volumes.ts`).
+ */
 function withExistingVolumes({
   cluster,
   claims,
@@ -143,7 +153,7 @@ function runningImage(
 ): Pick<PinnedSettings, "repository" | "version"> | null {
   const imageIn = (pod: object | undefined): unknown => findContainer(pod, CONTAINER)?.image;
   if (imageIn(observed.cluster.spec.podTemplate) !== undefined) return null;
-  // An admission webhook may have added a digest.
+  // Matches `repository:version`. An admission webhook may have added `@digest`.
   const found = /^([^@]+):(\d+\.\d+\.[^:/@]+)(?:@|$)/.exec(String(imageIn(existingPod(observed))));
   const [, repository, version] = found ?? [];
   return repository === undefined || version === undefined ? null : { repository, version };
@@ -156,6 +166,7 @@ function runningDigest(observed: ObservedState): { readonly digest?: string } {
 
 function initialSettings(observed: ObservedState): PinnedSettings {
   const { cluster, defaults, served } = observed;
+  // Only OpenShift serves this kind, and OpenShift assigns the user and group IDs of pods.
   const assignsIds = served.has(SECURITY_CONTEXT_CONSTRAINTS.kind);
   // The loss of the journal must restart no member.
   const existing = existingPod(observed);
@@ -178,8 +189,8 @@ function templateQuota(statefulSet: StatefulSet | null): number {
 }
 
 /**
- * Returns the transport of the existing members, in case the journal was lost, or null if there are no members. If the pods
- * differ, returns the transport that works with all of them.
+ * Returns the transport (TLS, plaintext, or both) of the existing members, or null if there are no members. If the pods differ,
+ * returns the transport that works with all of them.
  */
 function existingTransport({ statefulSet, pods }: ObservedState): Transport | null {
   const template = transportOf(statefulSet?.spec.template, CONTAINER);

@@ -1,6 +1,6 @@
 /**
- * Handles the alarm CORRUPT. The alarm may name the wrong member, so all members are compared at one revision. The members that
- * differ from the majority are replaced.
+ * Handles the alarm CORRUPT. The alarm may name the wrong member, so the hashes of all members' histories are compared at one
+ * revision. A member that differs from the majority is divergent, and is replaced.
  */
 import { type Action, wait } from "../model/action.ts";
 import { isFreeze } from "../model/freeze.ts";
@@ -18,7 +18,10 @@ import type { Exit } from "../model/exit.ts";
 /** The delay before a comparison that found no majority is repeated, if the members have not changed. */
 const RETRY_MS = 600_000;
 
-/** Returns the CORRUPT alarms, except for the alarms that freeze the cluster. A freeze says nothing about the data. */
+/**
+ * Returns the CORRUPT alarms that are about the data. A frozen cluster also has a CORRUPT alarm, because that is how the freeze
+ * is stored. That alarm is left out.
+ */
 export function corruptAlarms(view: ClusterView): readonly RaisedAlarm[] {
   const raised = valueOf(view.observed.alarms) ?? [];
   return raised.filter((each) => each.alarm === "CORRUPT" && !isFreeze(each));
@@ -53,12 +56,14 @@ export function planCorruptionRepairStep(
   operation: Operation<"RepairCorruption">,
 ): Action {
   if (!view.observed.alarms.known) return wait("AwaitAlarms", "the alarms cannot be read");
+  // The operation may have cleared the alarms itself (see `planDivergentMember`). It then continues until the divergent member
+  // has left the member list.
   const isDivergentLeft = view.memberList === null || isMember(view, operation.divergentId ?? null);
   if (corruptAlarms(view).length === 0 && !isDivergentLeft)
     return finish(view, "Done", "all members have the same history");
   if (planReplacementStart(view) !== null)
     return finish(view, "Abandoned", "a member that has lost its data must be replaced first");
-  // Members that have lost their data have nothing to compare.
+  // Members that have lost their data have nothing to compare. A member whose claim is being deleted has its data while it runs.
   const members = view.slots.filter(
     (slot) =>
       slot.member !== null &&
@@ -102,6 +107,7 @@ function compareHistories(
     const key = `${found.value.hash}`;
     groups.set(key, [...(groups.get(key) ?? []), slot]);
   }
+  // Hashes can be compared only if all members have compacted at the same revision. `revision: null` starts the comparison again.
   if (compactions.size > 1) return proceed(view, operation, { step: "Choose", revision: null });
   const [largest = []] = [...groups.values()].toSorted((a, b) => b.length - a.length);
   if (largest.length * 2 <= (view.memberList?.length ?? 0))

@@ -38,14 +38,17 @@ export function planDeletion(observed: ObservedState): Action {
   // Pods on machines that are off may stay forever, so they are not waited for. Kubernetes deletes their claims once they are
   // gone.
   const left = [...pods.values()].filter((pod) => !isOverdue(pod, observed.now));
+  // Also waits for the StatefulSet to disappear, unless a pod that may stay forever is left.
   if (left.length > 0 || (statefulSet !== null && pods.size === 0))
     return wait("AwaitPodsGone", `${left.length} pods have not stopped yet`);
   for (const { metadata } of claims.values()) {
     if (metadata.deletionTimestamp === undefined)
       return { kind: "deleteClaim", name: metadata.name, uid: metadata.uid ?? "", vacated: null };
   }
+  // A Job that has done its work may still have a pod, which would keep a claim from being deleted.
   const [job] = observed.heldJobs;
   if (job !== undefined) return { kind: "deleteHeldJob", job };
+  // Waits for the deleted claims that no pod uses. The claim of a pod is named `data-POD`.
   const ending = [...claims.values()].filter(
     ({ metadata }) =>
       !pods.has(metadata.name.slice("data-".length)) &&

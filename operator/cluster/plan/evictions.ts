@@ -1,7 +1,7 @@
 /**
- * Keeps the operator and a drain from both using the one failure that a cluster tolerates (operator-14). Before any action stops
- * a voter, the operator reserves that failure by raising the disruption budget's `minAvailable`. Afterward, the operator lowers
- * it again.
+ * Keeps the operator and a drain from both using the one failure that a cluster tolerates (rule operator-14 in DESIGN.md). Before
+ * any action stops a voter, the operator reserves that failure by raising the disruption budget's `minAvailable`. Afterward, the
+ * operator releases the reservation by lowering `minAvailable` again.
  */
 import { type Action, wait } from "../model/action.ts";
 import { isCounted, liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
@@ -17,6 +17,10 @@ import type { ObservedState } from "../model/observed-state.ts";
 import { buildBudget } from "../objects/policies.ts";
 import { type Admit, plan } from "./plan.ts";
 
+/**
+ * Returns the result of `plan`, except that a reservation comes before an action that stops a voter, and a release comes when
+ * nothing else is to be done. `admit` returns an action if it can be done now, and otherwise a wait.
+ */
 export function planWithinBudget(observed: ObservedState, admit: Admit): Action {
   const { cluster, journal } = observed;
   if (journal === null || isTerminating(cluster)) return plan(observed, admit);
@@ -50,6 +54,7 @@ function stopsVoter(view: ClusterView, action: Action, { name, member }: MemberS
       return action.name === name;
     case "defragment":
       return action.member === name;
+    // A user can fence a member, which stops its server. The write that records the fence is what stops the member.
     case "journal":
       return isFencedByUser(action.document, name) && !isFencedByUser(view.journal, name);
     default:
@@ -71,7 +76,8 @@ function planReservation(
   if (needed === null) return null;
   if (podsKeptBy(budget) < needed) {
     const raise = admit(keep(view, needed));
-    // A budget that cannot be written must not prevent repairs.
+    // A stalled wait means that the budget cannot be written. That must not prevent repairs, so the voter then stops without a
+    // reservation.
     if (raise.kind !== "wait" || !raise.stalled) return raise;
   }
   return hasUnseenEviction(view, budget)

@@ -1,6 +1,7 @@
 /**
- * Fences a member at a user's request. The server stops, while the pod, the volume, and the files stay for inspection. The fence
- * is a field of the boot file, and does not apply to a new disk for the member.
+ * Fences a member at a user's request. The member stops serving, while the pod, the volume, and the files stay for inspection.
+ * The fence is a field of the boot file, which is the file in which the operator tells a member whether it may run. The fence
+ * does not apply to a new disk for the member.
  */
 import type { Action } from "../model/action.ts";
 import { withBootFile } from "../model/journal.ts";
@@ -62,6 +63,7 @@ export function cannotFence(member: string): string {
   return `${member} cannot be fenced`;
 }
 
+/** Returns the members that the annotation names and that are not fenced yet. */
 function openFences({ journal, observed }: ClusterView): string[] {
   return fencedMembers(observed.cluster.metadata.annotations).filter(
     (name) => !isFencedByUser(journal, name),

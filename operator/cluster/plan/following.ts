@@ -1,7 +1,7 @@
 /**
- * Plans for a cluster that follows another one, its source. The cluster is seeded with a snapshot of the source at first, and
- * again whenever it falls too far behind. The settings with which members reach the source are pinned in the journal, so the
- * members restart only if those settings change.
+ * Plans for a cluster that follows another one, its source. The cluster is seeded at first, which means that it restores a
+ * snapshot of the source. It is seeded again whenever it falls too far behind. The settings with which members reach the source
+ * are pinned, which means stored in the journal. So the members restart only if those settings change.
  */
 import { type Backoff, backoffMs } from "../../../src/base/backoff.ts";
 import { isSameJson } from "../../base/json.ts";
@@ -18,10 +18,11 @@ const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
 const SEED_BACKOFF: Backoff = { firstMs: 2 * MINUTE_MS, longestMs: 60 * MINUTE_MS };
 
-/** Pins what members need to reach the other cluster. */
+/** Pins the settings with which members reach the source. Returns null if the pinned settings stay as they are. */
 export function planFollowedCluster(view: ClusterView): Action | null {
   const { journal, observed } = view;
   const { follow: before, ...rest } = journal.pinned;
+  // `followed` has the source's settings as they were found now. It is null if the spec names no source.
   const { followed } = observed;
   // If the source cannot be found now, the members keep their current settings.
   if (followed?.known === false || !mayAccept(view)) return null;
@@ -41,7 +42,7 @@ function mayFollow({ following }: ClusterView["observed"]): boolean {
 }
 
 /**
- * Copies the data again if the source no longer has the history that this cluster needs next. That loses nothing, because the
+ * Seeds the cluster again if the source no longer has the history that this cluster needs next. That loses nothing, because the
  * source has everything that this cluster has. If the data has diverged instead, a person has to examine it and create the
  * cluster again.
  */

@@ -1,6 +1,10 @@
 /**
  * Decides whether a release can read the members' data, by comparing the formats that the release knows with those that the
- * members report.
+ * members report. There are two kinds of formats: the store format on disk, and the peer protocol, which also determines the
+ * kinds of log entries.
+ *
+ * A version usually identifies one release. The exception is 0.1.0, the version of three releases with different formats, which
+ * only their commits tell apart.
  */
 import {
   type Formats,
@@ -18,6 +22,7 @@ import { imageOf } from "../objects/stateful-set.ts";
 const FIRST_VERSION = "0.1.0";
 const FORMAT_FLAG = "store-format";
 
+/** The image that a pod template runs. */
 export interface Build {
   readonly image: string;
   /** Null if `spec.podTemplate` names the image. */
@@ -45,8 +50,8 @@ export function releasesIn(
 }
 
 /**
- * Returns which of the several builds of 0.1.0 the members run, for the journal to record before they are upgraded. If they run
- * different builds, the oldest counts.
+ * Returns which of the releases of 0.1.0 the members run, for the journal to record before they are upgraded. If they run
+ * different releases, the oldest counts.
  */
 export function buildBeforeUpgrade({ journal, slots }: ClusterView): Pick<Journal, "upgradedFrom"> {
   const { image, version } = buildOf(templateSource(journal));
@@ -56,6 +61,10 @@ export function buildBeforeUpgrade({ journal, slots }: ClusterView): Pick<Journa
   return commit === undefined ? {} : { upgradedFrom: { image, commit } };
 }
 
+/**
+ * Returns the commit of a member that runs 0.1.0, or null if it is unknown. Those releases do not report their commit. But only
+ * the newest reports its memory, and only the oldest reports the version of etcd 3.6.
+ */
 function commitOfFirstVersion({ boot, state }: MemberSlot): string | null {
   // A member that starts or stops reports neither a leader nor its memory.
   if (boot?.version !== FIRST_VERSION || boot.leader === null || state === null) return null;
@@ -70,9 +79,11 @@ export function whyUnreadable(
   slots: readonly MemberSlot[],
 ): string | null {
   const build = buildOf(target);
+  // The newest release that the image may hold reads the most formats. If that release cannot read the data, none can.
   const reads = releasesIn(journal, build).at(-1)?.reads;
   if (reads === undefined) return null;
   for (const { name, boot } of slots) {
+    // A member that reports no formats passes both tests.
     const { store, protocol } = boot?.needs ?? reads;
     if (protocol > reads.protocol)
       return `${build.image} speaks peer protocol ${reads.protocol}, but the log of ${name} has entries that need protocol ${protocol}`;
@@ -101,7 +112,8 @@ export function isReadable({ journal, slots }: ClusterView, target: TemplateSour
   const reads = releasesIn(journal, build)[0]?.reads;
   const writes = releasesIn(journal, buildOf({ spec: accepted.spec, pinned })).at(-1)?.writes;
   if (reads === undefined || writes === undefined) return false;
-  // Members keep their formats until well after an upgrade has succeeded.
+  // Members keep their formats until well after an upgrade has succeeded. So in a return to the last template that worked, the
+  // data is assumed to be readable, unless the journal lists a disk as upgraded.
   const isRollback =
     lastGood?.upgradedDisks.length === 0 && buildOf(lastGood).image === build.image;
   const assumed = isRollback ? reads : writes;

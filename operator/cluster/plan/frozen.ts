@@ -23,8 +23,11 @@ export function planFrozen(view: ClusterView): Action | null {
     const asked = planHibernationStart(view) ?? planRecoveryTask(view) ?? planStandby(view);
     if (asked !== null) return asked;
   } else {
+    // Two kinds of operations continue: one that starts or stops the whole cluster, such as a restore, and the rollout that
+    // `planStandby` needs.
     if (hasTrait(operation, "startsOrStops") || (operation.type === "Roll" && mayFollow(view)))
       return null;
+    // Any other operation stays where it is, unless it has to make room for hibernation.
     if (view.spec.replicas === 0)
       return interrupt(view, operation, "outage", "the cluster is frozen");
   }

@@ -11,6 +11,7 @@ export function planHibernationStart(view: ClusterView): Action | null {
   const { spec, journal } = view;
   if (spec.replicas === 0) {
     if (journal.size === 0) return { kind: "settled" };
+    // A claim that is being deleted disappears when its pod stops. So its member must be replaced before the cluster hibernates.
     if (votersOnDeletedClaims(view).length > 0) return null;
     return begin(
       view,

@@ -1,4 +1,7 @@
-/** Finds the image tag that `spec.version` stands for. */
+/**
+ * Finds the image tag that `spec.version` stands for. A tag is either a bare version, or a version with a suffix that names one
+ * build. The tag that the members use is stored in the journal as `pinned.version`.
+ */
 import { versionInTag } from "../../../src/base/version.ts";
 import type { DefaultedClusterSpec } from "../../api/gen/types.ts";
 import type { Journal, TemplateSource } from "../model/journal.ts";
@@ -22,6 +25,7 @@ export function wantedTag(
     (spec.version !== pinned.version || spec.version === version) &&
     versionInTag(pinned.version) === version &&
     (spec.image.repository ?? pinned.repository) === repository;
+  // The current template, and then the last template that worked.
   const earlier =
     journal === null
       ? []

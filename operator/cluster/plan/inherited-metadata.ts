@@ -1,6 +1,7 @@
 /**
- * Updates the spec's labels and annotations on the objects that the operator does not apply again: ConfigMaps, Secrets, volume
- * claims, and pods. Pods are updated in place, because a changed template would restart the members.
+ * Copies the labels and annotations that the spec gives for the cluster's objects to the existing ConfigMaps, Secrets, volume
+ * claims, and pods. Other objects get them when the operator applies those objects, but these four kinds are not applied again.
+ * Pods are updated in place, because a changed template would restart the members.
  */
 import { CONFIG_MAP, PERSISTENT_VOLUME_CLAIM, POD, SECRET } from "../../kube/resources.ts";
 import type { KubeObject, Resource } from "../../kube/api.ts";
@@ -29,8 +30,8 @@ export function planInheritedMetadata({ observed }: ClusterView): Action | null 
 }
 
 /**
- * Returns the metadata for a claim. It includes the protection from pruning, which the claim template of an existing StatefulSet
- * may lack. Values that a user has set for those annotations stay.
+ * Returns the metadata for a claim. It includes the annotations that keep GitOps tools from pruning the claim, which the claim
+ * template of an existing StatefulSet may lack. Values that a user has set for those annotations stay.
  */
 function forClaim(spec: QuorateCluster["spec"], { metadata }: Claim): Inherited {
   const { labels, annotations } = inheritedFrom(spec.inheritedMetadata, spec.storage);

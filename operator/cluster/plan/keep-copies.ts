@@ -1,6 +1,7 @@
 /**
- * Keeps the steps of all operations from reducing the number of safe copies of the data (operator-13). Also reports the claims of
- * voters that are being deleted.
+ * Keeps the steps of all operations from reducing the number of safe copies of the data (rule operator-13 in DESIGN.md). Each
+ * voter has a copy. That copy is not safe if the voter's claim is being deleted, because Kubernetes then keeps the volume only
+ * until the pod stops. This file also reports such claims.
  */
 import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, stalled, wait } from "../model/action.ts";
@@ -30,6 +31,7 @@ export function keepingCopies(view: ClusterView, operation: Operation, step: Act
 }
 
 function objectionTo(view: ClusterView, operation: Operation, step: Action): string | null {
+  // In a recovery or a restore, the administrator has acknowledged the loss of the other disks.
   if (hasTrait(operation, "discardsDisks")) return null;
   if (step.kind === "deletePod") {
     const slot = slotOf(view, step.name);
@@ -41,6 +43,7 @@ function objectionTo(view: ClusterView, operation: Operation, step: Action): str
   const slot = view.slots.find(({ member }) => member?.id === step.id);
   if (slot === undefined) return null;
   if (operation.type !== "ReplaceMember") return unsafeWithout(view, slot);
+  // Data that differs from the majority's is not a copy worth keeping.
   if (operation.reason === "Diverged") return null;
   // A member that is down may be removed anyway, since it may be the reason why no other member can be replaced.
   const unsafe = mayServe(view, slot) ? unsafeWithout(view, slot) : null;
@@ -55,6 +58,7 @@ export function planDeletedClaims(view: ClusterView): Action | null {
   const waiting = deletedClaimsWait(view);
   if (waiting === null) return null;
   const { size } = view.journal;
+  // If every pod already has a voter, a new member needs another pod.
   const isFull = view.voters.length >= size;
   return isFull && size < neededMembers(view) ? write(view, { size: size + 1 }) : waiting;
 }

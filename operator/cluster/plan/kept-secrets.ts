@@ -35,6 +35,8 @@ function planKeptSecret(
     annotations,
   } = secret.metadata;
   const others = ownerReferences.filter((owner) => !isClusterOrClaim(owner, cluster));
+  // The operator changes the Secret only if this cluster owns it, or if the operator made it and its only owners are claims or an
+  // earlier cluster of this name.
   const left = { ...secret, metadata: { ...secret.metadata, ownerReferences: others } };
   if (!isOwned(secret, cluster) && !isOrphanOf(left, cluster)) return null;
   const wanted = keptMetadata(observed, annotations);

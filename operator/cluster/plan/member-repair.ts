@@ -1,4 +1,9 @@
-/** Repairs an unhealthy member: with a new pod, or with a new member on an empty disk. */
+/**
+ * Repairs an unhealthy member, either with a new pod or with a new member on an empty disk.
+ *
+ * A slot's `boot` is the member's report about its disk, and is null if the member does not answer. The phase `AwaitingTicket`
+ * means that the disk is empty, and `Fenced` means that the member may not run with this disk.
+ */
 import { type Action, stalled } from "../model/action.ts";
 import { endOf, hasOtherHistory, isOomKilled, isStranded, saysDamage } from "./pod-diagnosis.ts";
 import { keepsFailedTemplate } from "./rollout-rollback.ts";
@@ -55,6 +60,7 @@ export function planReplacementStart(view: ClusterView): Action | null {
         `${slot.name} must be replaced (${reason}), and spec.repair.onDataLoss is Manual: ${REMEDIES.createReplaceTask()}`,
       );
     if (slot.member?.isLearner !== true && !canRemove(view, slot)) {
+      // The quorum needs this member now, but another member may be replaceable.
       if (view.voters.length > 1) continue;
       return stalled(
         "DataLost",
@@ -108,6 +114,7 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
   const { member, boot, pod, claim } = slot;
   if (member === null || isFencedByUser(view.journal, slot.name)) return null;
   if (claim !== null && isTerminating(claim)) return "ClaimDeleted";
+  // A member that has a boot ticket is about to join, so its empty disk is expected.
   const hasTicket = view.journal.boot[slot.name]?.ticket != null;
   if (boot !== null && boot.phase === "AwaitingTicket" && boot.memberId === null && !hasTicket)
     return "DiskEmpty";
@@ -119,12 +126,14 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
   )
     return "DiskOfAnother";
   if (isStranded(view, slot)) return "NodeGone";
+  // The remaining reasons apply to a member that does not answer because its container has exited.
   if (pod === null || boot !== null || hasOtherHistory(slot)) return null;
   const ended = endOf(pod);
   if (ended === null || isOomKilled(pod) || ended.exitCode === 0) return null;
   if (saysDamage(ended)) return "DiskCorrupt";
   const recreates = view.journal.recreates[slot.name]?.count ?? 0;
   const failed = (containerOf(pod)?.restartCount ?? 0) >= FAILURES_MIN;
+  // An outdated pod does not count, because the new template may repair it.
   return failed && recreates >= view.spec.repair.maxRecreates && !isOutdated(view, slot)
     ? "KeepsFailing"
     : null;
@@ -133,6 +142,7 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
 /** Recreates a pod that was unready for too long, a limited number of times. Members that ran out of memory are only reported. */
 function planPodRecreationStart(view: ClusterView): Action | null {
   const { observed, spec, journal } = view;
+  // The pods of a read replica are unready while its data is too old. New pods would not change that.
   if (isOutdatedReplica(observed, journal.pinned.follow)) return null;
   const afterMs = durationMs(spec.repair.notReadyAfter);
   for (const slot of view.slots) {
@@ -142,10 +152,12 @@ function planPodRecreationStart(view: ClusterView): Action | null {
     const since = isBeingRestored(pod) ? null : unreadySince(pod);
     if (since === null || isOomKilled(pod)) continue;
     if (observed.now - since < afterMs + catchUpMs(view, slot)) continue;
+    // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
     if (keepsFailedTemplate(view, slot) || isFencedByUser(journal, slot.name)) continue;
     if (isOnDeletedClaim(view, slot) || hasOtherHistory(slot)) continue;
     const done = journal.recreates[slot.name]?.count ?? 0;
     if (done >= spec.repair.maxRecreates) continue;
+    // A member that still answers restarts only if the quorum can do without it.
     if (!canRestart(view, slot) && slot.boot !== null) continue;
     const recreates = {
       ...journal.recreates,

@@ -1,7 +1,9 @@
 /**
- * Turns a cluster that was copied from another namespace into a new cluster. The copied disks have the original's ID and peer
- * URLs. So all members are fenced, and the member with the newest log continues under a new cluster ID. That ID keeps the copy
- * away from the original and its archive.
+ * Turns a cluster that was copied from another namespace, for example by Velero, into a new cluster. The copied disks have the
+ * original's ID and peer URLs. So all members are fenced, which keeps them from running with those disks. Then the member with
+ * the newest log continues under a new cluster ID. That ID keeps the copy away from the original and its archive.
+ *
+ * A slot's `boot` is the member's report about its disk. Its `memberId` is null if the disk is empty.
  */
 import { parsePodUrl } from "../../../src/api/boot.ts";
 import { type Action, stalled } from "../model/action.ts";
@@ -69,6 +71,8 @@ function originalOfDisks(view: ClusterView): string | null {
   const holding = slots.filter(({ boot }) => boot?.memberId != null);
   const originals = holding.map((slot) => originalOf(view, slot));
   if (operation?.type === "RecoverQuorum" || originals.includes(null)) return null;
+  // During `Bootstrap`, every member must have reported, and the copy must not be known already. At other times, the disks must
+  // have the journal's cluster ID. Otherwise they may be old disks that a recovery has already fenced.
   const isCertain =
     operation?.type === "Bootstrap"
       ? operation.copyOf === undefined && slots.every(({ boot }) => boot !== null)
@@ -107,6 +111,7 @@ export function planCopyRecovery(view: ClusterView): Action | null {
   const { slots, spec } = view;
   const survivor = bestSurvivor(view);
   if (survivor === null || spec.repair.mode === "Manual") return null;
+  // Whether a pod of this namespace, and not a copied pod, reports either an empty disk or the end of its log.
   const isKnown = ({ boot, pod }: MemberSlot): boolean =>
     advertisedNamespace(pod ?? undefined) === view.observed.cluster.metadata.namespace &&
     (boot?.phase === "AwaitingTicket" || (boot?.phase === "Fenced" && boot.lastIndex !== null));

@@ -1,6 +1,10 @@
 /**
  * Maps each type of operation to its next step, and to the way in which it can be interrupted. Only `interrupt` ends an operation
  * from the outside.
+ *
+ * An operation's `exit` names the least urgent cause to which the operation yields, or null if it yields to none. The causes, the
+ * most urgent first, are "outage" (the administrator wants to recover, restore, or stop a cluster that takes no writes),
+ * "deadEnd" (the operation cannot continue), and "otherWork" (a repair, a task, or a newer spec is waiting).
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { OperationType } from "../../api/operations.ts";

@@ -1,6 +1,6 @@
 /**
- * Handles deleted pods that do not go away, usually because their machine is off. Kubernetes keeps such a pod until its node
- * confirms that the pod has stopped. Until then, the StatefulSet creates no other pod with that name.
+ * Handles overdue pods, which are deleted pods that should be gone by now. Usually their machine is off. Kubernetes keeps such a
+ * pod until its node confirms that the pod has stopped. Until then, the StatefulSet creates no other pod with that name.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import { hasTrait } from "../../api/operations.ts";
@@ -20,6 +20,7 @@ export function planForcedDeletion(view: ClusterView): Action | null {
   if (memberList === null || hasTrait(journal.operation, "discardsDisks")) return null;
   for (const { member, pod, peerUrl } of view.slots) {
     if (member !== null || pod === null) continue;
+    // `isKept` means that a finalizer keeps the pod, so a forced deletion would not help.
     if (!isOverdue(pod, observed.now) || isKept(pod, observed.now)) continue;
     const { name, uid = "" } = pod.metadata;
     return { kind: "deletePod", name, uid, vacated: peerUrl };

@@ -1,4 +1,6 @@
-/** Keeps owned objects as desired in every reconcile, also during an operation. */
+/**
+ * Creates, updates, and deletes the Kubernetes objects that the cluster owns, in every reconcile and also during an operation.
+ */
 import { type Action, type AppliedObject, stalled } from "../model/action.ts";
 import {
   CERTIFICATE,
@@ -30,6 +32,10 @@ import {
 import { digestOf } from "../../base/digest.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
+/**
+ * Writes the ConfigMap of the boot files if it differs from the journal. A member's boot file has its boot ticket, and says which
+ * disk the member may run with.
+ */
 export function planBootConfigMap({ observed, journal }: ClusterView): Action | null {
   const { bootFiles } = observed;
   if (bootFiles !== null && digestOf(bootFiles.files) === digestOf(journal.boot)) return null;
@@ -51,6 +57,7 @@ export function planPodObjects(view: ClusterView): readonly Action[] {
       (resource === SERVICE && metadata.name === peerService) ||
       (resource === NETWORK_POLICY && isNew(view));
     const live = owned.get(`${kind}/${metadata.name}`);
+    // A new cluster also waits if an object with the needed name belongs to another owner. `applied` reports that object.
     return isNeeded && (live === undefined || (isNew(view) && !belongsTo(live, cluster)));
   });
   return applied(view, missing);
@@ -71,6 +78,7 @@ export function planStatefulSet(view: ClusterView): readonly Action[] {
   return applied(view, [desiredStatefulSet(view)]);
 }
 
+/** Returns one action that applies the missing and changed objects, and a stalled wait for each object that has another owner. */
 function applied(view: ClusterView, wanted: readonly AppliedObject[]): Action[] {
   const wrong: AppliedObject[] = [];
   const foreign: Action[] = [];
@@ -123,8 +131,9 @@ export function planStatefulSetReplicas({ observed, journal }: ClusterView): Act
 }
 
 /**
- * Updates the labels and annotations of the pods. The role becomes a label of the metrics. A new digest of the boot file makes
- * the kubelet refresh the volume at once.
+ * Updates the labels and annotations of the pods. One label has the member's role, and becomes a label of the metrics. Another
+ * marks the surge member. An annotation has the digest of the boot file, because a change of the pod makes the kubelet refresh
+ * the mounted file at once.
  */
 export function planPodLabels(view: ClusterView): readonly Action[] {
   return view.slots.flatMap((slot): Action[] => {
@@ -156,6 +165,7 @@ export function planStuckPodDeletion(view: ClusterView): Action | null {
   const stuck = view.slots.find(
     (slot) =>
       isOutdated(view, slot) &&
+      // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
       !keepsFailedTemplate(view, slot) &&
       !isOnDeletedClaim(view, slot) &&
       !isFencedByUser(view.journal, slot.name) &&

@@ -1,6 +1,9 @@
 /**
  * Changes the members' peer URLs between http and https, one member at a time. The next member follows when all members have been
  * seen healthy twice. Meanwhile, all members accept and dial both schemes, so none has to restart.
+ *
+ * In the operation, `current` is the member whose URL is being changed, and `seenAt` is when all members were first seen healthy
+ * after that change.
  */
 import { durationMs } from "../../../src/process/duration.ts";
 import { type Action, awaitMemberList, wait } from "../model/action.ts";
@@ -22,7 +25,8 @@ const HEALTHY_MS = 3_000;
 
 export function planPeerUrlStep(view: ClusterView, operation: Operation<"MovePeers">): Action {
   if (view.memberList === null) return awaitMemberList();
-  // Abandoning loses nothing, because the member list shows later which URLs have changed.
+  // A write of the journal means that a repair could begin. Abandoning this operation loses nothing, because the member list
+  // shows later which URLs have changed.
   if (planMemberRepair(view)?.kind === "journal")
     return finish(view, "Abandoned", "a member must be repaired first");
   const { current, scheme } = operation;
@@ -74,6 +78,7 @@ function move(
  */
 function verify(view: ClusterView, operation: Operation<"MovePeers">, slot: MemberSlot): Action {
   const waiting = awaitHealthy(view, null);
+  // An unhealthy member discards the first observation, so that both observations start again.
   if (waiting !== null)
     return operation.seenAt === null
       ? waiting

@@ -1,10 +1,15 @@
 /**
- * Decides the next action from the observed state. The decisions below are asked in order of importance. The first action that a
- * decision returns is carried out, and then everything is read and decided again.
+ * Decides the next action from the observed state. A decision is a function that returns an action, a wait, or null if it has
+ * nothing to do. The decisions below are asked in order of importance. The first action that a decision returns is carried out,
+ * and then everything is read and decided again. An operation is work of several steps that the journal records, and only one
+ * runs at a time.
  *
  * Nothing that waits may block repairs, scaling, or passwords forever. So a decision that waits lets the later decisions act. An
  * operation begins only when its first step is possible, and makes room for others if it waits too long. An action that does not
  * work (`model/setbacks.ts`) is skipped, together with everything that depends on that action.
+ *
+ * A disruption is an operation that disturbs working members, such as a rollout. Disruptions are not allowed while an object that
+ * pods need cannot be written, because a pod that starts might lack its template, its certificates, or its peers.
  */
 import { hasTrait } from "../../api/operations.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
@@ -91,12 +96,10 @@ import { planStrandedJoin, planSurgeClaim, planVolumeMoveEnd } from "./volume-mo
 /** `held` is the reason why disruptions are not allowed now, or null if they are allowed. */
 type Decision<Result = Action> = (view: ClusterView, held: Wait | null) => Result | null;
 
-/**
- * What is blocked while a decision is stuck. With "disruptions", working members are left alone, because a pod that starts might
- * lack its template, its certificates, or its peers. Repairs, scaling, and recovery still continue.
- */
+/** What is blocked while a decision's action is skipped. With "disruptions", repairs, scaling, and recovery still continue. */
 type Reach = "nothing" | "disruptions" | "everything";
 
+/** A decision that keeps objects or the journal up to date, whether or not an operation runs. */
 interface Upkeep {
   /** May return several actions, which must not depend on each other. */
   readonly decide: Decision<Action | readonly Action[]>;
@@ -117,6 +120,7 @@ const ALWAYS: readonly Upkeep[] = [
   {
     decide: planStatefulSet,
     holdsUp: ({ observed: { cluster, statefulSet } }) =>
+      // A StatefulSet of another owner blocks everything.
       statefulSet === null || belongsTo(statefulSet, cluster) ? "disruptions" : "everything",
   },
   { decide: disruptive(planCertificateCleanup), holdsUp: "nothing" },
@@ -169,7 +173,8 @@ const BETWEEN_OPERATIONS: readonly Decision[] = [
 ];
 
 /**
- * The decisions for when no decision above acts or waits. They need a cluster at rest, so one that waits blocks the later ones.
+ * The decisions for when no operation runs, and no decision of `BETWEEN_OPERATIONS` acts or waits. They need a cluster at rest,
+ * so one that waits blocks the later ones.
  */
 const AT_REST: readonly Decision[] = [
   disruptive(planTlsMigrationStart),
@@ -247,6 +252,7 @@ function planUpkeep(walk: Walk): Action | null {
   return null;
 }
 
+/** Returns the next action of the running operation. If the operation has to wait, other decisions may act or interrupt it. */
 function planStep(walk: Walk, operation: Operation): Action {
   const { view } = walk;
   const wanted = keepingCopies(view, operation, planOperation(view, operation));
@@ -254,6 +260,7 @@ function planStep(walk: Walk, operation: Operation): Action {
   const isHeld = hasTrait(operation, "disruptive") && !["journal", "wait"].includes(wanted.kind);
   const next = (isHeld ? walk.held : null) ?? attempt(walk.admit, wanted);
   if (next.kind !== "wait") return next;
+  // The operation has an action, but that action does not work or is a disruption that is not allowed now.
   const isStuck = wanted.kind !== "wait";
   // The decisions that may act while the operation waits. Some of them end the operation.
   const meanwhile: readonly Decision[] = [
@@ -302,6 +309,7 @@ function ask(decide: Decision, walk: Walk): Action | null {
   return null;
 }
 
+/** Returns the first result of the decisions, which may be a wait. In contrast, `firstAction` continues after a wait. */
 function first(decisions: readonly Decision[], walk: Walk): Action | null {
   for (const decide of decisions) {
     const action = ask(decide, walk);

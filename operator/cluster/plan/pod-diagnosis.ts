@@ -1,4 +1,7 @@
-/** Explains why a pod is not running or its member is unhealthy. The text is the second half of a sentence. */
+/**
+ * Diagnoses why a pod is not running or its member is unhealthy. A slot's `boot` is the report that the member serves at `/boot`,
+ * even without a quorum. It is null if the member does not answer.
+ */
 import type { Action } from "../model/action.ts";
 import type { Condition, ContainerState, Pod } from "../model/kube-types.ts";
 import { isBeingRestored, isOverdue, isTerminating, unreadySince } from "../model/kube-types.ts";
@@ -9,11 +12,12 @@ import {
   containerOf,
 } from "../model/cluster-view.ts";
 
-/** Why a member that a user has fenced is not healthy. */
+/** Why a member is not healthy if a user has fenced it, which means stopped it for inspection. */
 export const FENCED = "a user has fenced it";
 /** The most characters of a container's last output that a message quotes. */
 const OUTPUT_LENGTH_MAX = 600;
 
+/** Returns why the member is unhealthy, as the second half of a sentence. */
 export function describePod(view: ClusterView, slot: MemberSlot): string {
   const { pod, boot } = slot;
   if (pod === null) return `it has no pod${rejectionOf(view, slot)}`;
@@ -67,8 +71,9 @@ export function rejectionOf({ observed }: ClusterView, { name }: MemberSlot): st
   return error === undefined ? "" : `, because Kubernetes rejects the pod: ${error}`;
 }
 
+/** Returns a container's message without its nonfatal log lines, as the end of a sentence. Empty if nothing is left. */
 function lastOutput(message: string | undefined): string {
-  const lines = (message ?? "").split("\n").filter((line) => !PASSING_LINE.test(line));
+  const lines = (message ?? "").split("\n").filter((line) => !NONFATAL_LINE.test(line));
   const text = lines.map(sentenceOf).join(" ").replaceAll(/\s+/g, " ").trim();
   return text === "" ? "" : `: ${text.slice(-OUTPUT_LENGTH_MAX)}`;
 }
@@ -131,6 +136,7 @@ export function cannotStart({ pod, boot }: MemberSlot): boolean {
 /** Whether the member has a fault that waiting will probably not end. */
 export function isFaulty(slot: MemberSlot): boolean {
   const { pod, boot } = slot;
+  // `refusal` is set if too many of the member's peers reject it.
   if (boot !== null) return boot.refusal !== undefined;
   if (pod === null) return false;
   if (containerOf(pod)?.state?.waiting !== undefined) return cannotStart(slot);
@@ -209,6 +215,7 @@ export function lacksMemory(view: ClusterView, slot: MemberSlot): boolean {
 function hasComeBack(pod: Pod): boolean {
   const startedAt = containerOf(pod)?.state?.running?.startedAt;
   return (
+    // The pod is ready now (`Infinity`), or it became unready only well after the start.
     startedAt !== undefined && (unreadySince(pod) ?? Infinity) > Date.parse(startedAt) + LAG_MS
   );
 }
@@ -221,7 +228,7 @@ const LAG_MS = 10_000;
 
 const DAMAGE = /\bcorrupt|checksum|\bdamaged\b/i;
 /** The error with which earlier releases exit if their disk is an older copy. They never start from that disk again. */
-const FORGOTTEN = /^(?:quorate: |\{"level":"error").*has already been bootstrapped/m;
+const OLDER_COPY_ERROR = /^(?:quorate: |\{"level":"error").*has already been bootstrapped/m;
 /**
  * The exit code for a wrong command line. Its message may name a flag such as `--corrupt-check-time`, which says nothing about
  * the data.
@@ -234,7 +241,7 @@ const SIGNALED_EXIT = 128;
  * Matches log lines that did not end the process. That includes a line whose beginning, and so its level, was cut off because the
  * termination message was too long.
  */
-const PASSING_LINE = /"level":"(?:debug|info|warn)"|^[^{]*"msg":/;
+const NONFATAL_LINE = /"level":"(?:debug|info|warn)"|^[^{]*"msg":/;
 
 /**
  * Whether the member ended because its data is damaged or outdated. `message` holds the last lines of its log, of which only
@@ -243,9 +250,9 @@ const PASSING_LINE = /"level":"(?:debug|info|warn)"|^[^{]*"msg":/;
  */
 export function saysDamage({ exitCode, message = "" }: ContainerEnd): boolean {
   if (exitCode === 0 || exitCode > SIGNALED_EXIT) return false;
-  if (FORGOTTEN.test(message)) return true;
+  if (OLDER_COPY_ERROR.test(message)) return true;
   if (exitCode === USAGE_EXIT) return false;
-  return message.split("\n").some((line) => DAMAGE.test(line) && !PASSING_LINE.test(line));
+  return message.split("\n").some((line) => DAMAGE.test(line) && !NONFATAL_LINE.test(line));
 }
 
 /**

@@ -1,6 +1,10 @@
 /**
  * Finds the reasons to interrupt a waiting operation: a newer spec, a recovery, an urgent repair, or other work after the
  * operation's deadline. Each function checks for one reason. The operation itself decides whether it yields.
+ *
+ * `interrupt` gets one of three causes, the most urgent first: "outage", "deadEnd" (the operation cannot continue), and
+ * "otherWork". More operations yield to a more urgent cause. A decision shows that it would begin an operation by returning a
+ * write of the journal.
  */
 import { type WaitReason, findCondition } from "../../api/conditions.ts";
 import { hasTrait } from "../../api/operations.ts";
@@ -60,6 +64,7 @@ export function planRecoveryPreemption(
   if (task === null || view.memberList !== null) return null;
   const { conditions } = view.observed.cluster.status ?? {};
   const available = findCondition(conditions, "Available");
+  // A cluster is expected to be unavailable while an operation starts or stops it, so that does not count as an outage.
   const isForThisOutage =
     available?.status === "False" &&
     !hasTrait(operation, "startsOrStops") &&
@@ -92,8 +97,8 @@ export function planRepairPreemption(
 }
 
 /**
- * Replaces a recovery whose survivor does not start with another recovery, or with a restore. The change takes a single write, so
- * the fences of the first recovery stay raised.
+ * Ends a recovery whose surviving member does not start, and begins another recovery or a restore. The first recovery has fenced
+ * all disks, which keeps members from running with them. The change takes a single write, so the disks stay fenced.
  */
 function planOtherRecovery(view: ClusterView, message: string): Action | null {
   if (view.memberList !== null) return null;
@@ -101,9 +106,11 @@ function planOtherRecovery(view: ClusterView, message: string): Action | null {
   const ended = { ...journal, ...finished(journal, "Abandoned", message, observed.now) };
   const action = planRecoveryTask({ ...view, journal: ended });
   const hasBegun = action?.kind === "journal" && action.document.operation !== null;
+  // If the task waits or is rejected, it is planned again with the unchanged journal, so that the first recovery continues.
   return hasBegun ? action : planRecoveryTask(view);
 }
 
+/** The decisions for which an operation that is past its deadline makes room. */
 const OTHERS = [
   planHibernationStart,
   planMemberRepair,
@@ -131,9 +138,11 @@ export function planTurnOfAnother(
   }
   const why = `another operation took over; this one was waiting: ${message}`;
   const end = interrupt(view, operation, cause, why);
-  // An undo loses the work that was done, which is worth it only for a repair.
+  // If the operation remains in the journal, the interruption would begin to undo it. An undo loses the work that was done, which
+  // is worth it only for a repair.
   if (end?.kind !== "journal" || end.document.operation !== null) return null;
-  // One write ends this operation and begins the other one.
+  // One write ends this operation and begins the other one. So the decisions see the journal without this operation, but with the
+  // revision that is stored now.
   const ended = { ...view, journal: { ...end.document, revision: view.journal.revision } };
   for (const decide of OTHERS) {
     const action = decide(ended);

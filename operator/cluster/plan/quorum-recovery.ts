@@ -1,7 +1,9 @@
 /**
- * Recovers a cluster that has lost its majority for good, from the survivor that the administrator named. First the incarnation
- * in every fence is raised, so that lost members that return later stay out. Then the survivor continues alone, and the others
- * join with empty disks.
+ * Recovers a cluster that has lost its majority for good, from the survivor, which is the member that the administrator named.
+ *
+ * Each member has a fence in the journal's `boot`, which says which disk the member may run with. First the incarnation in every
+ * fence is raised, so that lost members that return later stay out. Then the survivor gets a boot ticket to continue alone, and
+ * the others join with empty disks. A slot's `boot` is the member's own report about its disk.
  */
 import { type BootFile, CANNOT_FORCE } from "../../../src/api/boot.ts";
 import { hasTrait } from "../../api/operations.ts";
@@ -22,7 +24,10 @@ import {
 import { deleteDown, describePod, endOf } from "./pod-diagnosis.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-/** Whether there are members that should have a quorum: those of the journal, or those on older claims. */
+/**
+ * Whether there are members that should have a quorum. That is so once the cluster has started, and also while `Bootstrap`
+ * examines claims from before the cluster and finds data on them.
+ */
 export function expectsQuorum({ journal: { clusterId, operation }, slots }: ClusterView): boolean {
   const isExamining = operation?.type === "Bootstrap" && operation.nonce === null;
   return clusterId !== null || (isExamining && slots.some(({ boot }) => boot?.memberId != null));
@@ -127,8 +132,10 @@ export function planQuorumRecoveryStep(
   if (survivor === null || survivor.pod === null)
     return wait("AwaitPod", `${operation.member}, the chosen survivor, has no pod`);
   const { boot } = survivor;
+  // The survivor reports the nonce of its ticket once it has used that ticket.
   if (boot === null || boot.usedNonce !== operation.nonce || boot.memberId === null)
     return planSurvivorStart(view, operation, survivor);
+  // The survivor has recovered. This write revokes its ticket, and records the IDs of the cluster and of the member.
   if (view.journal.clusterId === null || bootFileOf(view, survivor.name).ticket !== null) {
     const { incarnation } = view.journal;
     const { clusterId, memberId } = boot;
@@ -157,7 +164,8 @@ function planSurvivorStart(
 ): Action {
   const { name, pod, boot } = survivor;
   // Deletes the pod of a survivor that is down. A member that its peers have rejected keeps exiting, and the kubelet may wait for
-  // minutes before the next start.
+  // minutes before the next start. Only a pod from before the operation is deleted, so this happens once. Creation times are
+  // rounded down to seconds.
   const isOld =
     Date.parse(pod?.metadata.creationTimestamp ?? "") + 1_000 <= Date.parse(operation.startedAt);
   const mayDelete = isOld && !isOnDeletedClaim(view, survivor);

@@ -34,13 +34,15 @@ export function planRemoveMemberStep(
 }
 
 /**
- * Returns how a removal is interrupted. A removal cannot be undone once the member has left the list. Only a pod and a claim
- * remain then, and they block nothing.
+ * Returns how a removal is interrupted. While the member is in the member list, the removal yields to any other work. After that,
+ * the removal cannot be undone, and ends early only if it cannot continue. Only a pod and a claim remain then, and they block
+ * nothing.
  */
 export function exitOfRemoval(view: ClusterView, { member }: { readonly member: string }): Exit {
   return { yieldsTo: slotOf(view, member)?.member == null ? "deadEnd" : "otherWork" };
 }
 
+/** Returns the next step toward removing the member from the member list. */
 function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: MemberSlot): Action {
   const wanted = view.observed.cluster.spec.replicas ?? view.spec.replicas;
   if (wanted > slot.ordinal)
@@ -73,6 +75,7 @@ export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
   return valueOf(view.observed.alarms)?.[0] ?? null;
 }
 
+/** Returns the next step of a leadership transfer away from this member, or null if the member can be removed now. */
 function transferLeadership(
   view: ClusterView,
   operation: Operation<"RemoveMember">,
@@ -101,6 +104,7 @@ function deletePodAndDisk(
   if (journal.size > ordinal)
     return proceed(view, operation, { step: "StopPod" }, { size: ordinal });
   const pod = slot?.pod ?? null;
+  // `isKept` means that a finalizer keeps the deleted pod.
   const isGivenUp = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
   if (slot !== null && pod !== null && !isGivenUp)
     return wait(
@@ -108,6 +112,7 @@ function deletePodAndDisk(
       `the pod of ${member} has not stopped yet: ${describePod(view, slot)}`,
     );
   const claim = slot?.claim ?? null;
+  // `claimUid` is null if the retention policy keeps the claim.
   if (claim !== null && claim.metadata.uid === operation.claimUid) {
     const { name, uid } = claim.metadata;
     if (!isTerminating(claim))

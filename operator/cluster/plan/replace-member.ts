@@ -32,6 +32,10 @@ export function planReplaceMemberStep(
   return deleteDiskAndPod(view, operation, slot);
 }
 
+/**
+ * Returns how a replacement is interrupted: like a removal, but with a record in the journal, so that a claim that is left behind
+ * is still deleted later.
+ */
 export function exitOfReplacement(view: ClusterView, operation: Operation<"ReplaceMember">): Exit {
   const beside = withAbandonedReplacement(view.journal, operation);
   return { ...exitOfRemoval(view, operation), beside };
@@ -54,7 +58,8 @@ function remove(
       `${slot.name} cannot be removed yet (${operation.reason}): ${why}`,
     );
   }
-  // A member with a deleted claim may still be healthy, until its pod stops.
+  // Only a member that still serves waits for a backup. That is a member whose replacement was requested (`Asked`), or a member
+  // with a deleted claim, which may be healthy until its pod stops.
   const isServing =
     operation.reason === "Asked" || (operation.reason === "ClaimDeleted" && mayServe(view, slot));
   if (isServing && isBackupReading(view.observed))
@@ -81,6 +86,7 @@ function deleteDiskAndPod(
     return write(view, { boot: withBootFile(journal, slot.name, null) });
   const { claim, pod } = slot;
   const claimUid = claim?.metadata.uid ?? null;
+  // `isKept` means that a finalizer keeps the deleted pod.
   const isGivenUp = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
   if (claim !== null && claimUid !== null && claimUid === operation.claimUid) {
     if (!isTerminating(claim))

@@ -1,4 +1,10 @@
-/** Decides when a restore may stop the members, and when a canceled restore starts them again with their old data. */
+/**
+ * Decides when a restore may stop the members, and when a canceled restore starts them again with their old data.
+ *
+ * A restore into an existing cluster stops all members, and then runs Jobs on the first member's volume. In the stage `Build`, a
+ * Job writes the restored data beside the old data, so the restore can still be canceled. In the stage `Replace`, a Job exchanges
+ * the two.
+ */
 import { findCondition } from "../../api/conditions.ts";
 import type { Action, Wait } from "../model/action.ts";
 import { type ClusterView, healthyVoters, quorumOf, slotOf } from "../model/cluster-view.ts";
@@ -64,7 +70,8 @@ export function reasonNotToStop(view: ClusterView): string | null {
 
 /**
  * Fails the restore, and starts the members again with their old data. The caller must know that no Job has replaced the data or
- * can still do so. Otherwise it must pass a `boot` that fences the first member.
+ * can still do so. Otherwise it must pass boot files (`boot`) that fence the first member, which means that the member may not
+ * run with its disk.
  */
 export function startAgain(
   view: ClusterView,
@@ -96,7 +103,8 @@ export function planRestoreTimeout(
   const why = `the restore made no progress for three minutes: ${message}`;
   if (operation.stage === "Build") return startAgain(view, operation, why);
   if (operation.stage !== "Replace" || operation.isFirstSpare !== true) return null;
-  // The disk may have the old data or the restored data. The incarnation keeps out the former, and the cluster id the latter.
+  // The other members are a quorum, so they start without the first member. Its disk may have the old data or the restored data,
+  // and its fence must reject both. The higher incarnation rejects the old data, and the cluster ID rejects the restored data.
   const name = firstMemberOf(view);
   const memberId = journal.boot[name]?.fence?.memberId ?? null;
   const fence = { incarnation: journal.incarnation + 1, clusterId: journal.clusterId, memberId };

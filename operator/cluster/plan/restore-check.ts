@@ -1,4 +1,8 @@
-/** The first part of a restore in place: a Job verifies the snapshot while the members run. */
+/**
+ * Plans the check, which is the first part of a restore into an existing cluster. A Job verifies the snapshot while the members
+ * run. The result is recorded in the operation as `verdict`, and then the Job is deleted. After that, the restore either fails or
+ * stops the members. A verdict's `refusal` says why the restore fails, and is null if the check has passed.
+ */
 import { unreachable } from "../../../src/base/assert.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
 import { type RestoreCheckResult, type Operation, isBeforeStop } from "../model/journal.ts";
@@ -18,7 +22,7 @@ import {
 import { ONLY_NEW, withOrigin } from "./restore-job.ts";
 import { planDetour } from "./restore-relay.ts";
 
-/** How long to wait for a snapshot that may still appear, while the members run. */
+/** How long the check waits for a snapshot that may still appear, or for a Job that has a problem. */
 const SOURCE_MS = 600_000;
 /**
  * How long the restore waits for an obstacle to stopping the members, which is enough for a pod to restart. Other obstacles may
@@ -41,6 +45,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
   const { check, now } = view.observed;
   if (check === null) return wait("AwaitSource", "the snapshot has not been looked up yet");
   const { verdict } = operation;
+  // Deleting the task fails the restore, even after the check has passed.
   if (verdict?.refusal == null && isCanceled(view, operation))
     return recordResult(view, operation, TASK_DELETED);
   if (verdict !== null)
@@ -49,6 +54,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
       : { kind: "deleteCheckJob" };
   const isLate = now - Date.parse(operation.startedAt) > SOURCE_MS;
   switch (check.kind) {
+    // The Job does not exist yet.
     case "absent": {
       const { source } = check;
       if (source.kind === "found") {
@@ -61,6 +67,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
         : wait(source.reason, source.message, 5_000);
     }
     case "running": {
+      // If the Job cannot mount the claim with the backups, it is created again and reads them through a relay Job.
       const detour = planDetour(view, operation, check, "deleteCheckJob");
       if (detour !== null) return detour;
       const note = check.note || ((check.idleMs ?? 0) > SOURCE_MS ? "its pod has not started" : "");
@@ -74,6 +81,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
       const more = note === "" ? "" : `: ${note}`;
       return wait("AwaitCheck", `the snapshot is being verified before the members stop${more}`);
     }
+    // An attempt has failed, but another container keeps its pod running. The Job tries again once that pod is deleted.
     case "held":
       return { kind: "deletePod", ...check.pod };
     case "failed":
@@ -101,8 +109,8 @@ export function planStuckCheck(
 }
 
 /**
- * Creates the Job of the check. If it mounts a claim, it runs where the first member's volume can be mounted too, because the
- * restore needs both.
+ * Creates the Job of the check. If the Job mounts a claim with backups, it runs where the first member's volume can be mounted
+ * too, because the restore needs both.
  */
 function planCheckJob(
   view: ClusterView,

@@ -1,6 +1,7 @@
 /**
- * Continues a restore with the program in the members' image, if its Jobs cannot get the operator's image. The namespace may have
- * no pull secret for that image, or a policy against its registry.
+ * Handles a restore whose Jobs cannot get the operator's image. The Jobs normally run the operator's program from that image, but
+ * the namespace may have no pull secret for the image, or a policy against its registry. The restore then continues with the
+ * program in the members' image, which may be from an earlier release.
  */
 import type { Action, Wait } from "../model/action.ts";
 import type { CheckProgress, RelayProgress, RestoreProgress } from "../model/backup-port.ts";
@@ -22,12 +23,14 @@ export function planImageFallback(
   operation: Operation,
   { reason }: Wait,
 ): Action | null {
-  // The stage `Replace` keeps its image, because only the program that built the data is known to have the command `replace`.
+  // The last stage, `Replace`, keeps its image, because only the program that built the data is known to have the command
+  // `replace`.
   if (operation.type !== "Restore" || operation.stage === "Replace") return null;
   const { image, programImage } = restoreImagesOf(view.observed, view.journal);
   if (image === programImage) return null;
   const deletion = planBlockedJob(view, operation, programImage);
   if (operation.lacksOperatorImage === true) return deletion;
+  // `Refused` means that Kubernetes has rejected a request. The cause may be a policy against the operator's image.
   return deletion !== null || reason === "Refused"
     ? proceed(view, operation, { step: operation.step, lacksOperatorImage: true })
     : null;

@@ -1,6 +1,10 @@
 /**
  * Plans the part of a restore in which no member runs. A Job fills the first member's volume from a file, a copied volume, or a
  * cluster.
+ *
+ * A restore in place, which is a restore into an existing cluster, has two stages with one Job each. `Build` writes the restored
+ * data beside the old data, and can be canceled. `Replace` exchanges the two. If the operation has no `stage`, one Job does both.
+ * That is the case in a new cluster, and with release 0.1.0, which has no stages.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";
@@ -38,8 +42,8 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   const { stage, step, nonce } = operation;
   const { name } = observed.cluster.metadata;
   const claim = observed.claims.get(claimName(name, 0));
-  // Falls back to one Job for both stages if an earlier release has taken over in between, or if the built data was lost with its
-  // claim.
+  // Falls back to one Job for both stages in two cases: an operator of an earlier release has created such a Job in the meantime,
+  // or the built data was lost with its claim.
   const isTakenOver = stage === "Build" && observed.jobs.includes(restoreJobName(name, nonce));
   const isLost = stage === "Replace" && claim === undefined && observed.restore?.kind === "absent";
   if (isTakenOver || isLost) return proceed(view, operation, { step, stage: undefined });
@@ -51,12 +55,14 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   if (restore === null) return wait("AwaitJob", "the restore Job has not been read yet");
   if (claim !== undefined && isTerminating(claim))
     return wait("AwaitDiskGone", "the old claim of the first member is still being deleted");
+  // "absent" means that there is no Job. The stage `Replace` needs no source, because the built data is on the volume.
   if (restore.kind === "absent" && stage === "Replace") return { kind: "restoreJob", origin: null };
   if (restore.kind === "absent")
     return planFromSource(view, operation, claim, runningSource(view, operation) ?? restore.source);
   // A Job whose claim is gone is deleted. The next reconcile then looks up the source, and creates the claim again.
   if (claim === undefined) return { kind: "deleteRestoreJob" };
   switch (restore.kind) {
+    // The Job has succeeded, but its result is lost, so the Job has to run again.
     case "lost":
       return { kind: "deleteRestoreJob" };
     case "running": {
@@ -66,6 +72,7 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
         wait("AwaitJob", `the snapshot is being restored${note}`)
       );
     }
+    // An attempt has failed, but another container keeps its pod running. The Job tries again once that pod is deleted.
     case "held":
       return { kind: "deletePod", ...restore.pod };
     case "failed":
@@ -93,9 +100,12 @@ function planFailedJob(
   // The Job's pod may still write to the volume, so no other pod may start.
   if (reason === NODE_LOST)
     return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
+  // A restore in place gives up only if the old data is certainly untouched (`harmless`). A new cluster has no old data, and
+  // gives up only if a retry cannot help (`lasting`).
   if ((inPlace ? harmless : lasting) && !isCorrected(view, operation))
     return fail(view, operation, reason, message);
-  // Tries without the relay again. The network may block the relay, and there may now be a node that can mount both volumes.
+  // The Job could not reach the relay, which is a Job that serves the backup's claim to other nodes. Tries without the relay
+  // again, because the network may block the relay, and there may now be a node that can mount both volumes.
   if (isRelayed && reason === "StoreUnreachable")
     return proceed(view, operation, { step, isRelayed: false });
   // A new Job completes what the old one may have started, or finds that the store answers again.
@@ -205,7 +215,10 @@ function fail(
   return stalled(reason, `${message}. ${remedy}`);
 }
 
-/** Records the restored cluster in the journal. From then on, the fences keep out members with older data. */
+/**
+ * Records the restored cluster in the journal. Each member gets a fence, which says which disk the member may run with. From then
+ * on, the fences keep out members with older data.
+ */
 function raiseFences(
   view: ClusterView,
   operation: Operation<"Restore">,
@@ -222,6 +235,7 @@ function raiseFences(
     view,
     operation,
     { step: "StartSeed", restored },
+    // The restored data may have another password for root, so the password is set again.
     { incarnation, clusterId, boot, rootPassword: null },
   );
 }
@@ -241,6 +255,7 @@ export function withOrigin(
   origin: SnapshotLocation,
   kind: "checkJob" | "restoreJob",
 ): Action {
+  // The settings for a followed cluster may change between Jobs. They are recorded each time, for `isCorrected`.
   if ("followed" in origin && !isSameJson(origin, operation.origin))
     return proceed(view, operation, { step: operation.step, origin });
   return !operation.inPlace || operation.origin !== null
@@ -248,7 +263,10 @@ export function withOrigin(
     : proceed(view, operation, { step: operation.step, origin });
 }
 
-/** Deletes a finished Job whose pod would keep the first member's volume. A restore records the Job's result before that. */
+/**
+ * Deletes a Job that has done its work, but whose pod would keep the first member's volume. If a restore still needs the Job's
+ * result, the Job stays until the restore has recorded that result.
+ */
 export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const { operation } = journal;
   const [job] = observed.heldJobs;

@@ -16,6 +16,7 @@ import { startAgain } from "./restore-cancel.ts";
  * How long a Job may be unable to mount the claim. A pod is also unschedulable for a moment while its new claim is being bound.
  */
 const PLACEMENT_MS = 10_000;
+/** The time between attempts of a restore that needs the relay and has no image for it. */
 const RETRY_MS = 300_000;
 
 /**
@@ -46,6 +47,7 @@ export function planRelay(
   if (relay.kind === "unsupported") return planWithoutRelay(view, operation);
   if (relay.kind === "ended")
     return { kind: "deleteHeldJob", job: relayJobName(cluster.metadata.name, operation.nonce) };
+  // `idleMs` is absent while the relay's pod runs.
   if (relay.idleMs === undefined) return null;
   const note = relay.note === "" ? "" : `: ${relay.note}`;
   return wait("AwaitJob", `the Job that relays the backup is not running yet${note}`);
@@ -61,6 +63,7 @@ function planWithoutRelay(view: ClusterView, operation: Operation<"Restore">): A
   const { step, stage } = operation;
   const { image } = restoreImagesOf(observed, journal);
   const refusal = `the Job that relays the backup to another node needs the image ${observed.defaults.image}, because ${image} is too old`;
+  // The restore can be canceled before the members stop, and in the stage `Build`, which leaves the old data untouched.
   if (isBeforeStop(journal, operation))
     return proceed(view, operation, { step, verdict: { refusal } });
   if (stage === "Build") return startAgain(view, operation, refusal);

@@ -29,6 +29,7 @@ export function completeSource(
 ): RestoreSource {
   if (source.archive === undefined) return source;
   const archive = { cluster: metadata.name, ...source.archive };
+  // The bucket or claim of an archive, and its folder, in a form that can be compared.
   const placeOf = ({ storeRef, pvc, path }: ArchivedMoment): unknown => [
     storeRef?.name ?? null,
     pvc?.claimName ?? null,
@@ -48,7 +49,7 @@ export function firstSource(cluster: QuorateCluster): DataSource | null {
   return bootstrap === undefined ? null : completeSource(bootstrap.restoreFrom, cluster, null);
 }
 
-/** Replaces the data of a cluster that exists. */
+/** Returns the operation that replaces the data of an existing cluster. `claimUids` are the claims that it deletes at its end. */
 export function restoreInPlace(
   { observed, journal, slots, spec }: ClusterView,
   source: DataSource,
@@ -65,6 +66,7 @@ export function restoreInPlace(
     inPlace: true,
     stage: "Build",
     nonce: observed.entropy,
+    // A hibernating cluster has no pods, and `wakeSize` is its size before hibernation.
     size: size === 0 ? (wakeSize ?? spec.replicas) : size,
     claimUids,
     origin: null,
@@ -110,6 +112,10 @@ export function planRestoreStep(view: ClusterView, operation: Operation<"Restore
   return view.journal.size > 0 ? stopMembers(view, operation) : planRestoreJob(view, operation);
 }
 
+/**
+ * Plans the steps after the Job has succeeded: deletes the old claims of the other members, starts the pods, and waits for the
+ * first member, which the names of steps call the seed.
+ */
 function planRestoredStart(
   view: ClusterView,
   operation: Operation<"Restore">,
@@ -117,6 +123,7 @@ function planRestoredStart(
 ): Action {
   for (const { claim, pod } of view.slots) {
     if (claim === null || !operation.claimUids.includes(claim.metadata.uid ?? "")) continue;
+    // A deleted pod that does not go away, usually because its machine is off, keeps its claim. The restore does not wait for it.
     const isHeld = pod !== null && isOverdue(pod, view.observed.now);
     if (isTerminating(claim) && isHeld) continue;
     if (isTerminating(claim))
@@ -136,8 +143,9 @@ function planRestoredStart(
 }
 
 /**
- * Waits until `planDeletedUsers` has removed the deleted users. The wait ends at the step's deadline, because nothing can
- * interrupt a restore, and the restored data may require a root password that the operator does not have.
+ * Ends the restore. The restored data may contain users that have been deleted since, so this first waits until
+ * `planDeletedUsers` has removed them. The wait ends at the step's deadline, because nothing can interrupt a restore, and the
+ * restored data may require a root password that the operator does not have.
  */
 function planRestoreEnd(
   view: ClusterView,

@@ -1,7 +1,11 @@
 /**
- * Rolls back a failed rollout. While the spec still asks for the failed template, each new pod gets the last good template, which
- * the majority still runs. That applies to the pod that failed, and to pods that restart for another reason. A pod keeps the new
- * version if the older version might be unable to read its disk.
+ * Rolls back a failed rollout. The last good template is the last pod template with which a majority was healthy. While the spec
+ * still asks for the failed template, each new pod gets the last good template, which the majority still runs. That applies to
+ * the pod that failed, and to pods that restart for another reason. A pod keeps the new version if the older version might be
+ * unable to read its disk.
+ *
+ * In this file, a revision is the StatefulSet's name for a template. A template is rendered from a spec and from the pinned
+ * settings, which are values in the journal such as the image's version.
  */
 import type { Action } from "../model/action.ts";
 import { desiredStatefulSet } from "../objects/objects.ts";
@@ -59,6 +63,8 @@ export function planTemplateRollback(
   // If the member list cannot be read, every planned pod counts.
   const isCounted = ({ member, ordinal }: MemberSlot): boolean =>
     memberList === null ? ordinal < journal.size : member !== null && !member.isLearner;
+  // Whether the member counts for the last good template. It does if its pod already has that template, or if it can go back to
+  // that template. A member that is healthy with the new template does not count, because the rollback does not restart it.
   const willRun = (each: MemberSlot): boolean => {
     const ofPod = each.pod === null ? null : revisionOf(each.pod);
     if (ofPod === lastGood.revision) return true;
@@ -155,7 +161,10 @@ export function pinnedBefore({ journal, slots }: ClusterView): Journal["pinned"]
   return isGone ? { ...lastGood.pinned, transport: pinned.transport } : null;
 }
 
-/** The current template if a majority of the voters is healthy with it; else the one recorded in the journal. */
+/**
+ * Returns the current template if a majority of the voters is healthy with it. Otherwise returns the last good template from the
+ * journal, and adds to its `upgradedDisks` the members whose disks its version may no longer be able to read.
+ */
 export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
   const { journal, slots, voters, observed } = view;
   const revision = updateRevision(view);
@@ -168,11 +177,13 @@ export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
     return { revision, ...wantedSource(journal), upgradedDisks: [] };
   const { lastGood } = journal;
   if (lastGood === null) return null;
-  const grown = slots.filter(
+  const upgraded = slots.filter(
     (slot) =>
       slot.pod !== null && revisionOf(slot.pod) !== lastGood.revision && !canGoBack(view, slot),
   );
-  const upgradedDisks = [...new Set([...lastGood.upgradedDisks, ...grown.map(({ name }) => name)])];
+  const upgradedDisks = [
+    ...new Set([...lastGood.upgradedDisks, ...upgraded.map(({ name }) => name)]),
+  ];
   return { ...lastGood, upgradedDisks };
 }
 
@@ -188,6 +199,7 @@ function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
   const [before, after] = [buildOf(lastGood), buildOf(wantedSource(journal))];
   if (before.image === after.image) return true;
   const version = boot?.version ?? after.version;
+  // If this operator knows both releases, their formats decide. Otherwise the version numbers decide.
   if ([before, { ...after, version }].every((build) => releasesIn(journal, build).length > 0))
     return whyUnreadable(journal, lastGood, [slot]) === null;
   return before.version !== null && version !== null && !isNewerMinor(version, before.version);

@@ -2,6 +2,9 @@
  * Gives outdated pods the new template, one at a time. If only CPU and memory differ, a pod changes in place. Other pods restart:
  * unhealthy and impaired members first, then followers, and the leader last. The next restart waits until the previous member was
  * seen healthy twice and is not impaired.
+ *
+ * In the operation, `current` is the pod that is being restarted, and `seenAt` is when its member was first seen healthy again. A
+ * revision is the StatefulSet's name for a template.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -55,11 +58,13 @@ export function planRolloutStart(view: ClusterView): Action | null {
   if (revision === null)
     return wait("AwaitRevision", "the StatefulSet controller has not processed the template yet");
   if (outdated.length === 0) return null;
+  // The user restarts the pods. The operator asks for that only if the new template has a larger quota that would end NOSPACE.
   if (view.spec.update.strategy === "Manual") {
     if (spaceAlarms(view).length === 0 || !isQuotaRaised(view)) return null;
     const why = "the members must restart to get the larger quota, and update.strategy is Manual";
     return stalled("AwaitRestarts", `${why}: ${REMEDIES.restartPods()}`);
   }
+  // The revision whose pods can change in place, or null if there are no such pods. A change in place needs no update window.
   const resizeFrom = resizableSlots(view).length === 0 ? null : resizableRevision(view);
   if (resizeFrom === null && !mayRestartNow(view))
     return wait(
@@ -126,7 +131,8 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
       "Abandoned",
       `${next.name} must restart, and has to wait for the next update window`,
     );
-  // A store may have been converted since the spec was accepted, for example while the rollout waited for its window.
+  // The member may have converted its data to a newer store format since the spec was accepted, for example while the rollout
+  // waited for its window. The new template's version may be unable to read that format.
   const unreadable = whyUnreadable(view.journal, templateSource(view.journal), [next]);
   if (unreadable !== null)
     return planRolloutFailure(view, next, unreadable) ?? stalled("RollFailed", unreadable);
@@ -141,6 +147,10 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
   });
 }
 
+/**
+ * Plans the restart of the chosen pod: deletes the old pod, waits for the new one, and waits until its member was seen healthy
+ * twice.
+ */
 function planCurrentPod(
   view: ClusterView,
   operation: Operation<"Roll">,
@@ -156,6 +166,7 @@ function planCurrentPod(
       wait("AwaitPod", why)
     );
   }
+  // The old pod still exists.
   if (pod.metadata.uid === current.podUid) {
     if (isTerminating(pod)) return wait("AwaitPodGone", `the old pod of ${slot.name} is stopping`);
     if (!isOutdated(view, slot))
@@ -169,6 +180,7 @@ function planCurrentPod(
   // If the list cannot be read, the pod is treated as a member.
   const isMember = view.memberList === null || slot.member !== null;
   if (isMember && !slot.isHealthy) {
+    // The member is unhealthy again, so its first healthy observation no longer counts.
     if (operation.seenAt !== null)
       return proceed(view, operation, { step: "AwaitParticipating", seenAt: null });
     const why = `${slot.name} was restarted and is not healthy: ${describePod(view, slot)}`;
@@ -210,6 +222,7 @@ function hasNewerSpec({ observed, journal }: ClusterView): boolean {
   return (observed.cluster.metadata.generation ?? 0) > journal.accepted.generation;
 }
 
+/** Deletes the pod. If its member leads, this first transfers the leadership to a member that already has the new template. */
 function replacePod(
   view: ClusterView,
   operation: Operation<"Roll">,
@@ -269,6 +282,7 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
       `${impaired.name} is not healthy: ${describePod(view, impaired)}`,
     );
   if (view.learners.length > 0) return wait("AwaitLearner", "a learner has to be promoted first");
+  // Two alarms do not block a rollout: the alarm that marks a frozen cluster, and NOSPACE if the rollout raises the quota.
   const isClear =
     observed.alarms.known && (observed.alarms.value.every(isFreeze) || isQuotaRaised(view));
   if (!isClear) return wait("AwaitAlarms", "an alarm is raised, or the alarms cannot be read");

@@ -19,7 +19,8 @@ import { REMEDIES } from "../model/remedies.ts";
 export function planPasswordRecord(view: ClusterView): Action | null {
   const given = suppliedPassword(view);
   if (given === null || given.saved.includes(given.password)) return null;
-  // Data from a backup or from a followed cluster may have the password as an earlier release set it.
+  // The Secret's bytes can mean several passwords, because earlier releases did not remove a line ending. All of them are saved,
+  // since data from a backup or from a followed cluster may have the password as an earlier release set it.
   const passwords = [...new Set([...given.saved, ...passwordsIn(given.secret)])];
   return { kind: "savePasswords", passwords };
 }
@@ -31,7 +32,9 @@ export function planRootPassword(view: ClusterView): Action | null {
   const { secret, password, saved } = given;
   // The password must be saved before it is set. It is unsaved here if Kubernetes has refused the write of `planPasswordRecord`.
   if (!saved.includes(password)) return null;
+  // Several saved passwords come from the user's Secret. `choosePassword` keeps the one that root has, or else the most likely.
   if (savedAmong(secret, saved).length > 1) return { kind: "choosePassword" };
+  // The journal records the version of the Secret from which the password was last set. `enableAuth` sets the password.
   const mark = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
   if (mark !== view.journal.rootPassword)
     return { kind: "enableAuth", afterwards: revised(view.journal, { rootPassword: mark }) };
@@ -46,6 +49,7 @@ export function planPasswordMeanwhile(view: ClusterView, operation: Operation): 
 interface SuppliedPassword {
   readonly secret: Secret;
   readonly password: string;
+  /** The passwords in the operator's own Secret. */
   readonly saved: readonly string[];
 }
 

@@ -1,4 +1,7 @@
-/** Adds or removes members, one at a time. */
+/**
+ * Adds or removes members, one at a time. `journal.size` is the number of pods. To scale out, the operator raises that number by
+ * one, and the new pod then joins in the operation `AddMember`.
+ */
 import { type Action, stalled, awaitMemberList } from "../model/action.ts";
 import { durationMs } from "../../../src/process/duration.ts";
 import { unreadySince } from "../model/kube-types.ts";
@@ -33,11 +36,13 @@ export function planJoinStart(view: ClusterView): Action | null {
   const learner = view.slots.find(({ member }) => member?.isLearner === true);
   if (learner !== undefined) return beginJoin(view, learner);
   const size = Math.min(view.journal.size, neededMembers(view));
+  // The pods that should have a member and have none. A pod that still has the claim of a replaced member must lose it first.
   const idle = view.slots.filter(
     (slot) => slot.member === null && slot.ordinal < size && !isPartlyReplaced(view, slot),
   );
   let waiting: Action | null = null;
   for (const slot of idle) {
+    // The first step of a join adds the member to the member list as a learner.
     const first = planAnnouncement(view, slot);
     if (first.kind !== "wait") return beginJoin(view, slot);
     waiting ??= first;
@@ -78,6 +83,7 @@ export function planScalingWithAbsentMembers(view: ClusterView): Action | null {
   );
   if (missing.length === 0 || !missing.every((slot) => isLongAbsent(view, slot))) return null;
   const top = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
+  // The healthy voters must be a quorum of the larger cluster, or the cluster must be able to do without its highest ordinal.
   const isPossible =
     spec.replicas > journal.size
       ? healthyVoters(view) >= quorumOf(voters.length + 1)
@@ -85,6 +91,10 @@ export function planScalingWithAbsentMembers(view: ClusterView): Action | null {
   return isPossible ? planScaling(view) : null;
 }
 
+/**
+ * Whether the member has been missing for `repair.notReadyAfter`. An ordinal with neither a pod nor a member counts if the spec
+ * no longer asks for it.
+ */
 function isLongAbsent(
   { observed, spec }: ClusterView,
   { pod, member, ordinal }: MemberSlot,
@@ -105,8 +115,10 @@ export function planScaling(view: ClusterView): Action | null {
   if (spec.replicas > journal.size) return write(view, { size: journal.size + 1 });
   const slot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
   if (slot === undefined || unsafeWithout(view, slot) !== null) return null;
+  // The cluster may need more members than the spec asks for, while members are being replaced.
   if (neededMembers(view) >= journal.size) return null;
-  // This member stays, because it stands in for a member that cannot join yet.
+  // This member stays, because it stands in for a member that cannot join yet. The exception is a surge member that may have
+  // taken the only place for the other member's pod.
   if (slot.member !== null && view.voters.length <= spec.replicas && !isInTheWay(view, slot))
     return null;
   // During an alarm, the removal would be abandoned and restarted forever. That would block the rollout that ends the alarm.

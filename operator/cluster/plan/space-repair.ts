@@ -19,8 +19,9 @@ import { isWindowOpen } from "./update-windows.ts";
 
 /** Share of the quota above which the alarm would soon be raised again. */
 const FULL = 0.9;
-/** The delay after a failed repair is `ROOM_MS` if the data in use now fits into the quota, and otherwise `RETRY_MS`. */
+/** The delay after a failed repair if the data in use now fits into the quota. */
 const ROOM_MS = 600_000;
+/** The delay after a failed repair if the data in use still fills the quota. */
 const RETRY_MS = 3_600_000;
 /**
  * The time between compactions while keys are being deleted. A compaction ends the watches and paginated reads that are behind.
@@ -45,8 +46,11 @@ export function planSpaceRepairStart(view: ClusterView): Action | null {
 function hasFailedRecently(view: ClusterView): boolean {
   const { journal, observed } = view;
   const last = journal.history.findLast(({ type }) => type === "RepairSpace");
+  // The ID of an operation begins with the generation of the spec that was accepted at the time.
   if (last?.outcome !== "Failed" || !last.id.startsWith(`${journal.accepted.generation}-`))
     return false;
+  // Another repair may succeed if the database has shrunk, or if a compaction since the failure has made room that a
+  // defragmentation can free.
   if (quotaShare(view) < FULL) return false;
   const hasRoom = quotaShare(view, ({ dbSizeInUse }) => dbSizeInUse) < FULL;
   if (hasRoom && isCompactedSince(journal, last)) return false;
@@ -134,7 +138,10 @@ type Next =
   | { readonly kind: "wait"; readonly wait: Action }
   | { readonly kind: "member"; readonly slot: MemberSlot };
 
-/** Returns the next member to defragment, or a wait unless all members are healthy. The leader comes last. */
+/**
+ * Returns the next member to defragment, or a wait unless all members are healthy. The leader comes last. If `wanted` is null,
+ * all members are to be defragmented.
+ */
 function nextToDefragment(
   view: ClusterView,
   done: readonly string[],

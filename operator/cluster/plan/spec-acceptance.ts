@@ -1,4 +1,10 @@
-/** Decides whether the operator accepts a changed spec now, and which part of it the operator rejects. */
+/**
+ * Decides whether the operator accepts a changed spec now, and which part of it the operator rejects.
+ *
+ * The operator works toward the accepted spec, which is a copy in the journal. Its `refusal` says what was rejected. The journal
+ * also has the pinned settings, such as the image's version and the quota, which are stored so that an upgrade of the operator
+ * does not change them.
+ */
 import { versionInTag } from "../../../src/base/version.ts";
 import { withAccessMode } from "../model/access-mode.ts";
 import type { Action } from "../model/action.ts";
@@ -53,11 +59,12 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   const { observed, journal } = view;
   const generation = observed.cluster.metadata.generation ?? 0;
   const isKnown = generation === journal.accepted.generation;
+  // `awaitsProof` means that a new StorageClass or a smaller size is held back until a member has such a volume.
   const isComplete = journal.accepted.refusal === null && !awaitsProof(view);
   if ((isKnown && isComplete) || !mayAccept(view)) return null;
   const asked = askedSpec(view);
   const tag = wantedTag(asked, observed.defaults, journal);
-  // If no pod has the failed version any more, the new version is compared with the one before it.
+  // If a rollout has failed and no pod has its version any more, a new version is compared with the version before that rollout.
   const from = (tag === journal.pinned.version ? null : pinnedBefore(view)) ?? journal.pinned;
   const wanted = { ...from, version: tag ?? from.version };
   const refusal = refuseChange(view, from.version, { spec: asked, pinned: wanted });
@@ -70,6 +77,7 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
   );
   const pinned = withPossibleQuota(view, { spec, pinned: settings });
   const isSameStorage = isSameJson(spec.storage, view.spec.storage);
+  // The spec was checked again, and nothing more of it can be accepted.
   if (isKnown && accepted.refusal === journal.accepted.refusal && isSameStorage) return null;
   // A task's permission covers one downgrade, and only from the minor version that the cluster had when the task ran.
   const isSpent =
@@ -128,6 +136,8 @@ function refuseChange(view: ClusterView, from: string, target: TemplateSource): 
   const to = target.pinned.version;
   const skew = refuseVersionSkew(view, to);
   if (to === from) return skew;
+  // A downgrade is allowed if the target certainly reads the data, or if a task has permitted it. Passing `to` to `refuseVersion`
+  // grants that permission.
   const isAllowed = isReadable(view, target) || journal.downgradeTo === versionInTag(to);
   return (
     whyUnreadable(journal, target, slots) ??

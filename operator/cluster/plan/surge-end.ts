@@ -1,6 +1,10 @@
 /**
  * Removes the surge member, which is an extra member that exists while healthy members are replaced. It leaves when the
  * replacements are done, or when it would hold them up.
+ *
+ * A surge ends in these steps: the journal marks it as over (`isOver`), the surge member is removed as in a scale-in, and the
+ * record of the surge is deleted. Before the last step, a displaced member is replaced once more. That is a new member that
+ * shares a zone or node with another member, because the surge member had taken the free place.
  */
 import type { Action } from "../model/action.ts";
 import { type ClusterView, type MemberSlot, healthyVoters } from "../model/cluster-view.ts";
@@ -12,8 +16,9 @@ import { beginReplacement } from "./member-repair.ts";
 import { planScaling } from "./scaling.ts";
 import { openTasks } from "./tasks.ts";
 
-/** Time for the pod of a surge member to get a node, and to begin its join. */
+/** Time for the pod of a surge member to get a node. */
 const SCHEDULING_MS = 60_000;
+/** Time from the start of a surge until the surge member must have begun its join. */
 const START_MS = 180_000;
 
 export function planSurgeEnd(view: ClusterView): Action | null {
@@ -21,6 +26,7 @@ export function planSurgeEnd(view: ClusterView): Action | null {
   if (surge === undefined || view.memberList === null) return null;
   // The cluster was scaled out, so the surge member stays as an ordinary member.
   if (view.spec.replicas > surge.ordinal) return write(view, { surge: undefined });
+  // Undefined once the surge member has been removed.
   const slot = view.slots.find(({ ordinal }) => ordinal === surge.ordinal && ordinal < size);
   if (!surge.isOver) {
     if (slot !== undefined && isUseful(view, surge, slot)) return null;
@@ -38,6 +44,10 @@ export function planSurgeEnd(view: ClusterView): Action | null {
   return isSafe ? beginReplacement(view, displaced, "Asked", null) : null;
 }
 
+/**
+ * Whether the surge member should stay. A voter stays until all replacements have joined, unless it may have taken the only place
+ * for a replacement's pod. Any other surge member stays while replacements are left and its join is not late.
+ */
 function isUseful(view: ClusterView, { since }: Surge, slot: MemberSlot): boolean {
   if (slot.member?.isLearner === false) {
     const isDone = view.voters.length >= view.journal.size && !hasReplacementsLeft(view);

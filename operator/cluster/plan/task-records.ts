@@ -1,7 +1,8 @@
 /**
- * Ensures that a task that destroys data runs only once for each request. Velero and GitOps tools create such a task again with
- * another UID and without a status, so it is recognized by its name and action. Any one of three traces keeps such a replay from
- * running: the record in the journal, the copy of that record on the volume claims, and an annotation on the task.
+ * Ensures that a QuorateTask that destroys data runs only once for each request. Velero and GitOps tools create such a task again
+ * with another UID and without a status, so it is recognized by its name and action. Any one of three traces keeps such a replay
+ * from running: the record in the journal, the copy of that record on the volume claims, and the mark, which is an annotation on
+ * the task.
  */
 import type { QuorateTask } from "../../api/gen/types.ts";
 import { digestOf } from "../../base/digest.ts";
@@ -20,7 +21,7 @@ import { REPEAT_ANNOTATION, allowsRepeat, isAskedAgain } from "./task-repeats.ts
 
 /** On volume claims: the records, which thereby last as long as the data. */
 const RECORDS_ANNOTATION = "quorate.io/tasks";
-/** On a task: its name, its UID and the UID of its cluster when it was accepted. */
+/** On a task: the mark, which has the task's name, its UID, and the UID of its cluster when the task was accepted. */
 const ACCEPTED_ANNOTATION = "quorate.io/accepted";
 
 /** The most records that are kept of tasks that no longer exist. */
@@ -68,12 +69,15 @@ export function notRepeated(view: ClusterView, task: QuorateTask): TaskProgress 
 
 const LOST = "the operator has lost its journal, and this task may have run already";
 
+/** Returns why the record keeps the task from running, or null if the record is this task's own and the task has not begun. */
 function earlierRunOf({ uid, at, phase }: TaskRecord, task: QuorateTask): string | null {
   const earlier = `a task with this name and action was created at ${at}`;
   if (phase !== undefined)
     return `${earlier} and has ${phase === "Complete" ? "completed" : "failed"}`;
+  // A record without a UID was recovered from a claim.
   if (uid === null) return LOST;
   if (uid !== task.metadata.uid) return `${earlier}, and was deleted before it finished`;
+  // The task has begun, although the journal has no operation for it.
   return task.status?.phase === "Running" ? LOST : null;
 }
 
@@ -82,7 +86,8 @@ function suspicionOf(view: ClusterView, task: QuorateTask): string | null {
   const { metadata, status } = task;
   if (status?.phase === "Running") return LOST;
   const mark = metadata.annotations?.[ACCEPTED_ANNOTATION];
-  // A copy with another name is a new request.
+  // A mark counts only if it has this task's name, because a copy with another name is a new request. If the whole mark matches,
+  // this very task was accepted, and its record was lost.
   if (mark?.startsWith(`${metadata.name}/`) === true)
     return mark === markOf(view, task)
       ? LOST
@@ -125,9 +130,14 @@ export function planTaskRecords(view: ClusterView): Action | null {
   return isSameJson(tasks, view.journal.tasks ?? {}) ? null : write(view, { tasks });
 }
 
+/**
+ * Returns the journal's records, updated from the history of operations, from the copies on the claims, and from the tasks that
+ * exist now.
+ */
 function currentRecords(view: ClusterView): Record<string, TaskRecord> {
   const { observed, journal } = view;
   const records = new Map(Object.entries(journal.tasks ?? {}));
+  // Adds a record. A known record is not replaced, but gets the outcome if it has none yet.
   const add = (key: string, record: TaskRecord): void => {
     const known = records.get(key);
     if (known === undefined) records.set(key, record);
@@ -146,6 +156,8 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
     const key = keyOf(task);
     if (key === null) continue;
     const { uid = "", creationTimestamp: at = "" } = task.metadata;
+    // A new request replaces an earlier record. Without an earlier record, a task is recorded if it has ended, has begun, or is
+    // certainly new.
     const earlier = records.get(key);
     if (earlier !== undefined) {
       if (!isOver(task) && suspicionOf(view, task) === null && isAskedAgain(view, task, earlier))

@@ -1,6 +1,7 @@
 /**
- * Decides whether a task with a known name is a new request from a person or a script, or a replay of its manifest by a tool.
- * When in doubt, the task counts as a replay.
+ * Decides whether a QuorateTask with the name and action of an earlier task is a new request from a person or a script, or a
+ * replay of its manifest by a tool. A task that destroys data must not run again for a replay. So when in doubt, the task counts
+ * as a replay.
  */
 import { withTaskDefaults } from "../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -36,12 +37,14 @@ export function isAskedAgain(
   earlier: TaskRecord,
 ): boolean {
   const { uid, creationTimestamp = "", labels, annotations, managedFields = [] } = task.metadata;
+  // A record that was recovered after the loss of the journal has no UID, so the creation times are compared instead.
   const isAnother = earlier.uid === null ? creationTimestamp > earlier.at : uid !== earlier.uid;
   if (!isAnother) return false;
   if (allowsRepeat(task)) return true;
   // A cluster that was created again may have come from the same files as the task.
   if (earlier.at < (observed.cluster.metadata.creationTimestamp ?? "")) return false;
   if (Object.keys({ ...labels, ...annotations }).some((key) => TRACKING.test(key))) return false;
+  // The field manager of the spec shows which program has created the task.
   const { manager = "" } = managedFields.find(({ fieldsV1 = {} }) => "f:spec" in fieldsV1) ?? {};
   if (CREATING.has(manager)) return true;
   const hasRun = journal.history.some((entry) => entry.task !== null && entry.task === earlier.uid);

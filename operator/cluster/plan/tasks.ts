@@ -59,10 +59,15 @@ function planProgress(view: ClusterView): Action | null {
   return null;
 }
 
+/**
+ * Returns the status that the task should have. It comes from the task's finished or running operation, and is otherwise Pending,
+ * or Failed for a replay that must not run.
+ */
 function progressOf(view: ClusterView, request: QuorateTask): TaskProgress {
   const { journal, observed } = view;
   const key = request.metadata.uid ?? "";
-  // A task that was recreated during the original task's operation reports that operation until the operation ends.
+  // A tool may delete a task and create it again, with another UID, during the task's operation. The new task then reports that
+  // operation until the operation ends.
   const first = recordOf(view, request)?.uid ?? key;
   const entry = journal.history.findLast(
     ({ id, task }) => task === key || (task === first && id === request.status?.operationID),
@@ -112,7 +117,10 @@ export function openTasks(view: ClusterView): readonly QuorateTask[] {
   );
 }
 
-/** Returns the task whose turn it is. A move that has begun stays first, even if another task was created in the same second. */
+/**
+ * Returns the task whose turn it is. A `moveVolumes` task that has begun stays first, even if another task was created in the
+ * same second.
+ */
 function nextTask(view: ClusterView): QuorateTask | null {
   const open = openTasks(view);
   return (
@@ -215,8 +223,9 @@ function beginRecovery(view: ClusterView, task: QuorateTask): Action {
       `the cluster has a quorum. To replace a member, ${REMEDIES.createReplaceTask()}`,
     );
   if (slot?.pod == null) return refuse(view, task, `${survivor} has no pod`);
-  // A member that its peers have rejected as an older copy exits before it can answer. That member can still be the survivor,
-  // because it reads its ticket before it exits.
+  // The survivor normally has to answer (`boot` is its report about its disk). But a member that its peers have rejected as an
+  // older copy exits before it can answer. That member can still be the survivor, because it reads its boot ticket before it
+  // exits.
   const end = endOf(slot.pod);
   if (slot.boot === null && (end === null || !saysDamage(end)))
     return wait(
@@ -237,7 +246,7 @@ function beginRestore(view: ClusterView, task: QuorateTask): Action {
   return begin(view, restoreInPlace(view, source), {}, task.metadata.uid ?? "");
 }
 
-/** The successor with the longest log. */
+/** Returns the member with the longest log among those to which leadership may be transferred. */
 function bestTransferTarget(view: ClusterView): MemberSlot | null {
   const index = ({ state }: MemberSlot): number => state?.raftIndex ?? 0;
   return successorsOf(view).toSorted((a, b) => index(b) - index(a))[0] ?? null;

@@ -1,6 +1,9 @@
 /**
- * Moves a running cluster to TLS or away from it. Decides what the pod template says, and when peer URLs change. Pods follow the
- * template in a normal rollout.
+ * Moves a running cluster to TLS or away from it. A member's transport says whether it serves TLS, plaintext, or both, and
+ * `pinned.transport` is the transport of the pod template.
+ *
+ * There are three kinds of steps (`model/transport.ts`): "switch" changes the template, "roll" waits for a normal rollout to
+ * restart the pods with that template, and "move" changes the members' peer URLs.
  */
 import { SECRET } from "../../kube/resources.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -74,6 +77,7 @@ export function planTlsMigrationWait(view: ClusterView): Action | null {
 export function planCertificateCleanup(view: ClusterView): Action | null {
   const { observed, journal } = view;
   if (isWithTls(view)) return null;
+  // The accepted spec has kept its TLS settings while members still used them. They are removed first.
   const { tls, ...spec } = view.spec;
   if (tls !== undefined) return write(view, { accepted: { ...journal.accepted, spec } });
   const names = clusterNames(observed.cluster.metadata.name);

@@ -9,7 +9,8 @@ import { deleteDown } from "./pod-diagnosis.ts";
 /**
  * Deletes an unbound claim whose class or access mode differs from the spec, so that the claim is recreated from the spec. An
  * earlier cluster may have asked for a class that does not exist, or for a mode that the class does not support. Such a claim
- * never had a volume, so it has no data, and it would keep its pod from ever starting.
+ * never had a volume, so it has no data, and it would keep its pod from ever starting. Only the claims of the slots in `prior`
+ * are considered.
  */
 export function planUnboundClaims(view: ClusterView, prior: readonly MemberSlot[]): Action | null {
   for (const { claim, pod } of prior) {

@@ -1,4 +1,8 @@
-/** Keeps the members, and the data on their disks, at most one minor version apart. */
+/**
+ * Keeps the members, and the data on their disks, at most one minor version apart. For each member, the journal's `versionsLeft`
+ * lists the earlier versions that may have been the last to write its disk. The pinned version is the version that the journal
+ * has for the pod template.
+ */
 import type { Action } from "../model/action.ts";
 import type { Journal } from "../model/journal.ts";
 import { write } from "../model/step.ts";
@@ -58,6 +62,7 @@ export function planUpgradedMembers(view: ClusterView): Action | null {
   return write(view, { versionsLeft: Object.fromEntries(rest) });
 }
 
+/** Whether the member has the pinned minor version, and either runs with its data or has an empty disk. */
 function hasArrived({ journal }: ClusterView, { boot }: MemberSlot): boolean {
   if (boot === null || minorOf(boot.version) !== minorOf(journal.pinned.version)) return false;
   return boot.phase === "Running" || (boot.phase === "AwaitingTicket" && boot.memberId === null);

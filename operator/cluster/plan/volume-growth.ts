@@ -73,7 +73,10 @@ export function planVolumeGrowthStep(
   );
 }
 
-/** Raises the quota once every volume has grown. Members restart with it. */
+/**
+ * Raises the quota once every volume has grown, and the members then restart with it. `pinned.quotaBytes` is set only while the
+ * volumes are too small for the quota in the spec.
+ */
 export function planQuota(view: ClusterView): Action | null {
   const { spec, journal } = view;
   if (journal.pinned.quotaBytes === undefined || journal.failed !== null) return null;

@@ -1,7 +1,10 @@
 /**
- * Runs the task `moveVolumes`, which replaces the members on outdated volumes one at a time. The move is not an operation itself,
- * so repairs continue between its steps. A surge member on a new volume joins first. An old volume is deleted only while all
- * members are healthy.
+ * Runs the task `moveVolumes`, which replaces the members on outdated volumes one at a time. A volume is outdated if it does not
+ * match `spec.storage` and cannot be changed in place. The move is not an operation itself, so repairs continue between its
+ * steps. An old volume is deleted only while all members are healthy.
+ *
+ * A surge member on a new volume joins first, and proves that the new settings work. Until then (`awaitsProof`), the
+ * StatefulSet's claim template keeps the earlier settings.
  */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -143,6 +146,7 @@ function failureOf(view: ClusterView, move: VolumeMove): string | null {
   const slot = surgeOf(view);
   if (slot === null || spec.replicas !== slot.ordinal)
     return "the number of members has changed during the move";
+  // `surge-end.ts` has given up on the surge member.
   if (journal.surge?.isOver === true)
     return `the additional member ${slot.name} could not join with a new volume of ${classText(specOf(observed.cluster).storage)}: ${describePod(view, slot)}`;
   if (slot.claim !== null && !meets(slot.claim, specOf(observed.cluster).storage))
@@ -177,6 +181,7 @@ function classText({ storageClassName }: { readonly storageClassName?: string })
   return storageClassName ? `the StorageClass ${storageClassName}` : "the default StorageClass";
 }
 
+/** Returns why the data does not fit the new volumes or the new quota, or null if it fits. */
 function excessDataText(view: ClusterView): string | null {
   const cramped = crampedMember(view);
   if (cramped !== undefined)
@@ -189,6 +194,7 @@ function excessDataText(view: ClusterView): string | null {
   return `the database takes ${data}, which leaves too little room in the new quota of ${quota}: ${REMEDIES.makeDataFit()}`;
 }
 
+/** Returns a message if a claim from before a scale-in still has the ordinal that the surge member needs, and otherwise null. */
 function retainedClaimText({ journal, observed, slots }: ClusterView): string | null {
   if (!slots.some(({ ordinal }) => ordinal === journal.size)) return null;
   const name = claimName(observed.cluster.metadata.name, journal.size);

@@ -1,4 +1,8 @@
-/** Finds the changes to volumes that are in progress, and those that Kubernetes or the storage provider rejects. */
+/**
+ * Finds the changes to volumes that are in progress, and those that cannot be made. A change is either a larger size or another
+ * VolumeAttributesClass. A change is refused if Kubernetes rejects the update of the claim, and infeasible if the storage
+ * provider gives up on it.
+ */
 import { quotaBackendBytes } from "../../api/apply-defaults.ts";
 import { quantityOf } from "../../api/quantity.ts";
 import { type ClusterView, memberClaims } from "../model/cluster-view.ts";
@@ -16,7 +20,10 @@ import { REMEDIES } from "../model/remedies.ts";
 import { awaitsProof, meets } from "../model/proven-volumes.ts";
 import { isSurge } from "../model/surge.ts";
 
-/** Returns the changes of claims that the newest spec asks for. The volume that a surge member is testing is left unchanged. */
+/**
+ * Returns the changes of claims that the newest spec asks for. During a move to other volumes, a surge member tests a volume with
+ * the new settings. That volume is left unchanged.
+ */
 export function changesOf(view: ClusterView): ClaimChange[] {
   const { observed, journal, slots } = view;
   const spec = specForClaims(observed.cluster, journal);
@@ -71,12 +78,13 @@ export function volumeProblem(view: ClusterView): string | null {
 }
 
 function refusedGrowth(view: ClusterView): string | null {
-  // A move replaces the volumes that cannot grow.
+  // The task `moveVolumes` is running, and replaces the volumes that cannot grow.
   if (view.journal.volumeMove !== undefined) return null;
   const wanted = quantityOf(specForClaims(view.observed.cluster, view.journal).storage.size);
   const { storageClassName } = view.observed.cluster.spec.storage;
   const refused = refusedChanges(view, "expandClaim").filter(({ name }) => {
-    // If a request cannot be lowered, it already covers the spec's size. A claim of another class waits for a move anyway.
+    // Two kinds of refusals are not reported. A request that cannot be lowered already covers the spec's size, and a claim of
+    // another StorageClass has to be replaced anyway.
     const claim = view.observed.claims.get(name);
     return claim !== undefined && requestOf(claim) < wanted && meets(claim, { storageClassName });
   });
@@ -104,6 +112,7 @@ function refusedChanges(
 }
 
 function infeasibleGrowth(view: ClusterView): string | null {
+  // A claim whose request is about to change is not reported, because the provider may be able to meet the new request.
   const changing = new Set(
     changesOf(view).flatMap((change) => (refusalOf(view, change) === null ? change.name : [])),
   );
@@ -182,6 +191,7 @@ function keptQuota(view: ClusterView): string {
   if (quota < quotaBackendBytes(accepted.spec))
     return `, and the quota of the databases stays at ${inMiB}`;
   const smallest = smallestVolume(memberClaims(view));
+  // A volume needs twice the quota, because a defragmentation writes a second copy of the database.
   return smallest !== null && quota > smallest / 2
     ? `, and the quota of the databases, ${inMiB}, is too large for these volumes until you ${REMEDIES.setSizeBack()}`
     : "";

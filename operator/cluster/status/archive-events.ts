@@ -11,6 +11,7 @@ export function archiveEvents(
   const known = new Set(before?.archive?.gaps?.map(({ from }) => from));
   const gaps = (after.archive?.gaps ?? []).filter(({ from }) => !known.has(from));
   return [
+    // Each gap gets its own event below, so the condition's event for a gap is left out.
     ...newState(before, after, "ArchiveReady", "the archive").filter(
       ({ reason }) => reason !== "Gap",
     ),

@@ -36,6 +36,9 @@ import {
 } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
+/**
+ * One entry for each type of condition. An entry may be null only if its condition depends on a field of the spec (`onlyWith`).
+ */
 type Conditions = {
   readonly [Type in ClusterConditionType]:
     | ClusterCondition<Type>
@@ -77,7 +80,8 @@ export function buildConditions(
   const { metadata, status } = observed.cluster;
   const now = timeText(observed.now);
   if (observed.unusableJournal !== undefined) {
-    // Without the journal, the other conditions cannot be determined.
+    // Without the journal, the other conditions cannot be determined. `setConditions` appends their earlier values, which `slice`
+    // drops.
     const { reason, message } = observed.unusableJournal;
     const told = [
       condition("Ready", false, reason, message),
@@ -170,6 +174,7 @@ function buildReconciling(
       );
 }
 
+/** Returns the condition Stalled, which is True if a problem ends only when a person acts. */
 function buildStalled(
   problems: readonly Problem[],
   degraded: Observation,
@@ -218,6 +223,7 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
     ),
   ];
   if (reasons.length === 0) return condition("Degraded", false, "None", "all members are healthy");
+  // Each member has at most one reason, so equal counts mean that all reasons are about impaired members.
   const isOnlyImpaired = view.slots.filter((slot) => slot.isImpaired).length === reasons.length;
   return condition(
     "Degraded",
@@ -302,11 +308,13 @@ function buildTls(
   { action, setbacks, problems }: Outcome,
 ): ClusterCondition<"TLSReady"> {
   const expired = problems.find(({ reason }) => reason === "CertificateExpired");
-  const isMade = action.kind === "createCa" || action.kind === "issue";
-  if (isMade && view?.journal.pinned.transport !== "Plaintext")
+  const isIssuing = action.kind === "createCa" || action.kind === "issue";
+  // While the members still use plaintext, the condition reports the move to TLS instead.
+  if (isIssuing && view?.journal.pinned.transport !== "Plaintext")
     return condition("TLSReady", false, "Issuing", "certificates are being issued");
   if (action.kind === "wait" && action.reason === "AwaitCertificate")
     return condition("TLSReady", false, action.reason, action.message);
+  // `setbacks` are the actions that the plan skips because they do not work.
   for (const { action: stuck, wait } of setbacks) {
     if (wait.reason === "AwaitCertificate")
       return condition("TLSReady", false, wait.reason, wait.message);
@@ -365,6 +373,7 @@ function buildQuorumLost(
     );
   const before = findCondition(observed.cluster.status?.conditions, "Available");
   const since = before?.status === "False" ? Date.parse(before.lastTransitionTime) : observed.now;
+  // If too many voters have empty disks, the quorum cannot come back, so there is no reason to wait for `LOST_AFTER_MS`.
   const isEmptied = emptiedMajority(view).length > 0;
   if (hasLeader(view) || (!isEmptied && observed.now - since < LOST_AFTER_MS))
     return condition(
@@ -373,6 +382,7 @@ function buildQuorumLost(
       "Transient",
       "no quorum answers at the moment, but the quorum is not considered lost yet",
     );
+  // A pod that is missing or pending may still start and bring the quorum back.
   const pending = view.slots.some(({ pod }) => pod === null || pod.status?.phase === "Pending");
   const best = bestSurvivor(view);
   const hint =

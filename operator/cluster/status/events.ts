@@ -1,4 +1,7 @@
-/** Builds the events of a cluster, from the differences between its old status and its new one. */
+/**
+ * Builds the events of a cluster, from the differences between its old status and its new one. A problem (`problems.ts`) becomes
+ * a warning. A wait is the action of a reconcile that can do nothing now.
+ */
 import { findCondition, type Reason } from "../../api/conditions.ts";
 import type {
   Condition,
@@ -29,7 +32,8 @@ export function eventsOf(
     notes.map(({ reason, message }) => ({ type, reason, message }));
   const before = cluster.status ?? {};
   const awaited = action.kind === "wait" ? action.reason : null;
-  // Waits are compared by their reason, because the message of a wait may change all the time.
+  // The wait may be one of the problems. That problem is not new if Stalled already had its reason. Waits are compared by their
+  // reason, because the message of a wait may change all the time.
   const isKnown = findCondition(before.conditions, "Stalled")?.reason === awaited;
   const news = problems.filter(({ reason }) => reason !== awaited || !isKnown);
   return [
@@ -91,6 +95,7 @@ function newWarnings(
   const isNew = ({ reason, message }: Note): boolean => {
     const isIn = ({ conditions = [] }: QuorateClusterStatus): boolean =>
       conditions.some((each) => each.message.includes(message));
+    // The reason of Stalled is that of the first problem that needs a person.
     const isLeading = ({ conditions }: QuorateClusterStatus): boolean =>
       findCondition(conditions, "Stalled")?.reason === reason;
     // A known message is recorded again when its problem becomes the reason of Stalled, because the user then has to act.
@@ -121,6 +126,7 @@ function newTlsStages(
   { status: before }: QuorateCluster,
   { conditions = [] }: QuorateClusterStatus,
 ): Note[] {
+  // The part of the message after the last "; " says what clients have to do.
   const advice = ({ reason, message }: Condition): string =>
     `${reason} ${message.slice(message.lastIndexOf("; "))}`;
   const previous = findCondition(before?.conditions, "TLSReady");

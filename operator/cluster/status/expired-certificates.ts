@@ -15,6 +15,8 @@ export function expiredCertificatesMessage(view: ClusterView): string | null {
   const messages = managedCertificatesOf(view).flatMap((leaf) => {
     const certificate = parse(textOf(observed.secrets.get(leaf.secret), "tls.crt") ?? "");
     if (certificate === null || observed.now < Date.parse(certificate.validTo)) return [];
+    // A person has to act in two cases: the supplied certificate that the operator copies (`from`) is unusable too, or the
+    // cluster is paused.
     const remedies = [
       ...(leaf.from !== null && problemWith(view, leaf) !== null
         ? [REMEDIES.renewCertificate(leaf.from)]

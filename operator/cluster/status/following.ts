@@ -1,4 +1,7 @@
-/** Reports whether a cluster is up to date with the cluster that it follows. Pure. */
+/**
+ * Reports whether a cluster is up to date with the cluster that it follows, its source. Seeding means copying a snapshot of the
+ * source. Pure.
+ */
 import { timeText } from "../../../src/base/time-text.ts";
 import { type ClusterCondition, type ClusterReason, condition } from "../../api/conditions.ts";
 import type { FollowStatus, QuorateClusterStatus } from "../../api/gen/types.ts";
@@ -16,6 +19,7 @@ export interface FollowingState {
 }
 
 const BEHIND_MS = 60_000;
+/** The fields that change all the time. If only they have changed, `status.follow` is updated at most once a minute. */
 const PROGRESS = { time: "asOf", seconds: "lagSeconds", counter: "revision" } as const;
 
 /** Returns the condition Following and `status.follow`, or null if the cluster follows no other one. */
@@ -72,6 +76,7 @@ type Judgment = readonly [
 ];
 
 function judge({ phase, problem, lagMs, needsSeed }: FollowReport): Judgment {
+  // The cluster has taken over from its source, so following is done.
   if (phase === "Off") {
     const remark = problem === "" ? "" : `, but ${problem}`;
     return ["Done", false, "Done", `this cluster takes writes${remark}`];

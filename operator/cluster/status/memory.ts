@@ -1,4 +1,7 @@
-/** Computes the condition MemoryPressure, which only warns, and blocks no operation. */
+/**
+ * Computes the condition MemoryPressure, which only warns, and blocks no operation. A member holds its keys in memory, and
+ * reports how much memory they take (`keysBytes`) and how much is available for them (`keysBytesMax`).
+ */
 import type { ClusterCondition } from "../../api/conditions.ts";
 import { roundedQuantity } from "../../api/quantity.ts";
 import type { ClusterView } from "../model/cluster-view.ts";
@@ -34,6 +37,7 @@ function keysMessage({ slots }: ClusterView): string | null {
   });
   const { limitBytes = null, keysBytesMax, heapLimitBytes } = near[0]?.boot?.memory ?? {};
   const names = near.map(({ name }) => name).join(", ");
+  // A member reports the limit of its heap only if the keys would reach that limit before the container's limit.
   if (heapLimitBytes !== undefined)
     return (
       `the keys of ${names} take ${NEAR * 100}% or more of what the JavaScript heap of ${roundedQuantity(heapLimitBytes, 4)} can hold: ` +

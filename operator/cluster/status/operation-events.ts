@@ -27,7 +27,10 @@ export function operationEvents(observed: ObservedState, written: Journal): Stat
   ];
 }
 
-/** Returns the event for the start of a move. A move consists of several operations, but has its own entry in the history. */
+/**
+ * Returns the event for the start of a move to other volumes. A move consists of several operations, but has its own entry in the
+ * history.
+ */
 function moveEvent(observed: ObservedState, { task }: VolumeMove): StatusEvent {
   const name = findTask(observed, task)?.metadata.name ?? task;
   return {

@@ -1,4 +1,7 @@
-/** Computes the condition Ready, which is true if the cluster accepts writes with all its members, and matches its spec. */
+/**
+ * Computes the condition Ready, which is true if the cluster accepts writes with all its members, and matches its spec. The
+ * accepted spec is the copy in the journal that the operator works toward. It may be older than the QuorateCluster's spec.
+ */
 import {
   findCondition,
   type ClusterCondition,
@@ -57,7 +60,7 @@ export function buildReady(
     view.voters.length === spec.replicas &&
     healthyVoters(view) === spec.replicas &&
     (valueOf(observed.alarms) ?? []).length === 0;
-  if (isWhole && journal.operation === null && followsSpec(view) && isAtRest(view, action))
+  if (isWhole && journal.operation === null && isSpecAccepted(view) && isAtRest(view, action))
     return buildAtRest(view, action);
   const reason = waiting?.reason ?? journal.operation?.type ?? "InProgress";
   return condition(
@@ -93,6 +96,7 @@ function wasReady({ observed: { cluster } }: ClusterView): boolean {
   );
 }
 
+/** Whether the user has postponed the remaining work, by pausing the cluster or with update windows. */
 function isPutOff(action: Action): boolean {
   return action.kind === "wait" && (action.reason === "Paused" || action.reason === "AwaitWindow");
 }
@@ -115,6 +119,10 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
   };
 }
 
+/**
+ * Returns a clause for the message if `spec.storage` asks for volumes that only the task `moveVolumes` can provide, and no such
+ * task runs. Otherwise returns an empty string.
+ */
 function unprovenVolumesText(view: ClusterView): string {
   if (!awaitsProof(view) || view.journal.volumeMove !== undefined) return "";
   const command = REMEDIES.moveVolumes(view.observed.cluster.metadata.name);
@@ -125,7 +133,7 @@ function unprovenVolumesText(view: ClusterView): string {
  * Whether the current spec is accepted. Pausing also changes the spec, and a paused operator never accepts that change. So a spec
  * that differs only in `paused` counts as accepted.
  */
-function followsSpec(view: ClusterView): boolean {
+function isSpecAccepted(view: ClusterView): boolean {
   const [{ cluster }, { accepted }] = [view.observed, view.journal];
   if (accepted.generation === (cluster.metadata.generation ?? 1)) return true;
   const { paused } = accepted.spec;
@@ -137,7 +145,7 @@ function followsSpec(view: ClusterView): boolean {
  */
 export function hasTemplate(view: ClusterView): boolean {
   const live = view.observed.statefulSet;
-  if (live === null || updateRevision(view) === null || !followsSpec(view)) return false;
+  if (live === null || updateRevision(view) === null || !isSpecAccepted(view)) return false;
   return !differs(desiredStatefulSet(view).object, live);
 }
 
@@ -150,7 +158,7 @@ function buildHibernating(view: ClusterView, problems: readonly Problem[]): Read
   const { size } = view.observed.pods;
   if (size > 0)
     return condition("Ready", false, "StoppingPods", `${zero}: ${size} pods have not stopped yet`);
-  const holds = followsSpec(view) && problems.length === 0;
+  const holds = isSpecAccepted(view) && problems.length === 0;
   return condition(
     "Ready",
     holds,

@@ -56,6 +56,7 @@ export function buildStatus(
   if (view === null) return base;
   const { journal, spec } = view;
   const following = followingState(view, action);
+  // Sorted, so that `status.version` is the oldest version that a member runs.
   const versions = view.slots.flatMap(({ boot }) => boot?.version ?? []).toSorted(VERSIONS.compare);
   const outdated = onOutdatedVolumes(view).map(({ name }) => name);
   const alarms = valueOf(observed.alarms) ?? [];
@@ -194,6 +195,10 @@ function backupOf({ backups }: ObservedState): Pick<QuorateClusterStatus, "backu
   };
 }
 
+/**
+ * Returns the commit if all members that answer report the same one, and the newest store format if every member reports its
+ * format.
+ */
 function reportedBuild(slots: readonly MemberSlot[]): { commit?: string; storeFormat?: number } {
   const [commit, ...others] = new Set(
     slots.flatMap(({ boot }) => (boot === null ? [] : [boot.commit])),

@@ -21,6 +21,7 @@ export function isStill<T extends object>(
   if (before === undefined) return false;
   const passed = (Date.parse(String(next[time])) - Date.parse(String(before[time]))) / 1000;
   const older = Number(next[seconds] ?? 0) - Number(before[seconds] ?? 0);
+  // `passed` is NaN if a status has no time. Then both must lack it.
   const isSoon = Number.isNaN(passed)
     ? next[time] === before[time]
     : Math.abs(passed) < SECONDS && Math.abs(older) < SECONDS;

@@ -1,4 +1,8 @@
-/** Computes the address for clients, and the condition TLSReady for a cluster that does not use only TLS. */
+/**
+ * Computes the address for clients, and the condition TLSReady for a cluster that does not use only TLS. A member's transport
+ * says whether it serves TLS, plaintext, or both. `pinned.transport` is the transport of the pod template, which a member gets
+ * when it restarts.
+ */
 import type { ClusterCondition, ClusterReason } from "../../api/conditions.ts";
 import { CLIENT_PORT, clusterNames, podHost } from "../model/names.ts";
 import { transportStepOf } from "../plan/tls-migration.ts";
@@ -30,6 +34,7 @@ export function endpointOf(view: ClusterView): string {
 export function memberEndpointsOf(view: ClusterView): string[] {
   const { journal, observed, slots, spec } = view;
   const scheme = clientSchemeOf(view);
+  // With `names: ExtraNames`, the certificate is not valid for the names of the pods.
   if (scheme === "https" && spec.tls?.client?.names === "ExtraNames") return [];
   const { name, namespace = "" } = observed.cluster.metadata;
   return slots
@@ -68,6 +73,7 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
   const { transport: current } = view.journal.pinned;
   const wanted = wantedTransport(view.spec);
   const all = [current, ...running(view)];
+  // Whether the template, the pods, and the peer URLs all match the spec.
   const isThere = all.every((one) => one === wanted) && transportStepOf(view).kind === "none";
   const condition = (
     reason: ClusterReason<"TLSReady">,
@@ -98,6 +104,7 @@ function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"T
   const { transport: current } = view.journal.pinned;
   const [plain, secure] = [endpointBy(view, "http"), endpointBy(view, "https")];
   const now = endpointOf(view);
+  // Whether all members already serve the scheme that clients will use in the end.
   const isThere = now.startsWith(`${advertisedBy(wanted)}:`);
   if (wanted === "Plaintext")
     return [
