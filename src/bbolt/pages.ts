@@ -1,4 +1,7 @@
-/** Reads pages of a bbolt file in blocks, and checks all bounds. */
+/**
+ * Reads the pages of a bbolt file, etcd's database, and checks all bounds. `format.ts` describes the layout of a page. The file
+ * is read in blocks of many pages, and the most recent blocks are cached.
+ */
 import {
   BUCKET_FLAG,
   damaged,
@@ -33,7 +36,7 @@ export interface BranchElement {
 const BLOCK_BYTES = 256 * 1024;
 /** Number of cached blocks. The pages of one branch may be anywhere in an old file. */
 const BLOCKS_MAX = 32;
-/** Limit for a page with its overflow pages. etcd accepts no request that makes a larger row. */
+/** Limit for a page with its overflow pages. etcd accepts no request whose key and value would need more. */
 const PAGE_RUN_BYTES_MAX = 1024 * 1024 * 1024;
 
 export class PageReader {
@@ -53,6 +56,7 @@ export class PageReader {
     flags: number,
   ): Promise<{ readonly head: PageHeader; readonly page: Buffer }> {
     const { pageBytes, pageCount } = this.#meta;
+    // Pages 0 and 1 are the meta pages.
     if (!(id >= 2 && id < pageCount))
       throw damaged(`page ${id} is not one of its ${pageCount} pages`);
     const first = await this.#bytes(id * pageBytes, pageBytes);
@@ -98,7 +102,7 @@ export class PageReader {
 export function leafElements({ id, count }: PageHeader, page: Buffer): LeafElement[] {
   checkRoom(id, count, page);
   const elements: LeafElement[] = [];
-  let before = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
+  let previousEnd = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
   for (let place = 0, at = PAGE_HEAD_BYTES; place < count; place++, at += ELEMENT_BYTES) {
     const flags = page.readUInt32LE(at);
     if (flags > BUCKET_FLAG)
@@ -106,8 +110,8 @@ export function leafElements({ id, count }: PageHeader, page: Buffer): LeafEleme
     const from = at + page.readUInt32LE(at + 4);
     const middle = from + page.readUInt32LE(at + 8);
     const end = middle + page.readUInt32LE(at + 12);
-    checkBounds(id, before, from, end, page);
-    before = end;
+    checkBounds(id, previousEnd, from, end, page);
+    previousEnd = end;
     const key = page.subarray(from, middle);
     if (key.length === 0) throw damaged(`page ${id} has an empty key`);
     elements.push({ isBucket: flags === BUCKET_FLAG, key, value: page.subarray(middle, end) });
@@ -120,12 +124,12 @@ export function branchElements({ id, count }: PageHeader, page: Buffer): BranchE
   checkRoom(id, count, page);
   if (count === 0) throw damaged(`branch page ${id} is empty`);
   const elements: BranchElement[] = [];
-  let before = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
+  let previousEnd = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
   for (let place = 0, at = PAGE_HEAD_BYTES; place < count; place++, at += ELEMENT_BYTES) {
     const from = at + page.readUInt32LE(at);
     const end = from + page.readUInt32LE(at + 4);
-    checkBounds(id, before, from, end, page);
-    before = end;
+    checkBounds(id, previousEnd, from, end, page);
+    previousEnd = end;
     elements.push({ key: page.subarray(from, end), page: readU64(page, at + 8) });
   }
   return elements;
@@ -133,9 +137,10 @@ export function branchElements({ id, count }: PageHeader, page: Buffer): BranchE
 
 /** The free pages that a freelist page names. Throws QuorateError "corruption". */
 export function freePages({ id, count }: PageHeader, page: Buffer): number[] {
-  const counted = count === 0xffff;
-  const total = counted ? readU64(page, PAGE_HEAD_BYTES) : count;
-  const from = PAGE_HEAD_BYTES + (counted ? 8 : 0);
+  // A count that does not fit into the page header is stored as the first number of the body.
+  const isCountInBody = count === 0xffff;
+  const total = isCountInBody ? readU64(page, PAGE_HEAD_BYTES) : count;
+  const from = PAGE_HEAD_BYTES + (isCountInBody ? 8 : 0);
   if (!(from + total * 8 <= page.length)) throw damaged(`freelist page ${id} is too short`);
   return Array.from({ length: total }, (_, place) => readU64(page, from + place * 8));
 }
@@ -148,9 +153,18 @@ function checkRoom(id: number, count: number, page: Buffer): void {
   }
 }
 
-/** bbolt writes keys and values without gaps, in the order of the elements, so this check finds changed sizes. */
-function checkBounds(id: number, before: number, from: number, end: number, page: Buffer): void {
-  if (from !== before || end > page.length) {
+/**
+ * Checks that an element's bytes begin where those of the previous element end, and that they end within the page. bbolt writes
+ * keys and values without gaps, in the order of the elements, so this check finds damaged sizes.
+ */
+function checkBounds(
+  id: number,
+  previousEnd: number,
+  from: number,
+  end: number,
+  page: Buffer,
+): void {
+  if (from !== previousEnd || end > page.length) {
     throw damaged(`page ${id} has an element in the wrong position`);
   }
 }

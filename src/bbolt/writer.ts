@@ -1,8 +1,10 @@
 /**
- * Writes a bbolt file from front to back, bucket by bucket, without having all of it in memory. The meta pages come first and
- * contain the size of the file, so that size is calculated in advance from the number and size of the rows (keys with values).
- * Leaves are filled to a fixed size and rounded up to pages, which gives a close upper bound. Unused pages become free space
- * before the root.
+ * Writes a bbolt file, etcd's database, from front to back, without having all of it in memory. Each bucket is a B+tree of rows
+ * (keys with values). A node of the tree is a leaf or a branch, and occupies one or more pages. The root leaf lists the buckets.
+ *
+ * The meta pages come first and contain the size of the file. That size is therefore calculated in advance, from the number and
+ * size of the rows. Leaves are filled to a fixed size and rounded up to pages, which gives a close upper bound. Unused pages
+ * become free space before the root leaf.
  *
  * ```
  * meta 0 | meta 1 | nodes of the buckets, each branch after its children | free pages | root leaf
@@ -29,7 +31,7 @@ const NODE_BYTES = 64 * 1024;
 /** A bucket that would have more leaves than this gets larger leaves, up to a size at which rounding wastes less than 1%. */
 const LEAVES = 512;
 const LEAF_BYTES_MAX = 512 * 1024;
-/** With fewer children in each branch, the levels of a tree would never end. */
+/** With fewer children in each branch, a level would have as many nodes as the one below, and the tree would have no top. */
 const CHILDREN_MIN = 2;
 /** Size of an empty bucket, which is an empty leaf inside the root. */
 const EMPTY_BUCKET_BYTES = BUCKET_BYTES + PAGE_HEAD_BYTES;
@@ -70,6 +72,7 @@ function pagesOf(plan: BucketPlan): number {
   let pages = roundedUp(bytes, nodes);
   const entryBytes = ELEMENT_BYTES + plan.keyBytesMax;
   const entriesMin = Math.max(CHILDREN_MIN, Math.ceil(NODE_BYTES / entryBytes));
+  // Adds the branches, level by level. A level has one entry for each node of the level below.
   while (nodes > 1) {
     const entries = nodes;
     nodes = Math.ceil(entries / entriesMin);
@@ -78,6 +81,9 @@ function pagesOf(plan: BucketPlan): number {
   return pages;
 }
 
+/**
+ * Upper bound for the pages of `nodes` nodes that contain `bytes` in all. Each node adds a header, and is rounded up to pages.
+ */
 function roundedUp(bytes: number, nodes: number): number {
   return Math.floor((bytes + nodes * (PAGE_HEAD_BYTES + PAGE_BYTES - 1)) / PAGE_BYTES);
 }
@@ -89,13 +95,17 @@ interface OpenNode<Late> {
   bytes: number;
 }
 
+/**
+ * For each bucket, call `begin`, `add` for each row, and `end`. Then call `finish` until it returns true. Between these calls,
+ * `take` returns the pages that are ready.
+ */
 export class BoltWriter<Late extends LateValue = never> {
   /** Size of the whole file. */
   readonly fileBytes: number;
   readonly #plans: ReadonlyMap<string, BucketPlan>;
   readonly #rootPage: number;
   readonly #rootPages: number;
-  /** Used again after each `take`, since fresh memory costs more than filling it. */
+  /** The pages that were not taken yet. The buffer is reused after each `take`, because allocating costs more than filling it. */
   #out: Buffer = Buffer.allocUnsafe(2 * PAGE_BYTES);
   #outBytes = 0;
   #gaps: { readonly value: Late; readonly at: number }[] = [];
@@ -173,7 +183,7 @@ export class BoltWriter<Late extends LateValue = never> {
     this.#bucket = null;
   }
 
-  /** After all buckets, writes the next part of the free space, or the root. Returns true once the file is complete. */
+  /** Writes the next part of the free space, or at last the root leaf. Returns true once the file is complete. */
   finish(): boolean {
     assert(this.#bucket === null, "the last bucket has ended");
     assert(this.#roots.size === this.#plans.size, "every planned bucket was written");
@@ -196,6 +206,7 @@ export class BoltWriter<Late extends LateValue = never> {
     return true;
   }
 
+  /** Adds an element to the open node of a level, and writes the node if it is full. Level 0 has the leaves. */
   #append(level: number, key: Uint8Array, value: Uint8Array | Late | number, bytes: number): void {
     const node = (this.#levels[level] ??= { keys: [], values: [], bytes: 0 });
     node.keys.push(key);
@@ -208,6 +219,7 @@ export class BoltWriter<Late extends LateValue = never> {
     if (isFull) this.#close(level);
   }
 
+  /** Writes the open node of a level, and adds its first key and its page to the branch above. */
   #close(level: number): void {
     const node = assertDefined(this.#levels[level], "a level is open");
     this.#levels[level] = { keys: [], values: [], bytes: 0 };
@@ -218,12 +230,13 @@ export class BoltWriter<Late extends LateValue = never> {
     this.#append(level + 1, first, page, first.length);
   }
 
-  /** Closes all levels of the bucket. Returns the page of its root: the first level with a single node. */
+  /** Writes the nodes that are still open, from the leaf up. Returns the bucket's root page, or 0 if the bucket is empty. */
   #closeLevels(): number {
     for (let level = 0; level < this.#levels.length; level++) {
       const node = assertDefined(this.#levels[level], "levels are contiguous");
       const isTop = level === this.#levels.length - 1;
       const [only] = node.values;
+      // A top branch with a single child is not written. That child is the bucket's root.
       if (level > 0 && isTop && node.keys.length === 1 && typeof only === "number") return only;
       if (node.keys.length > 0) this.#close(level);
     }
@@ -253,6 +266,7 @@ export class BoltWriter<Late extends LateValue = never> {
     let at = element + count * ELEMENT_BYTES;
     for (const [place, key] of node.keys.entries()) {
       const value = node.values[place] ?? 0;
+      // A number is the page of a child, so this is an element of a branch.
       if (typeof value === "number") {
         bytes.writeUInt32LE(at - element, element);
         bytes.writeUInt32LE(key.length, element + 4);
@@ -278,6 +292,7 @@ function byName([a]: readonly [string, number], [b]: readonly [string, number]):
   return Buffer.compare(Buffer.from(a), Buffer.from(b));
 }
 
+/** Encodes a bucket's value in the root leaf. `page` is the bucket's root page, or 0 for an empty bucket. */
 function bucketValue(page: number): Buffer {
   const value = Buffer.alloc(page === 0 ? EMPTY_BUCKET_BYTES : BUCKET_BYTES);
   if (page === 0) {

@@ -1,4 +1,11 @@
-/** Makes calls and opens streams at any member, with attempts, deadlines and tokens. retry.ts decides about retries. */
+/**
+ * Makes calls and opens streams at any member. A call has one deadline, and consists of attempts, each at one member. retry.ts
+ * decides whether a failed attempt is repeated. If the client has a password, it logs in to get a token, and logs in again when a
+ * member rejects the token. The empty string stands for no token.
+ *
+ * An impaired member can redirect a client: it rejects a call without executing it, or ends a stream, so that the client tries
+ * another member. The client consents to that in a request header.
+ */
 import {
   type ClientDuplexStream,
   type ClientReadableStream,
@@ -150,6 +157,7 @@ export class Calls {
       if (kind === "write" && last !== null) deadline.check(last, REPEAT_MIN_MS);
       try {
         if (kind === "write") await assertAlive(endpoint, timeoutMs);
+        // The endpoint may have been closed while this call waited, for example by `setEndpoints`. Choose again.
         if (endpoint.isClosed) continue;
         const metadata = metadataOf(token, kind, this.#consent(endpoint, options, deadline));
         const attempt = { endpoint, kind, timeoutMs, metadata, deadline };
@@ -162,10 +170,12 @@ export class Calls {
         const decision = this.#decideRetry(kind, thrown.failure, options, token);
         if (decision === "fail" || rejections > REJECTIONS_MAX) throw last;
         if (decision === "elsewhere") {
+          // Both make the client prefer other members for a while. `avoid` does so for longer.
           if (last.message === REDIRECTED) endpoint.avoid();
           else endpoint.failed();
           tried.add(endpoint);
         } else {
+          // The member has rejected the token, so the next attempt logs in again.
           this.#tokens.discard(token);
           await deadline.wait(REJECTION_PAUSE_MS * rejections++);
         }
@@ -188,8 +198,9 @@ export class Calls {
     for (;;) {
       const { endpoint, token } = await this.#targetFor(method, options, new Set(), deadline, null);
       if (endpoint.isClosed) continue;
-      // A stream that has a token but no password does not consent to being redirected. Its token may have expired by then, and
-      // the stream could not be opened again.
+      // A redirect ends the stream, and the client then opens another one. A client with a token but no password cannot count on
+      // that, because the token may have expired by then. Such a client does not consent. A stream to a named member still sends
+      // the header, which says "never".
       const mayEnd = token === "" || this.hasCredentials || options.endpoint !== undefined;
       const consent = mayEnd ? this.#consent(endpoint, options, deadline) : null;
       const maybeDiscardToken = ({ message }: ClientError): boolean => {
@@ -213,8 +224,8 @@ export class Calls {
   }
 
   /**
-   * Returns the member and the token for an attempt. Waits for a connection before it logs in, because calls share a login, and
-   * so the login does not end with this call's deadline.
+   * Returns the member and the token for an attempt. Waits for a connection before it logs in, because only that wait ends at
+   * this call's deadline. All calls share one login, which has its own deadline.
    */
   async #targetFor(
     { path }: { readonly path: string },
@@ -224,6 +235,7 @@ export class Calls {
     last: ClientError | null,
   ): Promise<{ readonly endpoint: Endpoint; readonly token: string }> {
     const endpoint = await this.#endpointFor(name, tried, deadline, last);
+    // The login itself needs no token. Null means that this call must wait for a login.
     const known = path === Auth.authenticate.path ? "" : this.#tokens.known;
     if (known !== null) return { endpoint, token: known };
     const token = await this.#tokens.get();
@@ -243,7 +255,11 @@ export class Calls {
     return await this.endpoints.await(name, deadline, last);
   }
 
-  /** Returns whether and when an impaired member may redirect the call to another member. Null sends no such header. */
+  /**
+   * Returns the value of the header with which the client consents to a redirect, or null to send no header. "now" means that
+   * another member can take the call. "later" means that the client knows other members, but cannot use one at the moment.
+   * "never" means that the caller has named the member.
+   */
   #consent(
     chosen: Endpoint,
     { endpoint }: MemberCallOptions,
@@ -281,11 +297,12 @@ export class Calls {
 const REPEAT_MIN_MS = 50;
 /** Pause between two attempts at the same member. */
 const RETRY_SAME_MS = 50;
+/** The pause before a new login grows by this much with each rejected token. */
 const REJECTION_PAUSE_MS = 20;
 
 /**
  * Checks before a write that the member is alive, and throws if it is not. A write to a dead member would have an unknown
- * outcome. The check sends a probe only if nothing was received from the member within an attempt's timeout.
+ * outcome. A health check (`probe`) is sent only if nothing was received from the member within an attempt's timeout.
  */
 async function assertAlive(endpoint: Endpoint, timeoutMs: number): Promise<void> {
   if (endpoint.silentMs <= timeoutMs || (await endpoint.probe())) return;
@@ -298,6 +315,9 @@ async function assertAlive(endpoint: Endpoint, timeoutMs: number): Promise<void>
 /** The header grpc-timeout has at most eight digits of hours. grpc-js throws if a deadline is further away. */
 const GRPC_TIMEOUT_MS_MAX = 99_999_999 * 3_600_000;
 
+/**
+ * Makes one attempt. If the reply is late, sends a health check, and cancels a read if the member does not answer that either.
+ */
 async function callOnce<Request, Response>(
   method: MethodSpec<Request, Response>,
   bytes: Buffer,
@@ -431,7 +451,8 @@ function openStream<Request, Response>(
   stream.on("error", (error: ServiceError) => {
     if (isFromServer(error)) {
       endpoint.heard();
-      // Otherwise a stream could alternate between an impaired member and one that cannot serve it at all.
+      // This member cannot serve the stream, so it gets the same long backoff as a member that redirects. Otherwise the stream
+      // could alternate between an impaired member and one that cannot serve it at all.
       const isLearner = error.details === API_ERRORS.notSupportedForLearner.text;
       if (isLearner || error.code === status.UNAVAILABLE) endpoint.avoid();
     }

@@ -1,7 +1,7 @@
 /**
- * Checks the arguments of the client's methods. JavaScript callers have no compiler to reject a wrong type, and the encoders
- * would silently turn it into an empty value or a zero. Some checks also accept undeclared values that have only one possible
- * meaning, because programs rely on those.
+ * Checks the arguments of the client's methods. JavaScript callers have no compiler to reject a wrong type, and the protobuf
+ * encoders would silently turn it into an empty value or a zero. Some checks also accept values that the TypeScript types do not
+ * allow, such as "5" for 5. Those values have only one possible meaning, and programs rely on them.
  */
 import { ClientError, type ErrorCode } from "./error.ts";
 
@@ -43,7 +43,7 @@ export const FUNCTION: Rule<(...values: never[]) => unknown> = rule(
   (value) => typeof value === "function",
 );
 
-/** Values whose truthiness matches their meaning. "false" and "0" are missing, because JavaScript treats them as true. */
+/** The values that are accepted as booleans. "false" and "0" are rejected, because JavaScript treats them as true. */
 const FLAGS = new Set<unknown>([true, 1, "true", "1", false, 0, ""]);
 
 export const BOOLEAN: Rule<boolean> = showing("true or false", (value) => FLAGS.has(value));
@@ -113,7 +113,7 @@ export function arrayOf<T>(inner: Rule<T>): Rule<readonly T[]> {
   };
 }
 
-/** An object with these fields. Other fields are ignored, unless `matters` returns true for them. */
+/** Makes a rule for an object with these fields. Another field is rejected if `matters` returns true for it, and else ignored. */
 export function object<T>(
   fields: Fields<T>,
   matters?: (name: string, value: unknown) => boolean,

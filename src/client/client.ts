@@ -118,6 +118,7 @@ const CA_TEXT: Rule<unknown> = (value) =>
     ? " is not PEM text: for a path, use { file }"
     : null;
 
+/** The values with which a program may turn an option off. */
 const OFF = new Set<unknown>([false, 0, "false", "0", ""]);
 
 const TLS_OPTIONS = exactly<TlsOptions>({
@@ -133,7 +134,10 @@ const TLS: Rule<TlsOptions | undefined> = nullable((value) =>
   value === true ? null : TLS_OPTIONS(value),
 );
 
-/** What other clients call credentials, TLS settings and a prefix for all keys. */
+/**
+ * Matches the names that other client libraries use for credentials, TLS settings, and a prefix for all keys. It is not safe to
+ * ignore such an option, because the program believes that it has an effect.
+ */
 const SENSITIVE =
   /^(user_?name|user|pass(w(or)?d)?|pwd|auth_?(token)?|login|credentials?|token|jwt|(use_?)?(tls|ssl).*|secure|(ca|cert|key)_?(cert|file)?|server_?name|(key_?)?prefix|namespace)$/i;
 
@@ -148,7 +152,7 @@ const CLIENT_OPTIONS = object<ClientOptions>(
     attemptTimeoutMs: nullable(MILLISECONDS),
     useHttpsProxy: nullable(BOOLEAN),
   },
-  // An object with `ca` is a misspelled `tls`.
+  // Decides whether to reject an unknown field. One that is null or off does no harm. An object with `ca` is a misspelled `tls`.
   (name, value) =>
     value !== null &&
     !OFF.has(value) &&
@@ -163,6 +167,7 @@ const KIND = oneOf<CallKind>({ read: true, local: true, write: true });
 
 const TIMEOUT_MS = 10_000;
 const ATTEMPT_TIMEOUT_MS = 3_000;
+/** The timeout of a health check is this fraction of an attempt's timeout, but at least `PROBE_MIN_MS`. */
 const PROBE_SHARE = 1 / 3;
 const PROBE_MIN_MS = 50;
 
@@ -303,7 +308,7 @@ export class Client implements AsyncDisposable {
   }
 
   #settings(): EndpointSettings {
-    // grpc-js passes the dial timeout to a timer of Node.
+    // grpc-js passes the dial timeout to a timer of Node, which overflows above `DELAY_MS_MAX`.
     const attemptTimeoutMs = Math.min(this.#defaults.attemptTimeoutMs, DELAY_MS_MAX);
     const probeTimeoutMs = Math.max(PROBE_MIN_MS, attemptTimeoutMs * PROBE_SHARE);
     return {

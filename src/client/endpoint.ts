@@ -1,6 +1,10 @@
 /**
  * The connection to one member. A member that hangs keeps its connections open. So if nothing was received for a while, the
- * client sends a health check, which any live member answers.
+ * client sends a health check (a "probe"), which any live member answers.
+ *
+ * Two states help `endpoints.ts` choose among the members. An endpoint is "backing off" for a while after a failure, and other
+ * endpoints are preferred then. An endpoint is "expected" for a short time after it begins to connect, and is worth waiting for
+ * then.
  */
 import {
   type ChannelCredentials,
@@ -35,7 +39,7 @@ export interface EndpointSettings {
 /** After a failure, other endpoints are preferred for this time. It doubles with each further failure. */
 const BACKOFF: Backoff = { firstMs: 100, longestMs: 5_000 };
 
-/** A new connection counts as "expected" to succeed for this fraction of the dial timeout, but at most `EXPECTED_MS_MAX`. */
+/** An endpoint is expected for this fraction of the dial timeout, but at most for `EXPECTED_MS_MAX`. */
 const EXPECTED_PART = 1 / 10;
 const EXPECTED_MS_MAX = 2_000;
 
@@ -65,8 +69,8 @@ export class Endpoint {
   #failures = 0;
   #backoffUntilMs = 0;
   /**
-   * Until when the connection is expected to succeed. It is set when the connection is found missing, and is null again only once
-   * there is a connection. So an unreachable member counts as expected just once.
+   * Until when the endpoint is expected. This is set when the endpoint begins to connect, and is reset to null only when it has
+   * connected. So an unreachable member is expected just once, and not at each new attempt to connect.
    */
   #expectedUntilMs: number | null = null;
   /** Number of calls that wait for the connection. Connecting is only repeated while there are any. */
@@ -137,7 +141,9 @@ export class Endpoint {
     this.#backoffUntilMs = performance.now() + backoffMs(BACKOFF, ++this.#failures);
   }
 
-  /** Like `failed`, but with the longest backoff. For a member that has sent the client away, and will probably do so again. */
+  /**
+   * Like `failed`, but with the longest backoff. For a member that has rejected a call, and will probably reject the next too.
+   */
   avoid(): void {
     this.#backoffUntilMs = performance.now() + BACKOFF.longestMs;
   }
@@ -206,6 +212,7 @@ export class Endpoint {
     return state;
   }
 
+  /** Returns how much longer the endpoint is expected; 0 or less if it is not. */
   #expectedMs(state: connectivityState): number {
     if (state !== connectivityState.IDLE && state !== connectivityState.CONNECTING) return 0;
     return (this.#expectedUntilMs ?? 0) - performance.now();
@@ -214,6 +221,7 @@ export class Endpoint {
   #open(): Client {
     const { serverName, credentials: shared } = this.#settings;
     const { address, options, secure } = this.#route;
+    // The endpoint's scheme decides whether TLS is used. Without a scheme, `secure` is null, and the settings decide.
     let chosen = shared ?? credentials.createInsecure();
     if (secure === false) chosen = credentials.createInsecure();
     if (secure === true && shared === null) chosen = readCredentials({});
@@ -222,12 +230,14 @@ export class Endpoint {
     return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...options, ...named });
   }
 
+  /** Opens a new connection in place of the current one. Calls that have begun continue on the old connection. */
   #replace(): void {
     const old = this.#client;
     if (!this.#closed) this.#client = this.#open();
     old.close();
   }
 
+  /** Tries to connect until that succeeds, or until no call waits any more. */
   async #dial(): Promise<void> {
     while (!this.isReady && this.#waiting > 0 && !this.#closed) {
       const channel = this.#client.getChannel();
@@ -276,6 +286,7 @@ export class Endpoint {
   /** The member hangs. Cancels its streams, which are then opened at other members, and opens a new connection. */
   #abandon(): void {
     this.failed();
+    // A time in the past, so that no call waits for the new connection to this member.
     this.#expectedUntilMs = 0;
     for (const stream of Array.from(this.#streams)) stream.cancel();
     this.#replace();

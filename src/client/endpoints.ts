@@ -1,6 +1,7 @@
 /**
- * Chooses the endpoint for each call. Calls go to the connected endpoints in turn. An endpoint that failed recently is used only
- * if there is no other.
+ * Chooses the endpoint for each call. Calls go to the connected endpoints in turn. An endpoint that failed recently is "backing
+ * off", and is used only if there is no other. An endpoint is "expected" if it has only just begun to connect and has not failed
+ * yet. A call briefly waits for an expected endpoint rather than use one that is backing off.
  */
 import { Endpoint, type EndpointSettings } from "./endpoint.ts";
 import { ClientError } from "./error.ts";
@@ -129,8 +130,8 @@ export class Endpoints {
   }
 
   /**
-   * Waits for members that are about to connect, so that a call need not return to a member that has failed. Uses up to half of
-   * the call's remaining time. An endpoint `isExpected` to connect if it has only just begun to, and has not failed yet.
+   * Waits for an expected endpoint to connect, so that the call need not return to a member that has failed. Returns at once if
+   * an untried endpoint is connected and not backing off. Uses up to half of the call's remaining time.
    */
   async #awaitConnecting(tried: Set<Endpoint>, deadline: Deadline): Promise<void> {
     if (deadline.leftMs <= AWAIT_CONNECTING_MS_MIN) return;
@@ -160,12 +161,12 @@ export class Endpoints {
   }
 }
 
-/** What to do about a reason that all endpoints share. */
+/** Advice for the error message. A hint is added if the connection errors of all endpoints match its pattern. */
 const HINTS: readonly (readonly [reason: RegExp, hint: string])[] = [
   [/ECONNREFUSED/, "nothing listens there: start a member, or correct the endpoints"],
   [/alert certificate required/, "the member requires a client certificate"],
   [/before secure TLS connection|wrong version number/, "the member may not use TLS at that port"],
-  // The first is the text of grpc-js for a connection that was closed before HTTP/2 began.
+  // "Failed to connect" is the text of grpc-js for a connection that was closed before HTTP/2 began.
   [
     /^Failed to connect|ECONNRESET|EPIPE/,
     "the member closed the connection: it may require TLS, or another client certificate",

@@ -1,10 +1,10 @@
 /**
- * Renews all leases of a client over one stream, which is opened again when it breaks. A lease is renewed after about a third
- * of its time to live. The time varies a little, so that leases that were granted together are not renewed together.
+ * Renews all leases of a client over one stream, which is opened again when it breaks. A lease is renewed after about a third of
+ * its time to live. The time varies a little, so that leases that were granted together are not renewed together.
  *
- * A lease is lost if a member reports it, or if its time to live has passed since the last confirmed renewal was *sent*. The
- * members count from a later moment. So a client that holds a lock under the lease stops before another client can get the
- * lock.
+ * The client considers a lease lost if a member says that it does not exist, or if its time to live has passed since the last
+ * confirmed renewal was *sent*. The members count from when the renewal arrived, which is later. So a client that holds a lock
+ * under the lease stops before another client can get the lock.
  */
 import type { LeaseKeepAliveRequest, LeaseKeepAliveResponse } from "../api/gen/lease.ts";
 import { Lease as LeaseService } from "../api/gen/methods.ts";
@@ -78,7 +78,7 @@ export class KeepAlive {
     this.#changed = deferred();
   }
 
-  /** Runs as long as there are leases. */
+  /** Keeps a stream open and sends the renewals that are due, as long as there are leases. */
   async #run(): Promise<void> {
     this.#running = true;
     const { closed } = this.#calls;
@@ -94,6 +94,7 @@ export class KeepAlive {
         });
       }
       this.#renewDue();
+      // Without a stream, the loop wakes up often, so that the next attempt to open one begins soon after `openAt`.
       const wakeMs = this.#stream === null ? Math.min(this.#nextMs(), 50) : this.#nextMs();
       await deadline.wait(wakeMs, this.#changed.promise);
     }
@@ -126,7 +127,7 @@ export class KeepAlive {
       }
       own = stream;
       this.#stream = stream;
-      // Repeats the renewals that the last stream has not answered.
+      // The previous stream may have left renewals unanswered. A `renewAt` of 0 repeats them at once.
       for (const lease of this.#leases.values()) {
         if (lease.sent.length > 0) lease.renewAt = 0;
         lease.sent = [];

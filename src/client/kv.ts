@@ -95,7 +95,7 @@ const RANGE_REQUEST = object<RangeRequest>({
 });
 
 const PAGE_SIZE = 1_000;
-/** After this many broken streams, the rest of a range is read with single requests. */
+/** After this many broken streams, the rest of a range is read with one Range request for each page. */
 const BROKEN_MAX = 3;
 
 export class Kv {
@@ -123,7 +123,12 @@ export class Kv {
     return toRangeResult(await this.#calls.unary(KV.range, request, kind, options));
   }
 
-  /** Reads a range in pages, sorted by key, at one revision. Fails with a CompactedError if that revision gets compacted. */
+  /**
+   * Reads a range in pages, sorted by key, at one revision. Fails with a CompactedError if that revision gets compacted.
+   *
+   * The first page is read with a Range request. If several pages remain, they are read with one RangeStream call if the server
+   * supports it, and otherwise with one Range request each.
+   */
   async *pages(range: KeyRange, options: PageOptions = {}): AsyncGenerator<Page, void, undefined> {
     check("range", range, RANGE);
     check("options", options, PAGE_OPTIONS);
@@ -139,6 +144,7 @@ export class Kv {
       const last = page.rows.at(-1);
       if (!page.more || last === undefined) return;
       next = { from: keyAfter(last.key), end };
+      // Read the next page with a Range request if it is the last one, or if streams are unsupported or keep breaking.
       if (page.count - page.rows.length <= limit) continue;
       if (!this.#streams.isKnown || broken >= BROKEN_MAX) continue;
       try {
@@ -148,7 +154,7 @@ export class Kv {
         }
         return;
       } catch {
-        // The request for the next page tries other members, or fails with the reason.
+        // The loop continues with a Range request, which tries other members, or fails with an error of its own.
         broken++;
       }
     }

@@ -78,7 +78,9 @@ export class KeptLease implements AsyncDisposable {
   readonly lost: AbortSignal;
   readonly #calls: Calls;
   readonly #controller: AbortController;
+  /** Stops the renewals. */
   readonly #release: () => void;
+  /** `REPEATABLE` if a revocation with an unknown outcome may be sent again, as a read may; otherwise "write". */
   readonly #revokeKind: CallKind;
 
   constructor(
@@ -107,7 +109,7 @@ export class KeptLease implements AsyncDisposable {
       if (!(thrown instanceof ClientError)) throw thrown;
       if (thrown.is("leaseNotFound")) return;
       if (this.#revokeKind === "write" || !isStreamRetryable(thrown.code)) throw thrown;
-      // Any of the attempts may have been applied.
+      // The revocation was repeated like a read, so its error does not say that one of the attempts may have been applied.
       const { code, message, cause, endpoint } = thrown;
       throw new ClientError(code, message, { cause, endpoint, outcomeUnknown: true });
     }
@@ -143,7 +145,7 @@ export class Leases {
       object(KEEP_FIELDS, (name, value) => name !== "ttl" || value !== ttl),
     );
     const request = { ttl: Math.ceil(ttl), id: options.id ?? 0n };
-    // If the server chooses the id, a lost response leaves only a lease without keys, which expires.
+    // If the server chooses the id, the grant is safe to repeat: a lost response leaves only a lease without keys, which expires.
     const kind = request.id === 0n ? REPEATABLE : "write";
     const response = await this.#calls.unary(LeaseService.leaseGrant, request, kind, options);
     return { id: response.id, ttl: response.ttl };
@@ -153,7 +155,8 @@ export class Leases {
   async keep(ttl: number, options: KeepOptions = {}): Promise<KeptLease> {
     let grantedAt = performance.now();
     const granted = await this.grant(ttl, options);
-    // If failed attempts have used up half of the time to live that the client can count on, renew the lease at once.
+    // The client counts the time to live from when it first sent the grant. If failed attempts have used up half of that time,
+    // renew the lease at once.
     if (performance.now() - grantedAt > (granted.ttl * 1000) / 2) {
       grantedAt = performance.now();
       await this.renew(granted.id, options);
@@ -183,6 +186,7 @@ export class Leases {
     check("options", options, READ_OPTIONS);
     const deadline = this.#calls.deadline(options);
     let rejections = 0;
+    // After a member rejects the token, the client logs in again, but only a few times.
     const mayLogIn = (): boolean => ++rejections <= REJECTIONS_MAX;
     for (;;) {
       deadline.check(null);
@@ -274,6 +278,10 @@ const RENEW_AGAIN_MS = 50;
 /** The first response of a stream, or its error. Null if there was neither. */
 type Renewal = LeaseKeepAliveResponse | ClientError | null;
 
+/**
+ * Returns the response, or null if the renewal should be tried on another stream. Throws if that would not help. `isLoginDue`
+ * tells whether the error is a rejected token that a new login can replace.
+ */
 function readRenewal(
   response: Renewal,
   isLoginDue: (error: ClientError) => boolean,

@@ -1,6 +1,9 @@
 /**
- * Distributed locks. A lock lasts as long as its lease. A holder that was paused may continue for a moment after it has lost the
- * lock. To be safe, the protected resource should reject a `revision` that is smaller than one that it has seen.
+ * Distributed locks. Each client that wants a lock puts a key with a lease into a queue (`queue.ts`). The client with the oldest
+ * key holds the lock, for as long as the lease lasts.
+ *
+ * A holder that was paused may continue for a moment after it has lost the lock. To be safe, the holder should send the lock's
+ * `revision` to the protected resource. The resource should reject a revision that is smaller than one that it has seen.
  */
 import { SHARED_FIELDS, type SharedOptions } from "./calls.ts";
 import { type Rule, SECONDS, check, exactly, nullable, rule } from "./check.ts";
@@ -84,7 +87,7 @@ export async function tryLock(
   }
 }
 
-/** Leaves the queue. Ignores errors, because the caller reports another one. */
+/** Leaves the queue by revoking the lease. Ignores errors, because the caller has its own result or error to report. */
 async function releaseQuietly(lease: KeptLease): Promise<void> {
   try {
     await lease.revoke();
@@ -94,15 +97,15 @@ async function releaseQuietly(lease: KeptLease): Promise<void> {
 }
 
 /**
- * Leaves the queue, and returns the error for the caller. That is `thrown`, unless `signal` was already aborted. Then it is the
- * reason why the lease ended, because `thrown` is only a consequence of the abort.
+ * Leaves the queue after waiting has failed with `thrown`, and returns the error for the caller. If `signal` was already aborted,
+ * `thrown` is only a consequence of that, so the result is the reason why the lease ended. Otherwise the result is `thrown`.
  */
 export async function giveUp(
   lease: KeptLease,
   signal: AbortSignal,
   thrown: unknown,
 ): Promise<unknown> {
-  // The release aborts the signal too.
+  // Read this first, because revoking the lease aborts the signal too.
   const wasAborted = signal.aborted;
   await releaseQuietly(lease);
   return wasAborted && lease.lost.reason instanceof ClientError ? lease.lost.reason : thrown;

@@ -1,6 +1,10 @@
 /**
- * Reads the committed log of a cluster, for archives, standby clusters and read replicas. A reader has one stream to one member.
- * When that ends, open another reader after the last entry, at any member: an index names the same entry everywhere.
+ * Reads the committed Raft log of a cluster, for archives, standby clusters and read replicas. A reader has one stream to one
+ * member. When that stream ends, open another reader after the last entry, at any member: an index names the same entry
+ * everywhere.
+ *
+ * Members delete old entries. To prevent that, a reader can give itself a name, and acknowledge the entries that it has stored.
+ * The members then keep the later entries. A reader can also send a "ping" to learn how far the cluster has committed.
  */
 import {
   type LogMark,
@@ -157,10 +161,12 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   /** Resolved when a batch is in the queue, or when the reader has ended. */
   #waiting: Deferred<void> | null = null;
   #end: End | null = null;
+  /** Removes the listener from the caller's signal. */
   #undo: () => void = () => {};
   #acknowledged = 0;
   #acknowledgedAtMs = Number.NEGATIVE_INFINITY;
   #ackTimer: NodeJS.Timeout | null = null;
+  /** When `#keepElsewhere` last asked the other members. */
   #keptAtMs = Number.NEGATIVE_INFINITY;
   #pings: Pings | null = null;
   #clusterId = 0n;
@@ -371,7 +377,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   }
 }
 
-/** Pings have a stream of their own, so that they do not wait for entries that nobody reads yet. */
+/** Sends the pings of a reader. They have their own stream, because the reader's stream is paused while batches are unread. */
 class Pings {
   readonly #calls: Calls;
   readonly #endpoint: string;

@@ -1,4 +1,4 @@
-/** Logs in as a user who may have any one of several passwords. */
+/** Logs in when the caller has several candidates for a user's password, and does not know which one the cluster has. */
 import { decodePassword, possiblePasswords } from "../base/text.ts";
 import { rereadUserBytes } from "../base/user-file.ts";
 import type { Client } from "./client.ts";
@@ -28,8 +28,9 @@ export async function firstAccepted(
 }
 
 /**
- * Returns a client with the password in a file, trying each reading of `possiblePasswords`. If the password is wrong, the
- * client's first call reports that.
+ * Returns a client with the password in a file. Earlier releases decoded such a file differently, and may have set the password,
+ * so each possible decoding is tried. If the password is wrong, the client's first call reports that. `where` names the file in
+ * error messages.
  */
 export async function openWithPasswordFile(
   path: string,

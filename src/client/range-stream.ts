@@ -1,4 +1,6 @@
-/** Reads large ranges with RangeStream, which etcd has since 3.7. */
+/**
+ * Reads large ranges with RangeStream, which returns the response of a Range request in several messages. etcd has it since 3.7.
+ */
 import { type RangeRequest, type RangeResponse, rangeResponse } from "../api/gen/kv.ts";
 import type { KeyValue } from "../api/gen/mvcc.ts";
 import { KV } from "../api/gen/methods.ts";
@@ -22,7 +24,7 @@ export class RangeStreams {
     this.#calls = calls;
   }
 
-  /** False for a while after a server has rejected the method as unknown. */
+  /** Whether the servers are assumed to support RangeStream. False for a while after one has rejected the method as unknown. */
   get isKnown(): boolean {
     return performance.now() >= this.#absentUntilMs;
   }
@@ -64,7 +66,7 @@ export class RangeStreams {
     return await this.#untilDeadline(options, async (signal) => {
       try {
         const merged = await this.#merge(request, { ...options, signal });
-        // Only the last message has a header.
+        // Only the last message has a header, so a response without one is incomplete.
         return merged.header === null ? null : merged;
       } catch (thrown) {
         if (signal.aborted) throw thrown;

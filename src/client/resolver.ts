@@ -1,6 +1,7 @@
 /**
- * Gives grpc-js a name resolver of our own. The resolver of grpc-js starts a lookup for each channel, so one name that hangs can
- * hold up all others. It also asks for TXT records, which etcd's client does not, and rejects the zone of an IPv6 address.
+ * Gives grpc-js a name resolver that uses the shared lookups of `lookups.ts`. The built-in resolver of grpc-js has three faults.
+ * It starts a lookup for each channel, so one name that hangs can occupy all lookup threads and hold up other names. It asks for
+ * TXT records, which etcd's client does not. And it rejects the zone of an IPv6 address.
  */
 import type * as GrpcJs from "@grpc/grpc-js";
 import { GRPC_STATUS } from "../api/api-errors.ts";
@@ -16,13 +17,14 @@ export type Locate = (
   host: string,
 ) => Promise<readonly { address: string; localAddress?: string }[]>;
 
-/** The option of a channel that replaces `addressesOf` by a `Locate`. */
+/** The name of a channel option. Its value is a `Locate` function, which the resolver then calls instead of `addressesOf`. */
 export const LOCATE = "quorate.locate";
 
 /** Every channel needs this option, or grpc-js looks for a proxy by a rule of its own. Ours is in proxy.ts. */
 export const DIRECT: GrpcJs.ChannelOptions = { "grpc.enable_http_proxy": 0 };
 
 const SCHEME = "quorate";
+/** Takes the place of a host name that is not valid in a URL: see `optionsFor`. */
 const STAND_IN = "name.invalid";
 /** Pause between two lookups. grpc-js asks again after each connection that fails, and at once if the lookup has failed. */
 const BETWEEN_LOOKUPS_MS = 1_000;
@@ -57,7 +59,10 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
     readonly #port: number;
     readonly #listener: Listener;
     readonly #locate: Locate;
-    /** Stands for the lookup in progress and the pause after it; null if the next one may begin. */
+    /**
+     * The current round, which is one lookup and the pause after it; null if the next lookup may begin. `isAskedAgain` means that
+     * grpc-js has asked for another lookup meanwhile.
+     */
     #round: { isAskedAgain: boolean } | null = null;
 
     constructor({ path }: Target, listener: Listener, options: GrpcJs.ChannelOptions) {
@@ -102,6 +107,7 @@ function register({ registerResolver, statusOrFromError, statusOrFromValue }: Ex
             details: `Name resolution failed: ${message}`,
           }),
       );
+      // `destroy` was called during the lookup.
       if (this.#round !== round) return;
       this.#listener(endpoints, {}, null, "");
       setTimeout(() => {

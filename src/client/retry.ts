@@ -44,7 +44,10 @@ const TOKEN_REJECTED: ReadonlySet<string> = new Set([
 /** After this many rejected tokens in a row, a call or a stream fails, because new ones do not help. */
 export const REJECTIONS_MAX = 3;
 
-/** Returns whether a new token may help. Without a token, a member takes the client for the user that its certificate names. */
+/**
+ * Returns whether a new token may help. A member takes a request without a token for one from the user that the client's
+ * certificate names. So if the request lacked a token, a login may also help against "permission denied".
+ */
 export function isTokenRejected(text: string, lacksToken = false): boolean {
   return TOKEN_REJECTED.has(text) || (lacksToken && text === API_ERRORS.permissionDenied.text);
 }
@@ -101,12 +104,13 @@ export function decideRetry(
 ): RetryDecision {
   if (!failure.sent) return "elsewhere";
   if (isTokenRejected(failure.text, context.lacksToken)) {
-    // Without a password, the client may be authenticated by its certificate. If its request only failed because the users have
-    // changed meanwhile, the same request works when it is repeated.
+    // A client without a password cannot log in, but may be authenticated by its certificate. `authOldRevision` only means that
+    // users or roles changed during the request, so the same request works when it is repeated.
     const again = context.hasCredentials || failure.text === API_ERRORS.authOldRevision.text;
     return again ? "authenticate" : "fail";
   }
-  // A member reports these errors before it proposes anything, so even a write can be repeated. That is worthwhile with a single
+  // A sidelined member serves nothing, because its disk lacks data or has another history than the cluster. Like a member without
+  // a leader, it rejects a request before it proposes anything, so even a write can be repeated. That is worthwhile with a single
   // endpoint too, which may be a load balancer in front of several members.
   if (failure.text === API_ERRORS.noLeader.text || isSidelined(failure.text)) return "elsewhere";
   if (failure.text === API_ERRORS.notSupportedForLearner.text)
@@ -119,6 +123,7 @@ export function decideRetry(
 export function isOutcomeUnknown(kind: CallKind, failure: Failure): boolean {
   if (kind !== "write" || !failure.sent || REJECTIONS.has(failure.code)) return false;
   if (UNCERTAIN.has(failure.text)) return true;
+  // Any other error from a member is definite. An error that is not from a member says nothing about the write.
   return !failure.text.startsWith("etcdserver: ") && !isSidelined(failure.text);
 }
 

@@ -17,9 +17,9 @@ export interface Route {
 
 const DEFAULT_PORT = 2379;
 const UNIX = /^unix(s?):(?:\/\/)?(.+)$/;
-/** Without a scheme, there is nothing but host and port. */
+/** An endpoint without a scheme may contain only a host and a port. */
 const BARE = /^[\w.:%[\]~-]+\/?$/;
-/** A URL allows signs such as the comma, which no name in DNS has. */
+/** A valid host. This is stricter than a URL, which allows characters such as the comma that no DNS name has. */
 const HOST = /^(?:\[.+\]|[\w.-]+)$/;
 
 /**
@@ -37,12 +37,12 @@ export function routeTo(endpoint: string, useHttpsProxy: boolean): Route {
   const secure = namesTls(endpoint);
   const { host, port } = found;
   const address = grpcTarget(experimental, host, port);
-  // A zone only has a meaning on this machine.
+  // An IPv6 address with a zone, such as fe80::1%eth0, has a meaning only on this machine, so it bypasses the proxy.
   const proxy = host.includes("%")
     ? null
     : proxyFor(dialHost(host), port, process.env, useHttpsProxy);
   if (proxy === null) return { address, options: optionsFor(host, port), secure, proxy };
-  // What grpc-js sets when it finds a proxy by its own rule.
+  // grpc-js connects to the proxy, and asks it for a tunnel to the endpoint. These are the options that grpc-js itself would set.
   const options = {
     ...optionsFor(host, port),
     "grpc.default_authority": `${host}:${port}`,
@@ -62,7 +62,7 @@ export function hostAndPort(endpoint: string): { host: string; port: number } | 
   const [scheme = ""] = /^https?:\/\//i.exec(endpoint) ?? [];
   const rest = endpoint.slice(scheme.length).replace(/^:/, "localhost:");
   if (scheme === "" && !BARE.test(rest)) return null;
-  // Outside a URL, a zone follows a plain percent sign.
+  // The zone of an IPv6 address may follow a plain `%`, which a URL must write as `%25`.
   const url = parseHostUrl(`http://${rest.replace(/^(\[[^%\]]*)%(?!25[^\]])/, "$1%25")}`);
   if (url === null || !HOST.test(url.hostname)) return null;
   return { host: url.hostname, port: Number(url.port || DEFAULT_PORT) };

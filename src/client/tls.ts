@@ -1,4 +1,8 @@
-/** Reads certificates and keys for grpc-js. */
+/**
+ * Reads certificates and keys for grpc-js, and verifies the certificates of members. Certificates that work with etcd were tested
+ * with Go, whose rules differ from those of Node.js and OpenSSL. So a host name that Node.js rejects is checked again by Go's
+ * rules, and is accepted if it passes them. The same holds for a chain that OpenSSL rejects, if the caller has given a CA.
+ */
 import { X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
 import {
@@ -48,6 +52,7 @@ function secureChannel(
   if (ca === null) return new VerifyingChannel(credentials.createSsl(null, key, cert, options));
   const pair = key === null || cert === null ? {} : { key, cert };
   const context = createSecureContext({ ca, ...pair, allowPartialTrustChain: true });
+  // These credentials complete the handshake even if OpenSSL rejects the certificate, so that the function below can decide.
   const lenient = credentials.createFromSecureContext(context, {
     ...options,
     rejectUnauthorized: false,

@@ -2,8 +2,9 @@
  * A watch delivers every change of its keys once and in order. If its stream breaks, it opens another one, also at another
  * member. Each watch has its own stream, so that a slow reader does not delay other watches.
  *
- * A watch that receives nothing for a while asks the member for its progress. Otherwise its revision would fall behind the
- * compactions while other keys change, and the watch could not be resumed.
+ * A new stream resumes at revision `#next`, which must not have been compacted. If only other keys change, no event advances
+ * `#next`. So a watch that receives nothing for a while sends a progress request. The member answers with the revision up to
+ * which it has sent all events.
  *
  * Invariant: exactly the events below revision `#next` have been put into the queue.
  */
@@ -92,7 +93,7 @@ const QUEUE_BYTES_MAX = 8 * 1024 * 1024;
 /** How long a watch hears nothing before it asks for its progress. Far below the minutes of history that clusters keep. */
 export const QUIET_MS = 15_000;
 const PROGRESS_REQUEST: WatchRequest = { requestUnion: { kind: "progressRequest", value: {} } };
-/** The watch ID in the answer to that request. */
+/** The watch ID in the answer to a progress request. Periodic progress notifications have the ID of their watch instead. */
 const ALL_WATCHES = -1n;
 
 interface QueuedBatch {
@@ -122,17 +123,21 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   /** Whether the member has created the watch on this stream. */
   #isListening = false;
   /**
-   * Whether the member answers progress requests at once, even ahead of pending events, as etcd did before 3.5.8. The watch does
-   * not ask such a member by itself. To detect it, each stream begins with a progress request before there is a watch. Only a
-   * hasty member answers that one.
+   * Whether the member is "hasty": it answers progress requests at once, even ahead of pending events, as etcd did before 3.5.8.
+   * Such an answer could advance `#next` past those events, so a quiet watch does not ask a hasty member. To detect one, each
+   * stream begins with a progress request before the watch is created. Only a hasty member answers that request.
    */
   #isHasty = false;
   #quietTimer: NodeJS.Timeout | null = null;
-  /** Whether the watch's own progress request is still unanswered. A member that has events left to send does not answer. */
+  /** Whether the progress request of `#onQuiet` is still unanswered. A member that has events left to send does not answer. */
   #hasAsked = false;
+  /** Whether the application has called `requestProgress`, and has not got its batch yet. */
   #isProgressWanted = false;
+  /** Whether the current stream has delivered a response. If so, the pause before the next stream is the shortest one again. */
   #hasReceived = false;
+  /** Whether a member has created the watch on any stream so far. */
   #wasCreated = false;
+  /** Number of tokens that members have rejected since the watch was last created. */
   #rejections = 0;
 
   constructor(calls: Calls, range: KeyRange, options: WatchOptions) {
@@ -275,6 +280,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     return { requestUnion: { kind: "createRequest", value } };
   }
 
+  /** Returns if the watch should open another stream after this error, and throws the error otherwise. */
   #onEnd(stream: OpenStream<WatchRequest>, error: ClientError | null): void {
     if (error === null || isStreamRetryable(error.code)) return;
     // A watch that was running and has moved to a learner does not fail, but keeps looking for a voter.
@@ -289,6 +295,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       over.resolve(toCancelError(message, this.#stream?.endpoint.name ?? null));
       return;
     }
+    // The watch does not exist yet, so this answers the progress request with which the stream began.
     if (!this.#isListening && !message.created) {
       this.#isHasty = true;
       return;
@@ -331,7 +338,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     this.#next = Math.max(this.#next, header.revision + 1);
     if (this.#hasAsked && watchId === ALL_WATCHES) {
       this.#hasAsked = false;
-      // This answers the watch's own request. If the application has asked too, ask again: this answer may be older than the
+      // This answers the request of `#onQuiet`. If the application has asked too, ask again: this answer may be older than the
       // application's request, or the member may send only one answer to both.
       if (this.#isProgressWanted) this.requestProgress();
       return;

@@ -1,4 +1,7 @@
-/** Limits frames that cost the server work without asking for any (`Limits.abusiveFramesPerSecondMax`). */
+/**
+ * Protects the server from clients that flood it with HTTP/2 frames that cost work but carry no request, such as PING or
+ * RST_STREAM. `Limits.abusiveFramesPerSecondMax` is the limit for each kind of frame.
+ */
 import { ConnectionError, ErrorCode } from "./frame.ts";
 
 export const Abuse = {

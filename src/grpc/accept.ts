@@ -1,4 +1,7 @@
-/** How TCP connections are accepted, on the event loop and in network threads. */
+/**
+ * Opens the server's listeners. Normally the main thread accepts connections. A member can instead use network threads, which are
+ * worker threads that handle sockets and TLS. Each of them has its own listener on the same port, by `reusePort`.
+ */
 import { createServer, type Server } from "node:net";
 
 /** Without `host`, all addresses of the machine: IPv4, and IPv6 if there is any. */
@@ -13,7 +16,10 @@ export type ListenAddress = TcpAddress | { readonly path: string };
 
 /** The kernel lowers this to its own limit, `net.core.somaxconn`, which Go uses. Node's default is 511. */
 const BACKLOG = 65_535;
-/** How often and how many times to try the lock of a port. Another member holds that lock until its threads have started. */
+/**
+ * The pause between two attempts to take the lock of a port (`lockPort`), and the number of attempts. Another member on this
+ * machine may hold that lock until its network threads have started.
+ */
 const LOCK_RETRY_MS = 20;
 const LOCK_ATTEMPTS = 500;
 
@@ -51,6 +57,7 @@ export async function listenShared(
   const at = { ...wanted, port: wanted.port === 0 ? await probe(wanted) : wanted.port };
   const lock = await lockPort(at.port);
   if (lock === null) return null;
+  // A first listener with `reusePort`, which shows whether the system supports that option.
   const placeholder = createServer((socket) => socket.destroy());
   try {
     await probe(at);

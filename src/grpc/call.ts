@@ -1,4 +1,11 @@
-/** One gRPC call on one HTTP/2 stream. Services see it as `UnaryCall` or `StreamCall`. */
+/**
+ * One gRPC call on one HTTP/2 stream. Services see it as `UnaryCall` or `StreamCall`, and `service.ts` documents those methods.
+ * The stream calls `onData`, `onRemoteEnd` and `onLost`. The `MessageReader` calls `onMessage`, `onOversize` and `onHold`.
+ *
+ * Every call ends in `#close`, after a reply, after a status (`#finish`), or because it was cut short (`#abort`). A unary call is
+ * "abandoned" if it was cut short while its handler was running, and the method has no `onCancel` to stop the handler. The
+ * connection keeps counting an abandoned call until the handler answers.
+ */
 import type { PeerCertificate } from "node:tls";
 import { inflateGzip } from "./receive/compression.ts";
 import type { DeadlineEntry } from "./deadlines.ts";
@@ -28,7 +35,7 @@ export interface CallHost {
    * Counts `bytes` more memory for this stream, or fewer if negative. Returns false, and counts nothing, if that is too much.
    */
   hold(stream: Stream, bytes: number): boolean;
-  /** Counts handlers that still run although the client has canceled their call. */
+  /** Counts an abandoned call, or stops counting it. */
   onAbandoned(delta: 1 | -1): void;
   /** Asks the client to use a new connection: see `ServerCall.reconnect`. */
   reconnect(ageMsLeast: number): boolean;
@@ -59,13 +66,11 @@ export class Call
   #receiver: StreamReceiver | null = null;
   /** Unary: the complete request, until the client closes its half of the stream. */
   #request: Buffer | null = null;
+  /** Unary: whether the handler was called. */
   #handled = false;
-  /**
-   * True if the client canceled, or the deadline passed, while the handler was running. The connection keeps counting the call
-   * until the handler returns.
-   */
   #abandoned = false;
-  #drainedAt = 0;
+  /** `#onDrained` is called when the stream's queue has shrunk to this many bytes. */
+  #drainedBytes = 0;
   #onDrained: (() => void) | null = null;
   /** What `expectReply` has added to the connection's backlog, which counts the bytes that are queued for the client. */
   #expectedBytes = 0;
@@ -137,7 +142,7 @@ export class Call
     } catch (error) {
       this.#onThrown(error);
     }
-    // `onClose` is due even if the service ended the call while opening it.
+    // If the service ended the call inside `open`, `#close` found no receiver yet. Its `onClose` must still be called.
     if (this.ended && this.#receiver !== null) engine.defer(this);
   }
 
@@ -148,7 +153,7 @@ export class Call
 
   reply(message: Uint8Array): void {
     if (this.ended) {
-      this.#settle();
+      this.#onLateAnswer();
       return;
     }
     this.#close(Status.ok);
@@ -157,7 +162,7 @@ export class Call
 
   replyWhole(parts: readonly Uint8Array[]): void {
     if (this.ended) {
-      this.#settle();
+      this.#onLateAnswer();
       return;
     }
     this.#close(Status.ok);
@@ -166,7 +171,7 @@ export class Call
 
   replyParts(size: number, source: ReplySource): void {
     if (this.ended) {
-      this.#settle();
+      this.#onLateAnswer();
       source.onDropped();
       return;
     }
@@ -192,8 +197,8 @@ export class Call
 
   onDrained(below: number, callback: () => void): void {
     if (this.ended) return;
-    this.#drainedAt = below / 2;
-    if (this.queuedBytes <= this.#drainedAt) callback();
+    this.#drainedBytes = below / 2;
+    if (this.queuedBytes <= this.#drainedBytes) callback();
     else this.#onDrained = callback;
   }
 
@@ -213,7 +218,7 @@ export class Call
   }
 
   end(status: Status, text: string): void {
-    if (this.ended) this.#settle();
+    if (this.ended) this.#onLateAnswer();
     else this.#finish(status, text);
   }
 
@@ -283,13 +288,14 @@ export class Call
     return this.#reader?.missingBytes ?? 0;
   }
 
+  /** Fails the call, because its request arrives too slowly while other requests wait for memory. */
   onOverdue(): void {
     this.end(Status.resourceExhausted, UNFINISHED);
   }
 
   onQueueShrunk(): void {
     const callback = this.#onDrained;
-    if (callback === null || this.ended || this.queuedBytes > this.#drainedAt) return;
+    if (callback === null || this.ended || this.queuedBytes > this.#drainedBytes) return;
     this.#onDrained = null;
     this.#callBack(callback);
   }
@@ -302,6 +308,7 @@ export class Call
     }
   }
 
+  /** Tells the service that its streaming call has ended. `engine.defer` schedules this for the end of the event-loop turn. */
   onTurnEnd(): void {
     const receiver = this.#receiver;
     this.#receiver = null;
@@ -340,6 +347,10 @@ export class Call
     return false;
   }
 
+  /**
+   * Passes a message to the service. A unary request is first kept until the client closes its half of the stream, so that a
+   * second message is noticed before the handler runs.
+   */
   #deliver(message: Buffer): void {
     if (this.#method.kind !== "unary") {
       if (this.messages !== null) this.messages.received++;
@@ -406,7 +417,8 @@ export class Call
     if (this.#method.kind !== "unary" || !wasHandlerCalled) return;
     const { onCancel } = this.#method;
     if (onCancel === null) {
-      if (isWaitingForDrain) return; // No handler is running, so none will return.
+      // The handler waited in `onConnectionDrained`. `#close` has dropped that callback, so the handler will never answer.
+      if (isWaitingForDrain) return;
       this.#abandoned = true;
       this.#host.onAbandoned(1);
       return;
@@ -428,6 +440,7 @@ export class Call
     if (this.#expectedBytes > 0) {
       this.#stream.backlog.expectedBytes -= this.#expectedBytes;
       this.#expectedBytes = 0;
+      // No bytes were queued, but the backlog has shrunk, so the connection checks whether waiting calls can continue.
       this.#stream.host.onQueued(0);
     }
     this.#request = null;
@@ -440,8 +453,10 @@ export class Call
     observer.onEnd(this.#method, this.#head.path, status, elapsedMs, this);
   }
 
-  /** Called when the handler of an abandoned call returns. */
-  #settle(): void {
+  /**
+   * Called when the handler answers a call that has already ended. If the call was abandoned, the connection stops counting it.
+   */
+  #onLateAnswer(): void {
     if (!this.#abandoned) return;
     this.#abandoned = false;
     this.#host.onAbandoned(-1);

@@ -1,6 +1,9 @@
 /**
- * The gRPC client for the links between members: one connection with one bidirectional call. What is sent leaves with `flush`,
- * in one write.
+ * The gRPC client for the links between members: one HTTP/2 connection with one bidirectional call. `send` queues messages, and
+ * `flush` gives them to the socket in one write.
+ *
+ * The client reuses the server's classes for frames, headers, messages, and streams. Most `on…` methods are the callbacks of
+ * those classes. Some are empty, because only a server needs them.
  */
 import type { Socket } from "node:net";
 import { Backlog } from "./send/backlog.ts";
@@ -64,6 +67,7 @@ export class ClientStream
   implements FrameSink, HeaderBlockSink, StreamHost, StreamConsumer, MessageSink
 {
   readonly output: OutputBuffer = new OutputBuffer();
+  /** Counts the bytes of outgoing messages that are queued in the stream. */
   readonly messages: Backlog = new Backlog();
   sendWindow: number = DEFAULT_WINDOW_BYTES;
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;
@@ -71,7 +75,7 @@ export class ClientStream
   readonly #events: ClientStreamEvents;
   readonly #stream: Stream;
   readonly #frames: FrameReader = new FrameReader(this);
-  readonly #messages: MessageReader = new MessageReader(defaultLimits.messageBytesMax);
+  readonly #messageReader: MessageReader = new MessageReader(defaultLimits.messageBytesMax);
   readonly #settings: PeerSettings = new PeerSettings();
   readonly #decoder: HpackDecoder = new HpackDecoder(defaultLimits.headerListBytesMax);
   readonly #block: HeaderBlockReader = new HeaderBlockReader(
@@ -111,6 +115,8 @@ export class ClientStream
       given.destroy();
       return;
     }
+    // Bytes that have already arrived are taken first, because `readInPlace` may replace the socket by one that reads into a
+    // shared buffer. It returns null if it cannot, as with TLS.
     const early = given.read() as Buffer | null;
     const inPlace = readInPlace(given, (chunk) => this.#receive(chunk));
     const socket = inPlace ?? given;
@@ -173,7 +179,7 @@ export class ClientStream
   #end(): void {
     this.#ended = true;
     this.#stream.drop();
-    this.#messages.release(this);
+    this.#messageReader.release(this);
     this.output.discard();
     this.#socket?.destroySoon();
   }
@@ -263,6 +269,7 @@ export class ClientStream
     this.#resume();
   }
 
+  /** Applies a WINDOW_UPDATE to the send window of the stream, or to that of the connection if `streamId` is 0. */
   #widen(streamId: number, increment: number): void {
     if (increment === 0)
       throw new ConnectionError(ErrorCode.protocolError, "WINDOW_UPDATE with an increment of 0");
@@ -338,7 +345,7 @@ export class ClientStream
   }
 
   onData(bytes: Buffer, from: number, end: number): void {
-    this.#messages.read(bytes, from, end, this);
+    this.#messageReader.read(bytes, from, end, this);
   }
 
   onRemoteEnd(): void {

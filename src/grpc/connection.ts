@@ -1,6 +1,15 @@
 /**
- * One HTTP/2 connection: handles its frames, and ends it with a GOAWAY if the client violates the protocol.
+ * The server's side of one HTTP/2 connection: handles its frames, and ends it with a GOAWAY if the client violates the protocol.
  * Its streams are in `stream-table.ts`, its sending side in `connection-writer.ts`.
+ *
+ * A connection goes through these states, and can skip any but the first and the last:
+ * - Open.
+ * - Draining (`drain`): a first GOAWAY asks the client to leave, and a PING follows it. New streams are still accepted.
+ * - Finishing (`#ignoreNewStreams`): the client has answered that PING, or had the time to. A final GOAWAY names the last
+ *   accepted stream, and the open calls continue.
+ * - Ended (`#end`): the last call has finished, or `close` has ended all calls. Input is ignored, and the remaining output is
+ *   sent.
+ * - Lost (`#onSocketClosed`): the socket is closed, by the client or by `destroy`.
  */
 import type { PeerCertificate } from "node:tls";
 import { Abuse, AbuseMeter, PingPolicy } from "./abuse.ts";
@@ -30,13 +39,13 @@ import { StreamTable, type StreamTableHost } from "./stream-table.ts";
 const GOAWAY_GRACE_MS = 1_000;
 /** How long the client of a drained connection may take to read its last replies. */
 const LAST_REPLY_MS = 30_000;
-/** An unfinished header block holds memory, and stops all other calls of its connection. */
+/** How long a header block may stay unfinished. Such a block holds memory, and stops all other calls of its connection. */
 const HEADER_BLOCK_MS_MAX = 10_000;
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 const KEEPALIVE_PING = Buffer.from("keepaliv", "latin1");
 const DRAIN_PING = Buffer.from("goingawa", "latin1");
 
-/** What a connection has carried in a span of time. The path and the headers are those of its usual call. */
+/** What a connection has carried in a span of time. The path and the headers are those of a call of its most frequent method. */
 export interface ConnectionTraffic extends Pick<
   ServerCall,
   "path" | "header" | "remoteAddress" | "certificate"
@@ -62,12 +71,13 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
   #settingsSeen = false;
   /** When `drain` was called; null if it was not. */
   #drainedAtMs: number | null = null;
-  /** When the last GOAWAY was written; null before. From then on input is ignored. */
+  /** When `#end` was called; null if it was not. */
   #endedAtMs: number | null = null;
   /** The last time after the connection's end at which it still had bytes to send. */
   #sendingAtMs = -Infinity;
   #lost = false;
   #openedAtMs: number;
+  /** When the unfinished header block began. */
   #blockSinceMs = 0;
   #lastReadMs: number;
   #pingSentAtMs: number | null = null;
@@ -94,6 +104,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#writer.touch();
   }
 
+  /** Whether the connection has reached its limit of open streams. */
   get hasAllStreams(): boolean {
     return this.#streams.isFull;
   }
@@ -134,7 +145,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#streams.onFinished(stream, reset);
   }
 
+  /** Called when the last open stream has closed. Ends the connection if the final GOAWAY was sent. */
   onAllClosed(): void {
+    // `acceptedMax`, the highest stream id that is accepted, is lowered only with the final GOAWAY.
     if (this.#streams.acceptedMax !== STREAM_ID_MAX) this.#end();
   }
 
@@ -170,10 +183,15 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     return true;
   }
 
-  /** Called about once a second, and more often if a timeout is short. */
+  /**
+   * Enforces the connection's timeouts, and sends a keepalive PING to a silent client. Called about once a second, and more often
+   * if a timeout is short.
+   */
   sweep(nowMs: number): void {
     const { limits } = this.engine;
     if (this.#endedAtMs !== null) {
+      // The client has `GOAWAY_GRACE_MS` to close its half. After a drain, that time counts from when the last reply was sent,
+      // which may take up to `LAST_REPLY_MS`.
       const isInTime = this.#drainedAtMs !== null && nowMs - this.#endedAtMs < LAST_REPLY_MS;
       if (isInTime && this.#writer.hasUnsent) this.#sendingAtMs = nowMs;
       if (nowMs - Math.max(this.#endedAtMs, this.#sendingAtMs) >= GOAWAY_GRACE_MS) this.destroy();
@@ -308,6 +326,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     expectLength(length, 4);
     const increment = readUint32(bytes, from) & WINDOW_MAX;
     const writer = this.#writer;
+    // The client may send one WINDOW_UPDATE for each frame that the server has sent. Any more count as abuse.
     if (writer.updateCredit > 0) writer.updateCredit--;
     else this.#abuse.note(Abuse.windowUpdate, this.engine.clock.now());
     if (streamId === 0) {
@@ -364,6 +383,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     this.#writer.touch();
   }
 
+  /** Priorities are ignored, but an invalid frame resets its stream: it must have 5 bytes, and not name that stream as parent. */
   #onPriority(streamId: number, bytes: Buffer, from: number, length: number): void {
     if (streamId === 0)
       throw new ConnectionError(ErrorCode.protocolError, "PRIORITY without a stream");
@@ -376,7 +396,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     else this.#streams.failStream(stream, code);
   }
 
-  /** Ignores new streams from now on. The client has answered the first GOAWAY of the drain, or had the time to. */
+  /** Sends the final GOAWAY, unless it was sent already, and ignores new streams from now on. */
   #ignoreNewStreams(): void {
     if (this.#streams.acceptedMax !== STREAM_ID_MAX || this.#endedAtMs !== null) return;
     this.#streams.acceptedMax = this.#streams.lastStreamId;

@@ -74,8 +74,11 @@ export class Engine {
     connectionErrors: 0,
     slowReaders: 0,
   };
+  /** Decides which connection may send a large request while memory is short. */
   readonly intake: Intake = new Intake(this);
+  /** The connections that have output to flush. */
   #dirty: Flushable[] = [];
+  /** An empty array that takes the place of `#dirty` during a flush, so that a flush allocates none. */
   #spare: Flushable[] = [];
   #deferred: TurnEndListener[] = [];
   #delayed: DelayedFlush[] = [];
@@ -100,6 +103,7 @@ export class Engine {
     this.#schedule();
   }
 
+  /** Calls `onTurnEnd` at the end of the turn, before the output is flushed. */
   defer(later: TurnEndListener): void {
     this.#deferred.push(later);
     this.#schedule();
@@ -121,6 +125,7 @@ export class Engine {
     // An immediate that finds nothing to do would still cost a round of the event loop.
     if (this.#immediate !== null) clearImmediate(this.#immediate);
     this.#immediate = null;
+    // Lets waiting large requests proceed first, so that their WINDOW_UPDATE frames are part of this flush.
     this.intake.settle();
     for (let round = 0; round < FLUSH_ROUNDS_MAX; round++) {
       if (this.#deferred.length > 0) this.#runDeferred();

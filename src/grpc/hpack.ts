@@ -10,7 +10,9 @@ import {
   TABLE_BYTES_MAX,
 } from "./hpack-table.ts";
 
-/** Headers of more than this many times `listBytesMax` end the connection. */
+/**
+ * Headers that exceed `listBytesMax` fail only their request. Headers of more than this many times that size end the connection.
+ */
 const COUNTED_RATIO_MAX = 2;
 /** The decoder frees its arrays before the next block if they have more fields than this. */
 const FIELDS_KEPT_MAX = 256;
@@ -45,6 +47,8 @@ export class HpackDecoder {
     let mayResize = true;
     while (this.#at < end) {
       const first = bytes[this.#at] as number;
+      // The first bits select the representation (section 6): 1 is an indexed field, 01 a literal that is added to the table, 001
+      // a table size update, and 000 a literal that is not added.
       if (first >= 0x80) {
         const index = this.#integer(bytes, end, 7);
         this.#push(this.#nameAt(index), this.#valueAt(index));
@@ -132,8 +136,8 @@ function corrupt(what: string): ConnectionError {
 }
 
 /**
- * Encodes fields without the dynamic table, so that the result can be sent on any connection. `:status` uses the static table
- * if that contains the value. Values are latin1.
+ * Encodes fields without the dynamic table, so that the result can be sent on any connection. `:status: 200` is encoded as entry
+ * 8 of the static table (0x88), and every other field as a literal. Values are latin1.
  */
 export function encodeFields(fields: readonly (readonly [name: string, value: string])[]): Buffer {
   const parts: Buffer[] = [];

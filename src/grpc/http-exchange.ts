@@ -1,4 +1,7 @@
-/** An HTTP/2 request that is not gRPC, with its reply. */
+/**
+ * An HTTP/2 request that is not gRPC, with its reply. The request is first offered to `HttpStreams`, the service that reads
+ * bodies as they arrive. If that service returns no receiver, the whole body is collected and passed to the `HttpHandler`.
+ */
 import type { PeerCertificate } from "node:tls";
 import { CONNECTION_FIELDS } from "./frame.ts";
 import { encodeFields } from "./hpack.ts";
@@ -18,6 +21,7 @@ export interface ExchangeHost {
   readonly certificate: PeerCertificate | null;
   readonly secure: boolean;
   readonly bodyBytesMax: number;
+  /** Counts `bytes` more memory for this stream. Returns false, and counts nothing, if that is too much. */
   hold(stream: Stream, bytes: number): boolean;
   onError(error: unknown, where: string): void;
   reconnect(ageMsLeast: number): boolean;
@@ -52,14 +56,15 @@ export class HttpExchange implements StreamConsumer, HttpStream {
   readonly #stream: Stream;
   readonly #head: RequestHead;
   readonly #handler: HttpHandler | null;
-  readonly #streams: HttpStreams | null;
+  readonly #streamingService: HttpStreams | null;
   #receiver: HttpReceiver | null = null;
   #body: Buffer[] = [];
   #bodyBytes = 0;
   #headSent = false;
   /** The reply is complete, or the client has gone. */
   #answered = false;
-  #drainedAt = 0;
+  /** `#onDrained` is called when the stream's queue has shrunk to this many bytes. */
+  #drainedBytes = 0;
   #onDrained: (() => void) | null = null;
 
   constructor(
@@ -72,7 +77,7 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     this.#stream = stream;
     this.#head = head;
     this.#handler = service.http;
-    this.#streams = service.streams ?? null;
+    this.#streamingService = service.streams ?? null;
   }
 
   reconnect(ageMsLeast: number): boolean {
@@ -84,7 +89,7 @@ export class HttpExchange implements StreamConsumer, HttpStream {
   }
 
   begin(): void {
-    const streams = this.#streams;
+    const streams = this.#streamingService;
     if (streams === null) return;
     this.#guard(() => {
       this.#receiver = streams.open(this.#headOf(), this);
@@ -123,18 +128,20 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     this.#finish();
   }
 
+  /** The flow-control window that the body needs next; 0 if its length is unknown. */
   get missingBytes(): number {
     const { contentLength, bodyBytes } = this.#stream;
     return contentLength === null ? 0 : Math.min(contentLength - bodyBytes, WINDOW_BYTES);
   }
 
+  /** Fails the request, because its body arrives too slowly while other requests wait for memory. */
   onOverdue(): void {
     this.respond(TOO_SLOW);
   }
 
   onQueueShrunk(): void {
     const callback = this.#onDrained;
-    if (callback === null || this.#answered || this.queuedBytes > this.#drainedAt) return;
+    if (callback === null || this.#answered || this.queuedBytes > this.#drainedBytes) return;
     this.#onDrained = null;
     this.#guard(callback);
   }
@@ -162,8 +169,8 @@ export class HttpExchange implements StreamConsumer, HttpStream {
 
   onDrained(below: number, callback: () => void): void {
     if (this.#answered) return;
-    this.#drainedAt = below / 2;
-    if (this.queuedBytes <= this.#drainedAt) callback();
+    this.#drainedBytes = below / 2;
+    if (this.queuedBytes <= this.#drainedBytes) callback();
     else this.#onDrained = callback;
   }
 
@@ -215,7 +222,7 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     this.#closeReceiver();
   }
 
-  /** Calls `onClose` when no service is on the stack. */
+  /** Calls `onClose` in a microtask, so that the service is not called back from within its own call to this object. */
   #closeReceiver(): void {
     const receiver = this.#receiver;
     this.#receiver = null;

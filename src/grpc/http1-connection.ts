@@ -54,7 +54,7 @@ export class Http1Connection {
     });
   }
 
-  /** The connection is a WebSocket from now on. */
+  /** The connection is a WebSocket from now on. It counts as a request that is never answered, so it is never closed as idle. */
   onUpgrade(): void {
     this.#isUpgraded = true;
     this.#unanswered++;
@@ -80,6 +80,10 @@ export class Http1Connection {
     return wasUnused;
   }
 
+  /**
+   * Counts a chunk of headers against the budget, and closes the connection if the budget is used up. A body is not counted here,
+   * because the code that collects it calls `hold`.
+   */
   #onParsed(bytes: number): void {
     if (this.#isUpgraded || this.#socket.destroyed) return;
     if (this.#receiving === null) {

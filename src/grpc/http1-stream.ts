@@ -11,9 +11,10 @@ export class Http1Stream implements HttpStream {
   readonly #onError: (error: unknown) => void;
   #receiver: HttpReceiver | null = null;
   #queued = 0;
-  /** Bytes that are missing from the chunk of `beginChunk`. */
+  /** Bytes that are still to be written of the HTTP chunk that `beginChunk` began; 0 outside such a chunk. */
   #chunkBytesLeft = 0;
-  #drainedAt = 0;
+  /** `#onDrained` is called when the queue has shrunk to this many bytes. */
+  #drainedBytes = 0;
   #onDrained: (() => void) | null = null;
 
   constructor(
@@ -78,14 +79,19 @@ export class Http1Stream implements HttpStream {
     this.#chunkBytesLeft -= bytes.length;
     assert(this.#chunkBytesLeft >= 0, "a chunk has the size that was announced");
     if (this.#chunkBytesLeft > 0) return;
+    // The chunk is complete. End it, and let node:http frame the next writes again.
     this.#response.write("\r\n");
     this.#response.chunkedEncoding = true;
   }
 
+  /**
+   * Makes the next writes, which must have `bytes` in all, one HTTP chunk. node:http would make each write a chunk of its own,
+   * but some clients expect a whole JSON message in each chunk.
+   */
   beginChunk(bytes: number): void {
     // HTTP/1.0 has no chunks.
     if (!this.#response.chunkedEncoding || this.#response.destroyed) return;
-    // Makes node:http pass the bytes on as they are.
+    // Turns off the framing of node:http, and writes the chunk's size line here instead.
     this.#response.chunkedEncoding = false;
     this.#response.write(`${bytes.toString(16)}\r\n`);
     this.#chunkBytesLeft = bytes;
@@ -93,8 +99,8 @@ export class Http1Stream implements HttpStream {
 
   onDrained(below: number, callback: () => void): void {
     if (this.#response.destroyed) return;
-    this.#drainedAt = below / 2;
-    if (this.#queued <= this.#drainedAt) callback();
+    this.#drainedBytes = below / 2;
+    if (this.#queued <= this.#drainedBytes) callback();
     else this.#onDrained = callback;
   }
 
@@ -105,7 +111,7 @@ export class Http1Stream implements HttpStream {
   #wrote(count: number): void {
     this.#queued -= count;
     const callback = this.#onDrained;
-    if (callback === null || this.#response.destroyed || this.#queued > this.#drainedAt) return;
+    if (callback === null || this.#response.destroyed || this.#queued > this.#drainedBytes) return;
     this.#onDrained = null;
     this.#guard(callback);
   }

@@ -1,9 +1,13 @@
 /**
- * Flow control for requests: decides how much the client of one connection may send, which HTTP/2 calls its window.
+ * Flow control for requests: decides how much the client of one connection may send, which HTTP/2 calls its window. The
+ * connection and each stream have a window. DATA frames use it up, and the server returns it with WINDOW_UPDATE.
  *
- * While there is enough memory, the server returns window as data arrive, and no request waits. When memory is short, streams get
- * small windows. Small requests still arrive at once. A large message waits for its turn (`intake.ts`), and is then "admitted":
- * it gets enough window for all of its bytes. So the client waits instead of getting an error.
+ * While there is enough memory, streams have the full `STREAM_WINDOW_BYTES`. The server returns window as data arrive, and no
+ * request waits. When memory is short, streams have only `SMALL_WINDOW_BYTES`. Small requests still arrive at once. A large
+ * message waits for its turn (`intake.ts`), and is then "admitted": it gets enough window for all of its bytes. So the client
+ * waits instead of getting an error.
+ *
+ * `heldBytes` is the memory that the connection's unfinished messages and headers use.
  */
 import type { NumberMap } from "../../base/number-map.ts";
 import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
@@ -20,7 +24,10 @@ import type { Stream } from "../stream.ts";
 
 /** Bytes received between two checks of the memory in use. */
 const CHECK_BYTES = 262_144;
-/** Bytes that must have arrived before `sweep` signals progress. An idle peer sends fewer in a second, and so is not woken. */
+/**
+ * `sweep` sends a WINDOW_UPDATE as a sign of progress once this many bytes have arrived. An idle member sends fewer in a second,
+ * and so is not woken by such updates.
+ */
 const PROGRESS_BYTES = 4_096;
 /** If a connection's unfinished messages and headers need more memory than this, its windows become small. */
 const MEMORY_BYTES = 8 * 1024 * 1024;
@@ -106,12 +113,16 @@ export class ConnectionIntake {
     this.#writer.touch();
   }
 
-  /** Called after the stream's consumer has handled DATA that were not the last. */
+  /**
+   * Called after the stream's call has handled a DATA frame that was not the last. Returns window to the stream, or makes the
+   * stream wait for admission if windows are small and the rest of its message does not fit.
+   */
   onTaken(stream: Stream): void {
     const missing = stream.consumer?.missingBytes ?? 0;
     const windowBytes = this.#initialBytes - stream.receivedBytes;
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) {
+      // The admitted message is still arriving, and already has all the window that it needs.
       if (missing > 0 && missing <= windowBytes) return;
       this.#endAdmission(stream, admitted);
     }
@@ -138,8 +149,9 @@ export class ConnectionIntake {
     const [stream, sinceMs] = next;
     const nowMs = this.#engine.clock.now();
     const missing = stream.consumer?.missingBytes ?? 0;
-    // A connection with no large message under way may send one of any size, after `WAIT_MS_MAX` even if there is no room. So
-    // clients that never finish their messages cannot block the others.
+    // A connection without an admitted message may send one of any size if there is any room, and after `WAIT_MS_MAX` even if
+    // there is none. So clients that never finish their messages cannot block the others. A further message must fit into the
+    // room, and into the half of `LARGE_MESSAGES_BYTES` that one connection may use.
     const fits =
       this.#admittedBytes === 0
         ? roomBytes > 0 || nowMs - Math.max(sinceMs, this.#admittedAtMs) >= WAIT_MS_MAX
@@ -163,11 +175,13 @@ export class ConnectionIntake {
   }
 
   /**
-   * Called about once a second. While other messages wait, an admitted message that stalls no longer counts against the limits.
-   * If it is still incomplete after `keepaliveTimeoutMs`, its call fails.
+   * Called about once a second. Restores the full windows when memory is no longer short. While other messages wait, an admitted
+   * message that stalls no longer counts against the limits. If an admitted message is still incomplete after
+   * `keepaliveTimeoutMs`, its call fails.
    */
   sweep(nowMs: number, heldBytes: number): void {
-    // On a slow link, the client's probes wait behind its own message. The WINDOW_UPDATE tells it that bytes still arrive.
+    // On a slow link, a client's checks that the server is alive wait behind the client's own large message. The WINDOW_UPDATE
+    // tells the client that its bytes still arrive.
     if (heldBytes > 0 && this.#receivedBytes >= PROGRESS_BYTES) this.#returnWindow();
     if (this.#initialBytes === STREAM_WINDOW_BYTES) return;
     if (this.#waiting.size === 0) {

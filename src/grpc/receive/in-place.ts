@@ -16,7 +16,7 @@ const READ_BYTES = 64 * 1024;
  */
 const SLICE_MS = 4;
 const shared: Buffer = Buffer.allocUnsafeSlow(READ_BYTES);
-/** When the first read of this turn that filled the buffer happened; 0 if there was none. */
+/** The time of the first read in this turn that filled the buffer, which is the sign of a large request; 0 if there was none. */
 let fullSinceMs = 0;
 /** The version of Node whose private symbols `decryptInPlace` was tested with. A later version may give them another meaning. */
 const KNOWN_NODE = "24.";
@@ -61,8 +61,8 @@ export function readInPlace(
         if (isFull) noteFullRead();
         onBytes((buffer as Buffer).subarray(0, size));
         if (!isFull || performance.now() - fullSinceMs < SLICE_MS) return true;
-        // Resume in the next turn, unless the socket was paused meanwhile. A network thread pauses all its sockets when it is
-        // full. Reading on would keep the thread full, and its other sockets paused.
+        // Resume in the next turn, unless the socket was paused meanwhile. A network thread, which reads sockets for the main
+        // thread, pauses all its sockets when it cannot pass on more data. If this socket read on, the others would stay paused.
         setImmediate(() => own.isPaused() || own.resume());
         return false; // Stops reading.
       },

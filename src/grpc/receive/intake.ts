@@ -1,4 +1,8 @@
-/** Decides which connection may send its next large message while memory is short. */
+/**
+ * Decides which connection may send its next large message while memory is short. Streams then have small HTTP/2 flow-control
+ * windows, so a large message waits until it is "admitted": it gets enough window for all of its bytes. The server has one
+ * `Intake`, which lets the connections take turns. `connection-intake.ts` manages the windows of each connection.
+ */
 import { LARGE_MESSAGES_BYTES } from "../limits.ts";
 
 /** Memory is short once the unfinished messages and headers of all connections use this share of `heldBytesMax`. */
@@ -24,19 +28,18 @@ export class Intake {
   readonly #connections: Set<Sender> = new Set();
   /** Connections with large messages that wait, in the order of their turns. */
   readonly #waiting: Set<Sender> = new Set();
-  /** Size of the large messages that clients are sending now. */
+  /** Total size of the admitted messages, which clients are sending now. */
   #admittedBytes = 0;
 
   constructor(engine: IntakeHost) {
     this.#engine = engine;
   }
 
-  /** Whether windows can become small at all. */
+  /** Whether windows can become small at all. A server without the option `roomBytes` never makes clients wait. */
   get isLimited(): boolean {
     return this.#engine.options.roomBytes !== undefined;
   }
 
-  /** Whether memory is short. */
   get isMemoryShort(): boolean {
     const { counters, limits } = this.#engine;
     const shortBytes = limits.heldBytesMax * SHORT_SHARE;
@@ -67,6 +70,7 @@ export class Intake {
     return Math.min(LARGE_MESSAGES_BYTES, roomBytes()) - this.#admittedBytes;
   }
 
+  /** Adds a connection to those that wait for the admission of a message. */
   enter(connection: Sender): void {
     this.#waiting.add(connection);
     this.#engine.wake();
@@ -76,13 +80,15 @@ export class Intake {
     this.#waiting.delete(connection);
   }
 
-  /** Counts `bytes` more as being sent, or fewer if negative. */
+  /** Counts `bytes` more as admitted, or fewer if negative. */
   countAdmitted(bytes: number): void {
     this.#admittedBytes += bytes;
     if (bytes < 0 && this.#waiting.size > 0) this.#engine.wake();
   }
 
-  /** Called at the end of a turn. Lets the connections send one message each, in turn, until memory is short. */
+  /**
+   * Admits one message of each waiting connection after the other, until no more fit. Called at the end of an event-loop turn.
+   */
   settle(): void {
     let moved = this.#waiting.size > 0;
     while (moved) {

@@ -6,12 +6,16 @@
  */
 import { MESSAGE_PREFIX_BYTES, readUint32 } from "../frame.ts";
 
+/** The first size of the buffer for a split message, unless the whole message is smaller. */
 const GATHER_BYTES_MIN = 4_096;
 /** Spare buffers have a power of two as size, from here to SPARE_BYTES_MAX. */
 const SPARE_BYTES_MIN = 2 * GATHER_BYTES_MIN;
 const SPARE_BYTES_MAX = 512 * 1024;
 
-/** One spare buffer of each size, indexed by the size's binary logarithm. The links between members need one in every turn. */
+/**
+ * One spare buffer of each size, indexed by the size's binary logarithm. The links between members carry a split message in every
+ * event-loop turn, and would otherwise allocate a buffer each time.
+ */
 const spares: (Buffer | null)[] = [];
 
 /** Drops the spare buffers, to give memory back while the process is idle. */
@@ -22,6 +26,7 @@ export function dropGatherBuffers(): void {
 /** Takes a spare buffer for `bytes`, at most twice as large. Returns null if there is none. */
 function takeSpare(bytes: number): Buffer | null {
   if (bytes > SPARE_BYTES_MAX) return null;
+  // The binary logarithm, rounded up.
   const place = 32 - Math.clz32(Math.max(bytes, SPARE_BYTES_MIN) - 1);
   const spare = spares[place] ?? null;
   spares[place] = null;
@@ -129,6 +134,7 @@ export class MessageReader {
     return at;
   }
 
+  /** Copies from `bytes[at, end)` until the buffer has `until` bytes. Returns the offset after the copied bytes. */
   #take(bytes: Buffer, at: number, end: number, until: number, sink: MessageSink): number {
     const stop = Math.min(end, at + until - this.#gathered);
     const needed = this.#gathered + stop - at;
@@ -159,8 +165,8 @@ export class MessageReader {
 }
 
 /**
- * Returns the new size of a growing buffer. The size doubles, so that copying stays cheap, and is a power of two if the buffer
- * can become a spare.
+ * Returns the new size of a buffer that has the size `held`, and must take `needed` bytes of a message of `total` bytes. The size
+ * doubles up to `total`, so that copying stays cheap. If the buffer can become a spare, the size is rounded up to a power of two.
  */
 function sizeFor(needed: number, total: number, held: number): number {
   const least = Math.max(needed, Math.min(total, Math.max(held * 2, GATHER_BYTES_MIN)));

@@ -8,7 +8,10 @@ import { BACKPRESSURE_BYTES } from "../limits.ts";
 export class Backlog {
   /** Queued, and not yet given to the socket. */
   bytes = 0;
-  /** Estimated size of the replies that services are still reading. If it did not count, all those reads could begin at once. */
+  /**
+   * Estimated size of the replies whose data services are still reading. It counts as queued, because otherwise any number of
+   * such reads could begin before the first reply is queued.
+   */
   expectedBytes = 0;
   readonly #waiting = new Set<() => void>();
   readonly #bytesMax: number;
@@ -36,7 +39,7 @@ export class Backlog {
     this.#waiting.delete(callback);
   }
 
-  /** If the backlog has drained, runs the waiting callbacks until it is full again. Call this with no service on the stack. */
+  /** If the backlog has drained, runs the waiting callbacks until it is full again. Do not call this from a service. */
   resumeWaiting(): void {
     if (!this.hasDrained) return;
     for (const callback of this.#waiting) {

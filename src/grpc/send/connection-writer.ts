@@ -1,6 +1,10 @@
 /**
- * The sending side of one connection. Output is written at the end of the event-loop turn, unless it has to wait for flow control
- * or the socket.
+ * The sending side of one HTTP/2 connection. Streams write their frames into `output`, which is given to the socket ("pushed") at
+ * the end of the event-loop turn. "Turn" always means an event-loop turn here.
+ *
+ * A stream is "blocked" if it has more to send than flow control or the socket allows now. It keeps the rest in its own queue,
+ * and `pump` later serves the blocked streams round-robin. A large reply, whose parts are produced only when they can be sent,
+ * always goes through `pump`.
  */
 import type { PingPolicy } from "../abuse.ts";
 import { Backlog } from "./backlog.ts";
@@ -25,23 +29,25 @@ export interface ConnectionWriterOwner {
   onSlowReader(): void;
 }
 
-/** Bytes that one of several waiting streams may write before the next one. */
+/** Bytes that a blocked stream may write before `pump` moves on to the next one. */
 const QUANTUM_BYTES = 65_536;
 /**
- * Large replies take turns: one has the "lead" and sends this many bytes while the other large ones wait. A client can use a
- * reply only when it has all of it. This way it decodes one reply while the next is sent, instead of getting all at the end.
+ * Among the large replies, one has the "lead" and sends this many bytes while the others wait. A client can use a reply only when
+ * it has all of it. This way it decodes one reply while the next is sent, instead of getting all at the end.
  */
 const LEAD_BYTES = 2_097_152;
-/** A lead also ends after this time. On a slow link, a service might otherwise give up a waiting reply for lack of progress. */
+/**
+ * A lead also ends after this time. On a slow link, a service might otherwise give up on another reply that makes no progress.
+ */
 const LEAD_MS = 100;
 /** Bytes that one connection may send in a turn. */
 const TURN_BYTES = 1_835_008;
 /**
- * Bytes that a connection's waiting streams may send in one turn. This keeps turns short. Large replies are read and encoded
- * while they are sent, and that work delays each of the several turns that a client's write needs.
+ * Bytes that a connection's blocked streams may send in one turn. Large replies are read and encoded while they are sent, which
+ * makes turns long. A client's write to the store needs several turns, and would be delayed in each of them.
  */
 const PUMP_BYTES = 262_144;
-/** Output beyond this size is written before the turn ends. Each write wakes the client, so one `pump` should fit into one. */
+/** Output beyond this size is pushed before the turn ends. Each push wakes the client, so this is more than `PUMP_BYTES`. */
 const PUSH_BYTES = 393_216;
 /** The payload of the PINGs by which grpc-go sizes its windows (`bdpPing` in its bdp_estimator.go). */
 const WINDOW_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
@@ -49,11 +55,14 @@ const WINDOW_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
 const UPDATE_CREDIT_MAX = 1_000_000;
 
 export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, TurnEndListener {
+  /** Counts the queued bytes of unary replies. */
   readonly replies: Backlog;
+  /** Counts the queued bytes of the messages of streaming calls. */
   readonly messages: Backlog;
   readonly output: OutputBuffer = new OutputBuffer();
   sendWindow: number = DEFAULT_WINDOW_BYTES;
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;
+  /** Whether streams must stop writing: the socket's queue is full, or the connection has sent `TURN_BYTES` in this turn. */
   congested = false;
   /** Frames sent for which no WINDOW_UPDATE has arrived yet. More WINDOW_UPDATEs than this count as abuse. */
   updateCredit = 0;
@@ -61,7 +70,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   readonly #socket: ServerSocket;
   readonly #owner: ConnectionWriterOwner;
   readonly #pings: PingPolicy;
-  /** Streams that wait for the connection's window or the socket. One that has used up its own window is added by `onWidened`. */
+  /**
+   * The blocked streams, in the order in which `pump` serves them. A stream that has used up its own window is removed, and
+   * `onWidened` adds it again.
+   */
   readonly #blocked: Set<Stream> = new Set();
   /** The id of the stream whose large reply has the lead, or 0, and what it has sent since it took the lead. */
   #leadId = 0;
@@ -70,24 +82,21 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   #dirty = false;
   /** Whether a `WINDOW_PING` is not answered yet. */
   #owesPong = false;
-  /** Whether a call of `onDelayPassed` is scheduled. */
-  #waits = false;
-  /** Whether a call of `onTurnEnd` is scheduled. */
-  #settles = false;
-  /**
-   * Total bytes given to the socket. `#takenBytes` of them had left the socket at `#takenAtMs`, the time of the last progress.
-   */
+  #isDelayScheduled = false;
+  #isTurnEndScheduled = false;
+  /** Total bytes given to the socket. */
   #pushedBytes = 0;
+  /** How many of those had left the socket at `#takenAtMs`, which is when `sweep` last saw progress or a short queue. */
   #takenBytes = 0;
   #takenAtMs: number;
   /** Callbacks of `onSent`. Each waits until the socket has sent everything up to a value of `#pushedBytes`. */
-  readonly #unsent = new ByteMarks();
-  /** Bytes given to the socket in this turn, or since `#turnMs`. */
+  readonly #sentCallbacks = new ByteMarks();
+  /** Bytes given to the socket in this turn. The clock is read once a turn, so its time, `#turnMs`, identifies the turn. */
   #turnBytes = 0;
   #turnMs = 0;
   /** More than `TURN_BYTES` were sent, so that the rest waits for the next turn. */
   #isPaused = false;
-  /** What the waiting streams may still send in this turn. */
+  /** What the blocked streams may still send in this turn. */
   #pumpBytes = PUMP_BYTES;
   #closed = false;
   #endAfterFlush = false;
@@ -120,10 +129,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   /**
-   * Answers a PING, whose payload begins at `from`. The answer to a `WINDOW_PING` is delayed, unless a stream waits for window.
+   * Answers a PING, whose payload begins at `from`. The "pong" to a `WINDOW_PING` is delayed, unless a stream is blocked.
    *
    * grpc-go sends such a PING after each reply, unless one is still unanswered, and each costs both sides about as much as a
-   * call. The delay is harmless, because the result can only widen the client's windows.
+   * call. So a late pong means fewer PINGs. grpc-go uses the pong only to widen its windows, which only a blocked stream needs.
    */
   answerPing(bytes: Buffer, from: number): void {
     if (this.#owesPong || WINDOW_PING.compare(bytes, from, from + 8) !== 0) {
@@ -133,13 +142,13 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     }
     this.#owesPong = true;
     if (this.#blocked.size > 0) this.touch();
-    if (this.#waits) return;
-    this.#waits = true;
+    if (this.#isDelayScheduled) return;
+    this.#isDelayScheduled = true;
     this.#engine.flushLater(this);
   }
 
   onDelayPassed(): void {
-    this.#waits = false;
+    this.#isDelayScheduled = false;
     this.#writePong();
     if (this.output.size > 0) this.touch();
   }
@@ -158,12 +167,12 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     }
     this.#push();
     const { connectionQueueBytesMax } = this.#engine.limits;
-    if (this.#waiting() > QUEUE_LEEWAY * connectionQueueBytesMax) this.#owner.onSlowReader();
+    if (this.#unsentBytes() > QUEUE_LEEWAY * connectionQueueBytesMax) this.#owner.onSlowReader();
     else if (this.#endAfterFlush) this.#socket.end();
   }
 
   get hasUnsent(): boolean {
-    return this.#waiting() > 0;
+    return this.#unsentBytes() > 0;
   }
 
   /** Closes the socket after the next flush. */
@@ -181,7 +190,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.replies.clear();
     this.messages.clear();
     this.output.discard();
-    this.#unsent.clear();
+    this.#sentCallbacks.clear();
   }
 
   /** Enlarges the connection's send window. */
@@ -193,7 +202,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     if (this.#blocked.size > 0) this.touch();
   }
 
-  /** Lets the waiting streams write in turn, a quantum each, until none can or they have had their share of the turn. */
+  /** Lets the blocked streams write round-robin, `QUANTUM_BYTES` each, until none can or they have sent `PUMP_BYTES`. */
   pump(): void {
     let moved = this.#pumpBytes > 0;
     while (moved && this.#blocked.size > 0 && !this.congested) {
@@ -202,6 +211,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
       const served: Stream[] = [];
       for (const stream of this.#blocked) {
         const { isInParts } = stream;
+        // `isInParts` marks a large reply. Only one of them sends in each round: the one with the lead.
         if (isInParts && hasLed) continue;
         const before = this.sendWindow;
         const done = stream.gone || stream.resume(QUANTUM_BYTES);
@@ -213,8 +223,10 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
         hasLed ||= isInParts;
         if (!isInParts || !this.#keepsLead(stream, sent)) served.push(stream);
       }
-      // One quantum can use up a small window, so the next window goes to the streams that have not had their turn.
+      // The served streams move to the back, while a reply that keeps the lead stays in its place. One quantum can use up a small
+      // connection window, and the next window should go to the streams that were not served.
       for (const stream of served) if (this.#blocked.delete(stream)) this.#blocked.add(stream);
+      // Once `PUMP_BYTES` are used up, the rest waits for the next turn.
       if (this.#pumpBytes > 0) continue;
       setImmediate(this.#pumpAgain);
       return;
@@ -226,6 +238,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     if (this.#blocked.size > 0) this.touch();
   };
 
+  /** Counts what a large reply has sent, and gives it the lead if it had none. Returns false when that lead is over. */
   #keepsLead({ id }: Stream, sent: number): boolean {
     const now = this.#engine.clock.now();
     if (id !== this.#leadId) {
@@ -246,11 +259,11 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   onSent(callback: () => void): void {
-    this.#unsent.add(this.#pushedBytes + this.output.size, callback);
+    this.#sentCallbacks.add(this.#pushedBytes + this.output.size, callback);
   }
 
   #reportSent(): void {
-    this.#unsent.reach(this.#pushedBytes - this.#socket.writableLength);
+    this.#sentCallbacks.reach(this.#pushedBytes - this.#socket.writableLength);
   }
 
   onBlocked(stream: Stream): void {
@@ -263,17 +276,21 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.touch();
   }
 
+  /**
+   * Called when the streams' queues have grown, or shrunk if `bytes` is negative. Once a backlog has drained, the services that
+   * wait for it continue at the end of the turn.
+   */
   onQueued(bytes: number): void {
-    // `flush` checks the limit at the end of the turn, when no service is on the stack.
+    // `flush` closes the connection if far too much is queued. It runs at the end of the turn, outside any call of a service.
     if (bytes > 0) this.touch();
-    else if (!this.#settles && (this.replies.hasDrained || this.messages.hasDrained)) {
-      this.#settles = true;
+    else if (!this.#isTurnEndScheduled && (this.replies.hasDrained || this.messages.hasDrained)) {
+      this.#isTurnEndScheduled = true;
       this.#engine.defer(this);
     }
   }
 
   onTurnEnd(): void {
-    this.#settles = false;
+    this.#isTurnEndScheduled = false;
     if (this.#closed) return;
     this.replies.resumeWaiting();
     this.messages.resumeWaiting();
@@ -287,7 +304,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#reportSent();
     const { connectionQueueBytesMax, keepaliveTimeoutMs } = this.#engine.limits;
     const taken = this.#pushedBytes - this.#socket.writableLength;
-    if (taken !== this.#takenBytes || this.#waiting() <= connectionQueueBytesMax) {
+    if (taken !== this.#takenBytes || this.#unsentBytes() <= connectionQueueBytesMax) {
       this.#takenBytes = taken;
       this.#takenAtMs = nowMs;
     } else if (nowMs - this.#takenAtMs >= keepaliveTimeoutMs) this.#owner.onSlowReader();
@@ -301,7 +318,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     return this.#pushedBytes;
   }
 
-  #waiting(): number {
+  #unsentBytes(): number {
     return (
       this.replies.bytes + this.messages.bytes + this.output.size + this.#socket.writableLength
     );
