@@ -1,6 +1,6 @@
 /**
- * Reads a whole snapshot of the store, and compares its records with their CRCs and with the totals (count, size, and digest)
- * that the store keeps for each bucket.
+ * Checks the store for damage. Reads all records of a view, which shows the store at one moment, and compares them with their
+ * CRCs. Also compares them with the totals (count, size, and digest) that the store keeps for each bucket, or kind of record.
  */
 import { Bucket } from "./buckets.ts";
 import type { SealedView } from "./buffer.ts";
@@ -8,7 +8,7 @@ import { checkRecord, corruption } from "./record.ts";
 import { emptyTotals, STATE_KEY, totalsOf, BUCKETS } from "./state.ts";
 import { countRow } from "./values/summary.ts";
 
-/** About 2 ms of work. */
+/** The records that are checked in one step, a slice. They take about 2 ms. */
 const ROWS_A_SLICE = 512;
 
 /**
@@ -42,6 +42,7 @@ export async function* verifyRecords(sealed: SealedView): AsyncGenerator<number,
   }
 }
 
+/** Whether this is the record that holds the totals. That record is not counted in them. */
 function isState(recordKey: Uint8Array): boolean {
   return recordKey[0] === Bucket.meta && Buffer.compare(recordKey.subarray(1), STATE_KEY) === 0;
 }

@@ -1,4 +1,4 @@
-/** Stores backups in a container of Azure Blob Storage. Microsoft's libraries are loaded when the first store is opened. */
+/** Stores backups in a container of Azure Blob Storage. Microsoft's libraries are loaded when the first container is opened. */
 import type { NetworkRequestOptions, NetworkResponse } from "@azure/msal-node";
 import type * as Azure from "@azure/storage-blob";
 import { Readable } from "node:stream";
@@ -39,7 +39,10 @@ export type AzureCredentials =
       readonly authorityHost: string;
     };
 
-/** Names of metadata must be identifiers of C#. */
+/**
+ * The names under which an object's metadata records the backup that owns the object, and the `put` call that wrote it. Azure
+ * requires such names to be identifiers of C#.
+ */
 const OWNER = "quorate_backup";
 const WRITE_ID = "quorate_write";
 const SCOPE = "https://storage.azure.com/.default";
@@ -118,7 +121,8 @@ async function workloadIdentity(
       // Read each time, because the kubelet replaces the token.
       clientAssertion: async () => decodePassword(tokenFile, await rereadUserBytes(tokenFile)),
     },
-    // The library's own client has no timeout for a login, and uses `fetch`, whose progress an `Attempt` cannot watch.
+    // The library logs in with `fetch` and without a timeout, and the deadlines of `BucketStore` cover only `node:http`. So the
+    // library gets a client that has a timeout.
     system: {
       networkClient: { sendGetRequestAsync: send("GET"), sendPostRequestAsync: send("POST") },
     },
@@ -227,6 +231,7 @@ class AzureDriver implements StoreDriver {
           await blob.upload(() => slicesOf(bytes), bytes.length, { metadata, abortSignal });
           return;
         }
+        // When `finish` is retried, the last part may be uploaded already.
         if (bytes.length > 0 && blocks.length === index) await add(last, abortSignal);
         await blob.commitBlockList(blocks, { metadata, abortSignal });
       },

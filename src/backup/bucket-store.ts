@@ -1,4 +1,7 @@
-/** Implements a store in a bucket. It adds deadlines, retries, resumed reads, and paging to any `StoreDriver`. */
+/**
+ * Implements an object store for backups in a cloud bucket. A `StoreDriver` makes the requests for one provider, such as S3. This
+ * file adds deadlines, retries, resumed reads, and paging. An `Attempt` enforces the deadlines of one try.
+ */
 import { randomUUID } from "node:crypto";
 import { sleep, systemTime } from "../process/time.ts";
 import { backoffMs } from "../base/backoff.ts";
@@ -108,6 +111,7 @@ export class BucketStore implements ObjectStore {
     });
   }
 
+  /** Yields the bytes of an object. After a failure, the read resumes at the first byte that the caller has not received. */
   async *get(key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
     checkKey(key);
     const progress = new ReadProgress(this.uri(key));
@@ -123,8 +127,10 @@ export class BucketStore implements ObjectStore {
       } catch (thrown) {
         attempt.abandon(thrown);
         const error = this.#driver.explain(thrown, key, signal);
+        // A connection that breaks after the last byte does no harm.
         if (progress.isComplete && error.kind === "unreachable") break;
         if (progress.offset > offset) failures = 1;
+        // If the read cannot resume, use up the attempts, so that the error is thrown.
         if (!progress.isResumable) failures = this.#limits.attempts;
         await this.#pauseOrThrow(error, failures, signal);
       } finally {
@@ -177,6 +183,7 @@ export class BucketStore implements ObjectStore {
     this.#driver.close?.();
   }
 
+  /** Runs a request with deadlines and retries. `key` is null if the request concerns the whole bucket. */
   async #call<T>(key: string | null, signal: AbortSignal, work: Work<T>): Promise<T> {
     return await this.#retry(signal, () => this.#once(key, signal, work));
   }
@@ -231,6 +238,9 @@ class ReadProgress {
     return this.offset === this.#bytes;
   }
 
+  /**
+   * Whether another request can continue the read. After the first byte, it must be sure to get the same version of the object.
+   */
   get isResumable(): boolean {
     if (this.offset === 0) return true;
     return this.#version !== undefined && !this.#isReplaced && !this.isComplete;

@@ -1,6 +1,7 @@
 /**
- * Stores backups in a directory on a mounted volume. An object is written to a temporary file, synced and renamed, so it is never
- * incomplete. The owner of an object is recognized by its folder, whose name contains the backup's uid.
+ * Implements an object store for backups in a directory, such as a mounted PersistentVolumeClaim. An object is written to a
+ * temporary file, synced, and renamed, so it is never incomplete. Only the backup that owns an object may replace it. Files do
+ * not record an owner, so the owner is recognized by the folder, whose name ends with the backup's uid.
  */
 import { randomBytes } from "node:crypto";
 import { type Dirent, createReadStream } from "node:fs";
@@ -21,7 +22,8 @@ import { chunksOf } from "./chunks.ts";
 import { syncDirectory } from "../process/sync-directory.ts";
 
 const READ_BYTES = 1024 * 1024;
-const PART = ".part";
+/** The ending of temporary files. */
+const DRAFT_SUFFIX = ".part";
 
 export class ClaimStore implements ObjectStore {
   readonly #root: string;
@@ -50,14 +52,19 @@ export class ClaimStore implements ObjectStore {
     if (!isOwn && (await this.head(key)) !== null)
       throw new StoreError("conflict", `${this.uri(key)} exists and belongs to another backup`);
     await wrap(folder, () => this.#prepare(folder));
-    const draft = join(folder, `.${basename(path)}.${randomBytes(6).toString("hex")}${PART}`);
+    const draft = join(
+      folder,
+      `.${basename(path)}.${randomBytes(6).toString("hex")}${DRAFT_SUFFIX}`,
+    );
     let copied: Promise<number> | undefined;
     const write = (file: FileHandle): Promise<number> =>
       (copied = writeAll(file, draft, body, signal));
     try {
       return await wrap(path, () => replaceFile(path, write, { draft, mode: 0o640 }));
     } catch (thrown) {
-      await copied; // An error of `body` is not the store's, so it is thrown as it is.
+      // `wrap` has turned every error into a `StoreError`, but an error of `body` must reach the caller unchanged. If the copy
+      // has failed, awaiting it again throws the original error.
+      await copied;
       throw thrown;
     }
   }
@@ -92,7 +99,7 @@ export class ClaimStore implements ObjectStore {
         // Enter a folder only if it contains the prefix or lies below it.
         if (entry.isDirectory()) {
           if (`${key}/`.startsWith(prefix) || prefix.startsWith(`${key}/`)) folders.push(key);
-        } else if (key.startsWith(prefix) && !entry.name.endsWith(PART)) {
+        } else if (key.startsWith(prefix) && !entry.name.endsWith(DRAFT_SUFFIX)) {
           const found = await this.head(key);
           if (found !== null) yield found;
         }
@@ -109,7 +116,7 @@ export class ClaimStore implements ObjectStore {
     if (folder === this.#root || (await wrap(folder, () => this.#isUsed(folder)))) return;
     await wrap(folder, async () => {
       for (const { name } of await this.#entries(dirname(key)))
-        if (name.endsWith(PART)) await rm(join(folder, name), { force: true });
+        if (name.endsWith(DRAFT_SUFFIX)) await rm(join(folder, name), { force: true });
       await rmdir(folder).catch((error: unknown) => {
         if (codeOf(error) !== "ENOENT" && codeOf(error) !== "ENOTEMPTY") throw error;
       });
@@ -121,6 +128,7 @@ export class ClaimStore implements ObjectStore {
   /** Creates the folders durably, and removes the temporary files of interrupted uploads. */
   async #prepare(folder: string): Promise<void> {
     const first = await mkdir(folder, { recursive: true, mode: 0o750 });
+    // `first` is the topmost folder that was created, if any. Sync the parent of each new folder.
     for (let folderPath = folder; first !== undefined && folderPath.length >= first.length;) {
       folderPath = dirname(folderPath);
       await syncDirectory(folderPath);
@@ -128,13 +136,14 @@ export class ClaimStore implements ObjectStore {
     if (this.#cleaned.has(folder)) return;
     this.#cleaned.add(folder);
     for (const name of await readdir(folder))
-      if (name.endsWith(PART)) await rm(join(folder, name), { force: true });
+      if (name.endsWith(DRAFT_SUFFIX)) await rm(join(folder, name), { force: true });
   }
 
   /** Whether a folder has complete files, or folders. Reads no more of it than necessary. */
   async #isUsed(folder: string): Promise<boolean> {
     try {
-      for await (const { name } of await opendir(folder)) if (!name.endsWith(PART)) return true;
+      for await (const { name } of await opendir(folder))
+        if (!name.endsWith(DRAFT_SUFFIX)) return true;
       return false;
     } catch (thrown) {
       if (codeOf(thrown) === "ENOENT") return false;
@@ -186,6 +195,7 @@ const KINDS: Readonly<Record<string, StoreErrorKind>> = {
   ETIMEDOUT: "unreachable",
 };
 
+/** Runs `work`, and converts its error to a `StoreError` that names `path`. */
 async function wrap<T>(path: string, work: () => Promise<T>): Promise<T> {
   try {
     return await work();

@@ -1,4 +1,7 @@
-/** The flags of `quorate archive` and `quorate-operator transfer`, in the groups in which commands take them. */
+/**
+ * The flags of `quorate archive` and `quorate-operator transfer`, in the groups in which commands take them. Here, the store is
+ * the bucket or directory that holds backups and archives.
+ */
 import * as flag from "../process/flag.ts";
 
 const FILE = { placeholder: "FILE" };
@@ -8,7 +11,8 @@ const URLS = { placeholder: "URLS" };
 const ON_USE = { checkedOnUse: true };
 const POSITIVE = { sign: "positive" } as const;
 /**
- * The default deadline is no shorter than that of any backup Job. Kubernetes enforces the Job's, and reports it to the operator.
+ * The default deadline is no shorter than that of any backup Job. The Job's deadline should pass first, because Kubernetes
+ * enforces that one and reports it to the operator.
  */
 const DEADLINE_SECONDS = 86_400;
 /** The shortest --interval, because the cluster gets an acknowledgment at most once a second. */
@@ -119,6 +123,7 @@ export const CONNECTION = {
   ),
 };
 
+/** The cluster to back up or archive, and which of its members to read. */
 export const SOURCE = {
   ...CONNECTION,
   "root-passwords": flag.text(
@@ -172,6 +177,7 @@ export const QUORATE = {
   ),
 };
 
+/** The flags of the archiver, `quorate archive run`. */
 export const AGENT = {
   interval: flag.map(
     flag.duration(
@@ -223,6 +229,7 @@ export const SNAPSHOT = {
   sha256: flag.text(null, "expected hash of the stored snapshot"),
 };
 
+/** A relay is a process that serves the backups on a volume to pods that cannot mount that volume. */
 export const RELAY_KEY = {
   "relay-key-file": flag.text(
     null,

@@ -1,5 +1,5 @@
 /**
- * Stores backups in a bucket of Google Cloud Storage, through its JSON API. Google's library is loaded when the first store is
+ * Stores backups in a bucket of Google Cloud Storage, through its JSON API. Google's library is loaded when the first bucket is
  * opened, and is used only to log in and send requests. Its classes for files are not used, because they cannot abort a request
  * or repeat one part of an upload.
  */
@@ -45,6 +45,7 @@ export type GcsCredentials =
   | { readonly kind: "environment" };
 
 export const GOOGLE_EXCHANGE = "https://sts.googleapis.com/v1/token";
+/** The names under which an object's metadata records the backup that owns the object, and the `put` call that wrote it. */
 const OWNER = "quorate-backup";
 const WRITE_ID = "quorate-write";
 const NO_IDENTITY =
@@ -110,7 +111,7 @@ interface Request {
   readonly params?: Readonly<Record<string, string | number>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly data?: object;
-  /** Whether a compressed response is decompressed. */
+  /** Set to false to receive a compressed response as it is. Otherwise the library decompresses it. */
   readonly compress?: false;
 }
 
@@ -215,14 +216,17 @@ class GcsDriver implements StoreDriver {
       url ??= await this.#createUpload(key, marks, signal);
       const { index, offset, bytes } = part;
       const end = offset + bytes.length;
-      // After a failure, any number of the part's bytes may have arrived.
+      // `stored` is the number of bytes of the object that Google has. If this part was begun before, any number of its bytes may
+      // have arrived, so an empty request with the range `*/*` asks for that number.
       let stored = index < partsBegun ? await this.#put(url, "*/*", null, {}, signal) : offset;
       if (index === partsBegun) checksum.update(asBuffer(bytes));
       partsBegun = index + 1;
-      // With the checksum, Google rejects a damaged upload.
+      // The last part states the total size and the checksum, with which Google rejects a damaged upload.
       const [total, headers] = isLast
         ? [end, { "x-goog-hash": `crc32c=${checksum.toString()}` }]
         : ["*", {}];
+      // Google may accept only some of the bytes. Send the rest until it has the whole part, or for the last part, until it
+      // reports the upload as complete. Each request must make progress beyond `before`.
       for (let before = offset - 1; stored !== "all" && (isLast || stored !== end);) {
         if (stored <= before || stored > end)
           throw new Error(`the upload has ${stored} bytes after ${end} were sent`);
@@ -272,6 +276,7 @@ class GcsDriver implements StoreDriver {
     const response = await this.#send({ method: "PUT", url, headers, ...body }, signal);
     await readText(response.data);
     if (response.status !== INCOMPLETE) return "all";
+    // The header has the last byte that Google has stored, as in `bytes=0-42`. It is absent if Google has none.
     return Number(/-(\d+)$/.exec(response.headers["range"] ?? "")?.[1] ?? -1) + 1;
   }
 

@@ -31,7 +31,10 @@ export async function* partsOf(
   return { index, offset: index * PART_BYTES, bytes: part.subarray(0, filled) };
 }
 
-/** Returns a request body that is written in small slices, so that an `Attempt` can see the progress of a slow upload. */
+/**
+ * Returns a request body that is written in small slices, so that the idle timeout (`Attempt`) sees the progress of a slow
+ * upload.
+ */
 export function slicesOf(bytes: Uint8Array): Readable {
   const slices: Uint8Array[] = [];
   for (let at = 0; at < bytes.length; at += SLICE_BYTES)

@@ -1,6 +1,7 @@
 /**
- * Reads a store through another process, for a pod that cannot mount the volume with the backups. Both sides have the same random
- * key, which TLS uses instead of certificates. They always run the same build, so the protocol has no versions.
+ * Reads an object store through another process, the relay, for a pod that cannot mount the volume with the backups. Both sides
+ * have the same random secret, from which TLS gets a pre-shared key to use instead of certificates. They always run the same
+ * build, so the protocol has no versions.
  */
 import { createHash } from "node:crypto";
 import { once } from "node:events";

@@ -1,7 +1,10 @@
 /**
- * Stores backups in a bucket of S3 or a compatible store such as Ceph or MinIO. The SDK is loaded when the first store is opened.
- * By default the SDK adds checksums that several compatible stores reject. So uploads carry an MD5 unless the settings say
- * otherwise: all stores know it, and buckets with Object Lock require a checksum. Backups are verified with their own SHA-256.
+ * Stores backups in a bucket of S3 or of a compatible object store such as Ceph or MinIO. The SDK is loaded when the first bucket
+ * is opened.
+ *
+ * By default the SDK adds checksums that several compatible stores reject. Uploads cannot go without a checksum, because buckets
+ * with Object Lock require one. So they carry an MD5, which all stores know, unless the settings say otherwise. Backups are
+ * verified with their own SHA-256.
  */
 import type * as S3 from "@aws-sdk/client-s3";
 import { createHash } from "node:crypto";
@@ -62,9 +65,10 @@ export interface S3Credentials {
 
 /** Other stores ignore the region, but signatures require one. */
 const DEFAULT_REGION = "us-east-1";
+/** The names under which an object's metadata records the backup that owns the object, and the `put` call that wrote it. */
 const OWNER = "quorate-backup";
 const WRITE_ID = "quorate-write";
-/** Marks a page token that this driver has made itself. The last key of the previous page follows it. */
+/** The prefix of a page token that this driver has made itself (see `list`). The last key of the previous page follows it. */
 const AFTER = "\0";
 const CRC32: S3.ChecksumAlgorithm = "CRC32";
 const DAY_MS = 86_400_000;
@@ -100,7 +104,7 @@ function configOf(settings: S3Settings): S3.S3ClientConfig {
   const { endpoint, ca, credentials } = settings;
   const checksums = settings.checksums === "WhenRequired" ? "WHEN_REQUIRED" : "WHEN_SUPPORTED";
   const { sessionToken, ...keys } = credentials ?? { sessionToken: null };
-  // HTTPS_PROXY, HTTP_PROXY and NO_PROXY.
+  // `proxyEnv` makes the agents honor HTTPS_PROXY, HTTP_PROXY, and NO_PROXY.
   const agent = { keepAlive: true, proxyEnv: process.env };
   return {
     region: settings.region ?? DEFAULT_REGION,
@@ -130,8 +134,8 @@ class S3Driver implements StoreDriver {
     this.#sdk = sdk;
     this.#client = new sdk.S3Client(configOf(settings));
     this.#settings = settings;
-    // The body becomes a stream only after signing. The SDK would leave a stream unsigned, or send it in an encoding that not
-    // every store knows.
+    // The body is sent as a stream of small slices, so that the idle timeout sees the progress of a slow upload. It becomes a
+    // stream only after signing. Otherwise the SDK would leave it unsigned, or send it in an encoding that not every store knows.
     this.#client.middlewareStack.add(
       (next) => (args) => {
         const request = args.request as { body?: unknown };
@@ -181,6 +185,7 @@ class S3Driver implements StoreDriver {
             { abortSignal },
           )
         : await this.#client.send(new ListObjectsCommand({ ...query, Marker }), { abortSignal });
+    // A real listing has at least one of these fields. Any other response must not pass for an empty bucket.
     if ((page.IsTruncated ?? page.Name ?? page.Contents) === undefined)
       throw new Error("the response is not a list of objects");
     const objects = (page.Contents ?? []).map(({ Key = "", Size = 0, LastModified }) => ({
@@ -233,6 +238,7 @@ class S3Driver implements StoreDriver {
           await this.#client.send(whole, { abortSignal });
           return;
         }
+        // When `finish` is retried, the last part may be uploaded already.
         if (last.bytes.length > 0 && Parts.length === last.index) await add(last, abortSignal);
         const complete = new this.#sdk.CompleteMultipartUploadCommand({
           Bucket,

@@ -1,6 +1,7 @@
 /**
- * Encrypts objects on their way to another store, and decrypts them on their way back. Files that end in .json stay readable,
- * because they only describe backups, and hold no keys or values. Objects that were stored without encryption can still be read.
+ * Wraps an object store to encrypt (seal) objects when they are written, and to decrypt (open) them when they are read. Objects
+ * whose names end in .json stay readable, because they only describe backups, and hold none of the cluster's keys or values.
+ * Objects that were stored without encryption can still be read.
  */
 import {
   Opener,
@@ -46,6 +47,8 @@ export class SealedStore implements ObjectStore {
   }
 
   async *get(key: string, signal: AbortSignal): AsyncGenerator<Uint8Array, void, undefined> {
+    // The first bytes tell whether the object is encrypted. `head` collects them, and becomes null once that is decided. `opener`
+    // stays null for an object without encryption.
     let opener: Opener | null = null;
     let head: Buffer | null = Buffer.alloc(0);
     try {
@@ -64,6 +67,7 @@ export class SealedStore implements ObjectStore {
         const opened = opener === null ? bytes : opener.add(bytes);
         if (opened.length > 0) yield opened;
       }
+      // The object was shorter than a header. If it begins like an encrypted one, it is truncated, and `Opener` reports that.
       if (head !== null && isSealed(head)) opener = new Opener(head, this.#keys());
       const last = opener === null ? head : opener.end();
       if (last !== null && last.length > 0) yield last;
@@ -92,7 +96,7 @@ export class SealedStore implements ObjectStore {
     this.close();
   }
 
-  /** Returns the keys. The file is read each time, so that a new first key takes effect without a restart. */
+  /** Returns the encryption keys. The file is read each time, so that a new first key takes effect without a restart. */
   #keys(): readonly SealingKey[] {
     if (this.#keyFile === null) return [];
     try {

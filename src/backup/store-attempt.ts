@@ -1,8 +1,8 @@
 /**
  * One attempt at an operation on a bucket. The attempt is abandoned when its connections stop making progress.
  *
- * The libraries of the stores cannot enforce that: some have no timeout, or only one for a whole request, and none passes an
- * abort signal on to its login. So the attempt itself watches every `node:http` request that is made on its behalf.
+ * The libraries of the cloud providers cannot enforce that: some have no timeout, or only one for a whole request, and none
+ * passes an abort signal on to its login. So the attempt itself watches every `node:http` request that is made on its behalf.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { subscribe } from "node:diagnostics_channel";
@@ -18,6 +18,9 @@ export interface Deadlines {
 /** Number of progress checks within the shorter of the two deadlines. */
 const CHECKS = 4;
 
+/**
+ * Holds the callback of the attempt on whose behalf the current code runs. Node reports each new HTTP request to that callback.
+ */
 const observers = new AsyncLocalStorage<(request: ClientRequest) => void>();
 subscribe("http.client.request.created", (message) => {
   observers.getStore()?.((message as { readonly request: ClientRequest }).request);
@@ -90,8 +93,9 @@ export class Attempt {
   }
 
   /**
-   * Destroys a request of an abandoned attempt. A request that outlives a successful attempt only gets an idle timeout: it
-   * refreshes a token in the background, and later attempts may wait for that token.
+   * Disposes of a request that is still open when the attempt has ended. If the attempt was abandoned, the request is destroyed.
+   * Otherwise it only gets an idle timeout: such a request refreshes a token in the background, and later attempts may wait for
+   * that token.
    */
   #release(request: ClientRequest): void {
     const destroy = (): void => void request.destroy(networkError("ETIMEDOUT", "abandoned"));

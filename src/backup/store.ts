@@ -1,4 +1,7 @@
-/** Storage for backups: named objects in a bucket (`bucket-store.ts`) or in a directory (`claim.ts`). */
+/**
+ * Defines the object store, which holds backups as named objects in a bucket (`bucket-store.ts`) or in a directory (`claim.ts`).
+ * In this folder, "store" means such an object store, not a member's data, and a key is the name of an object.
+ */
 
 /** The kind of a failure, which decides what a user has to do. */
 export type StoreErrorKind =

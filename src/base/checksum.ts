@@ -1,9 +1,13 @@
-/** The CRC-32 of zlib, which protects files, and the CRC-32C (Castagnoli), which HashKV needs. */
+/**
+ * The CRC-32 of zlib, which protects files, and the CRC-32C (Castagnoli), which HashKV needs. To shift a CRC by some bytes means
+ * to compute what it becomes after that many zero bytes, which takes a few table lookups.
+ */
 import { crc32 as zlibCrc32 } from "node:zlib";
 
 import { type Crc, folding } from "./crc-fold.ts";
 import { buildShiftTables, shift, shiftOnce, TABLE } from "./crc-shift.ts";
 
+/** The tables for the polynomial of CRC-32C, in reflected bit order. */
 const tables: Int32Array = buildShiftTables(0x82f63b78);
 /** Offsets of the tables for shifts by 4 and by 16 bytes. */
 const FOUR_BYTES = 2 * TABLE;
@@ -11,6 +15,7 @@ const SIXTEEN_BYTES = 4 * TABLE;
 /** Below this length, creating a view of the words costs more than it saves. */
 const WORDS_BYTES_MIN = 128;
 
+// `folding` speeds up a CRC for long inputs. Each list has the exponents of a multiple of that CRC's polynomial.
 export const crc32: Crc = folding(zlibCrc32, [300, 155, 117, 89, 0]);
 export const crc32c: Crc = folding(tableCrc32c, [209, 144, 54, 39, 14, 0]);
 
@@ -38,7 +43,10 @@ export function joinCrc32c(first: number, second: number, secondBytes: number): 
   return (shift(tables, first, secondBytes) ^ second) >>> 0;
 }
 
-/** Each word of a 16-byte block has its own running sum, so that the processor need not wait for one lookup before the next. */
+/**
+ * Adds whole blocks of 16 bytes to the state of a CRC. Each word of a block has its own running sum, so that the processor need
+ * not wait for one lookup before the next. The last block merges the four sums.
+ */
 function addBlocks(words: DataView, state: number): number {
   const last = words.byteLength - 16;
   let [a, b, c, d] = [state, 0, 0, 0];

@@ -32,6 +32,7 @@ const FOLDED_BYTES_MIN = 1536;
 /** Passing this as `before` makes the CRC's register start at zero. */
 const NO_STATE = 0xffff_ffff;
 
+/** The encodings of the WebAssembly instructions that `assemble` uses. */
 const CODE = {
   get: (local: number): number[] => [0x20, local],
   set: (local: number): number[] => [0x21, local],
@@ -82,6 +83,7 @@ class Folder {
   readonly #memory: Uint8Array;
   readonly #buffer: Buffer;
   readonly #words: DataView;
+  /** The shortened message. Its length is the degree, the highest of the exponents. */
   readonly #rest: Uint8Array;
 
   constructor([degree, ...lower]: readonly [number, ...number[]]) {
@@ -103,7 +105,10 @@ class Folder {
     // `set` has the least overhead, but it copies from shared memory one byte at a time.
     if (chunk.buffer instanceof SharedArrayBuffer) this.#buffer.fill(chunk, CHUNK_AT, end);
     else memory.set(chunk, CHUNK_AT);
+    // Continuing from an earlier CRC is the same as XORing its register into the first four bytes.
     this.#words.setInt32(CHUNK_AT, this.#words.getInt32(CHUNK_AT, true) ^ ~before, true);
+    // The last `degree` bytes become the shortened message. The first `#add` folds the bytes before them forward within the
+    // chunk, and the second one folds the result into the shortened message.
     memory.copyWithin(0, restAt, end);
     this.#add(CHUNK_AT, CHUNK_AT - degree, restAt - degree);
     // The bytes of the shortened message must not be XORed into each other, so they are zeroed in the chunk.

@@ -1,10 +1,11 @@
 /**
- * Combines the CRCs of two parts without their bytes: `crc(a | b)` is `shift(crc(a), b.length) ^ crc(b)`, for any reflected
- * polynomial of 32 bits.
+ * Combines the CRCs of two parts without their bytes, for any reflected polynomial of 32 bits. To shift a CRC means to compute
+ * what it contributes after a number of further bytes. The CRC of `a` followed by `b` is `shift(crc(a), b.length) ^ crc(b)`.
  */
 /** The tables cover shifts by fewer than 2^24 bytes in one step. */
 const POWERS = 24;
 const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
+/** The number of entries in the table for one power of two: 256 for each of the four bytes of a CRC. */
 export const TABLE: number = 4 * 256;
 
 /**
@@ -18,9 +19,10 @@ export function buildShiftTables(polynomial: number): Int32Array {
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;
     built[at] = crc;
   }
+  // Shifting twice by the previous power of two gives the next power.
   for (let at = TABLE; at < built.length; at++) {
-    const power = at - (at % TABLE) - TABLE;
-    built[at] = shiftOnce(built, power, built[at - TABLE] as number);
+    const previousTable = at - (at % TABLE) - TABLE;
+    built[at] = shiftOnce(built, previousTable, built[at - TABLE] as number);
   }
   return built;
 }

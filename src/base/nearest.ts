@@ -14,6 +14,7 @@ export function nearest(word: string, candidates: Iterable<string>): string {
 /** Returns the name that `word` is probably a typo of, or null if no name is close. */
 export function misspelled(word: string, names: readonly string[]): string | null {
   const letters = (text: string): string => text.split("").toSorted().join("");
+  // A name with the same letters in another order is a match, whatever its edit distance.
   const swapped = names.find((name) => letters(name) === letters(word));
   const name = swapped ?? nearest(word, names);
   const isClose = editDistance(word, name) <= Math.max(1, Math.floor(name.length / 3));
@@ -26,8 +27,8 @@ export function editDistance(a: string, b: string): number {
   for (let i = 1; i <= a.length; i++) {
     const next = [i];
     for (let j = 1; j <= b.length; j++) {
-      const swap = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(swap, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
+      const substitution = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
+      next.push(Math.min(substitution, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
     }
     row = next;
   }

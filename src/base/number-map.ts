@@ -84,6 +84,7 @@ export class NumberMap<Value extends object> {
     for (let slot = (hole + 1) & mask; values[slot] !== null; slot = (slot + 1) & mask) {
       const key = keys[slot] as number;
       const wanted = key & mask;
+      // An entry stays if the slot where its lookup begins lies after the hole. The distances wrap around the end of the table.
       if (((slot - wanted) & mask) < ((slot - free) & mask)) continue;
       keys[free] = key;
       values[free] = values[slot] as Value;

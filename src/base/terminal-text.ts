@@ -1,5 +1,6 @@
 /**
- * Wraps help texts and tables to the width of a terminal. For a pipe or a file, `columns` is null, and the text stays unchanged.
+ * Wraps help texts and tables to the width of a terminal. A parameter named `columns` is that width in characters. For a pipe or
+ * a file it is null, and the text stays unchanged.
  */
 
 /** For a terminal that does not tell its size. */
@@ -37,6 +38,7 @@ export function fitText(text: string, columns: number | null): string {
 
 function fitLine(line: string, columns: number): string[] {
   if (line.length <= columns) return [line];
+  // `lead` is the name with the spaces before its explanation, or only the indentation if the line has no explanation.
   const [lead = ""] = /^ *\S.*? {2,}/.exec(line) ?? /^ */.exec(line) ?? [];
   const rest = line.slice(lead.length);
   const indented = (indent: string): string[] =>
@@ -98,6 +100,8 @@ export function fitTable(
   const turned = (some: readonly Row[]): Row[] =>
     titles.map((title, at) => [title, ...some.map((row) => row[at] ?? "")]);
   const tables: Table[] = [];
+  // Each table takes as many of the rows as fit. If even one row does not fit, its words are broken. If that fails too, the table
+  // stays too wide.
   for (let from = 0, count = 1; from < rows.length; from += count) {
     const of = (length: number): Table | null =>
       narrowed(turned(rows.slice(from, from + length)), columns, gap, longestWord);
@@ -128,6 +132,8 @@ function narrowed(
   const widthsBy = (width: (cell: string) => number): number[] =>
     titles.map((_, at) => Math.max(...rows.map((row) => width(row[at] ?? ""))));
   const [widths, least] = [widthsBy((cell) => cell.length), widthsBy(widthMin)];
+  // `over` is the number of characters by which the table is too wide. Each step takes one from the widest column that is still
+  // above its `least` width.
   for (let over = widths.reduce((sum, width) => sum + gap + width) - columns; over > 0; over--) {
     const spare = widths.map((width, at) => (width > (least[at] ?? 0) ? width : 0));
     const widest = Math.max(...spare);

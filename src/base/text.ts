@@ -78,6 +78,7 @@ export async function* decodeLines(
 export class LineDecoder {
   readonly #where: string;
   #encoding: Encoding | null = null;
+  /** The input that is not decoded yet. */
   #bytes: Buffer = Buffer.alloc(0);
   /** Holds `#bytes` at the end of its filled part. It grows by doubling, so that a long line is not copied for each piece. */
   #buffer: Buffer = this.#bytes;
@@ -86,6 +87,7 @@ export class LineDecoder {
   #searched = 0;
   /** Decoded lines that are not returned yet, in reverse order. There are several if only carriage returns separate them. */
   #decoded: string[] = [];
+  /** The number of lines that were returned, for error messages. */
   #number = 0;
 
   constructor(where: string) {
@@ -134,6 +136,7 @@ export class LineDecoder {
     if (bytes.length >= 2) this.#encoding ??= encodingOf(bytes);
     const newline = NEWLINES[this.#encoding ?? "utf-8"];
     let at = bytes.indexOf(newline, this.#searched);
+    // In UTF-16, a match at an odd offset consists of the halves of two other characters.
     while (at >= 0 && at % newline.length !== 0) at = bytes.indexOf(newline, at + 1);
     if (at >= 0) return at + newline.length;
     if (bytes.length > LINE_BYTES_MAX)

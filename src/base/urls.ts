@@ -1,3 +1,4 @@
+/** Parses and compares the URLs of members by the rules of Go, as etcd does. */
 import { assertDefined } from "./assert.ts";
 
 /**
@@ -47,6 +48,7 @@ function parseAsGo(text: string): HostUrl | null {
   const protocol = scheme.toLowerCase();
   const [, name = host, port = ""] = /^(.*):(\d*)$/s.exec(host) ?? [];
   const isAddress = name.startsWith("[");
+  // Outside brackets, a name may contain a colon only if a port follows it, and only in schemes other than HTTP and HTTPS.
   if (!isAddress && name.includes(":") && (name === host || isHttp(protocol))) return null;
   // A browser finds a host in `http:/host` and `http:///host`.
   if (host === "" && isHttp(protocol)) return null;
@@ -92,7 +94,7 @@ export function portOf(url: HostUrl): number {
   return url.protocol === "https:" ? 443 : 80;
 }
 
-/** Whether two URLs differ at most in their spelling. `comparePlaces` also looks up their names. */
+/** Whether two URLs differ at most in their spelling. Host names are not resolved; `comparePlaces` does that. */
 export function isSameUrl(one: string, other: string): boolean {
   if (one === other) return true;
   const [a, b] = [parseHostUrl(one), parseHostUrl(other)];

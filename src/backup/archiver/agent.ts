@@ -1,11 +1,15 @@
 /**
- * Archives the log of a cluster continuously. The archiver reads the log from a member, a follower if there is one, and stores
- * the entries of each interval as one object. The cluster keeps the entries until they are stored, so the archiver may be killed
- * at any moment, and its successor continues from there. Two archivers at once do no harm: they store the same log, cut
- * differently.
+ * Archives the log of a cluster continuously. The archiver reads the log from a member, a follower if there is one, and uploads
+ * the entries of each interval to an object store as one object, a segment. The folder with one cluster's log is called a
+ * history. The cluster keeps the entries until they are stored, so the archiver may be killed at any moment, and its successor
+ * continues from there. Two archivers at once do no harm: they store the same log, and only divide it into different segments.
  *
  * The member also sends marks, each of which says that the cluster had reached an entry at a certain time. A restore to a point
- * in time needs them. A history is the folder with one cluster's log. A cluster is frozen while another one takes over from it.
+ * in time needs them. The archiver trusts a member's times only if another clock agrees. If the member is slow or its clock is
+ * wrong, the archiver leaves that member and reads from another one.
+ *
+ * A cluster is frozen, and rejects writes, while another cluster takes over from it. The archive of a frozen cluster ends at the
+ * freeze, and the other cluster may be archived beside it.
  */
 import { UNKNOWN_HASH } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";
@@ -48,9 +52,11 @@ export interface AgentOptions {
 const READER = "archive";
 /** A session (a connection to one member) that has lasted this long resets the count of failed attempts. */
 const SESSION_MS = 60_000;
+/** How long a member may take to begin the stream of the log. */
 const OPEN_MS_MAX = 60_000;
 /** A member that leaves a ping unanswered for longer than this is cut off from the others, or hangs. */
 const PING_MS_MAX = 15_000;
+/** How often the archiver pings the member, acknowledges stored entries, and checks whether an upload is due. */
 const TICK_MS = 1_000;
 /** A member that takes longer than this to answer a ping is too slow to record accurate times. */
 const PING_MS_SLOW = 1_500;
@@ -76,9 +82,10 @@ export class ArchiveAgent {
   /** Null until the first entry to archive is known, at the start of an archive or after a gap. */
   #writer: LogWriter | null = null;
   #reader: LogReader | null = null;
-  /** Whether this process has read any log. If so, the recent files in its current history are its own. */
+  /** Whether this process has read any log. If so, the recent objects in its current history do not come from another cluster. */
   #hasRead = false;
   readonly #clocks: Clocks;
+  /** When the archiver last left a member because of its times. */
   #leftAtMs = Number.NEGATIVE_INFINITY;
   /** Since when the member's times have not been trusted; null if they are trusted. */
   #untimedAtMs: number | null = null;
@@ -95,7 +102,8 @@ export class ArchiveAgent {
       const began = time.now();
       state.progress.onTurn();
       try {
-        // The next member is tried without a pause, so that few entries are written before it reports their times.
+        // A session returns the member that it has left. The next member is then tried without a pause, so that few entries are
+        // written before that member reports their times.
         for (let left = await this.#session(null); left !== null;) left = await this.#session(left);
       } catch (thrown) {
         this.#onFailure("log", thrown);
@@ -128,7 +136,8 @@ export class ArchiveAgent {
       logger.info({ member: name, index: writer.nextIndex }, "archiving the log");
       return (await this.#read(client, reader, writer)) === "left" ? endpoint : null;
     } catch (thrown) {
-      // If entries disappear in the middle of a stream, another member may still have them. The next session finds out.
+      // Entries count as lost only if no member could open the stream with them, which leaves `#reader` null. If they disappear
+      // in the middle of a stream, another member may still have them. The next session finds out.
       const isGone = thrown instanceof LogGoneError && this.#reader === null;
       if (isGone) await this.#onGone(thrown.firstIndex);
       else if (isOtherHistory(thrown)) await this.#onOtherHistory(thrown);
@@ -158,6 +167,7 @@ export class ArchiveAgent {
     }
   }
 
+  /** Opens the stream where the archive ends, or at the member's oldest entry if there is no writer yet. */
   async #openAt(
     client: Client,
     { clusterId }: Archived,
@@ -173,7 +183,8 @@ export class ArchiveAgent {
       // This member may have a shorter log than the others.
       return client.log.read({ ...next, endpoint: undefined });
     });
-    // Start earlier if possible: the last entry is read again to compare it, and so are entries whose times have not arrived.
+    // `reader` begins with the next entry. Replace it with a stream that begins earlier, if the member still has those entries.
+    // The last entry is read again to compare it with the archived one, and so are entries whose marks have not arrived.
     const fromIndex = Math.min(writer.unmarkedIndex, writer.nextIndex - 1);
     const again = { ...common, endpoint: reader.endpoint, fromIndex };
     try {
@@ -187,6 +198,10 @@ export class ArchiveAgent {
     }
   }
 
+  /**
+   * Passes batches of entries to the writer until the stream ends, or until the archiver leaves the member. The loop waits for
+   * the next batch or the next tick, whichever comes first. A tick yields null.
+   */
   async #read(client: Client, reader: LogReader, writer: LogWriter): Promise<"ended" | "left"> {
     const { time, state, upkeep, intervalMs, signal } = this.#options;
     const watch = new MemberWatch({ client, reader, clocks: this.#clocks, time, signal });
@@ -205,8 +220,8 @@ export class ArchiveAgent {
         if ((watch.silentMs > PING_MS_SLOW || watch.hasWrongClock) && this.#mayLeave())
           return "left";
         this.#onTick(watch, writer);
-        // No segment is stored after a freeze, because new files would keep the archiver of the succeeding cluster out of the
-        // folder. The entries are kept in memory, because the freeze may end.
+        // No segment is stored after a freeze. The archiver of the cluster that takes over does not start while new objects
+        // appear here. The entries are kept in memory, because the freeze may end.
         const hasEnded = watch.endsAt(writer.markedIndex);
         if (!hasEnded && time.now() + TICK_MS / 2 >= storeAtMs) {
           storeAtMs = time.now() + intervalMs;
@@ -226,12 +241,14 @@ export class ArchiveAgent {
       const { mark } = next.value;
       const isNew = mark !== null && mark.index >= writer.unmarkedIndex;
       const isConfirmed = mark === null || watch.confirms(mark);
-      // A late mark may be much newer than its entries. A log's first mark is late at every member, so it does not count.
+      // The member flags a mark as late if its time may be much later than its entries. Another member may have a better time for
+      // a late or untrusted mark. The first mark of a log is late at every member, so it is no reason to leave.
       const isOfNoUse = isNew && (!isConfirmed || (mark.isLate && writer.markedIndex > 0));
       if (isOfNoUse && !watch.isFrozen && this.#mayLeave()) return "left";
       writer.add(next.value, isConfirmed);
       if (writer.isFull) {
-        // The entries after a freeze fill the writer, so the session ends. No new one begins while the cluster is frozen.
+        // Entries after a freeze are not stored, so the writer cannot be emptied, and the session ends. No new session begins
+        // while the cluster is frozen.
         if (watch.endsAt(writer.markedIndex)) throw toTransferError(watch.obstacle);
         await writer.settle();
         writer.begin();
@@ -241,6 +258,7 @@ export class ArchiveAgent {
     }
   }
 
+  /** Whether the archiver may switch to another member now. If so, records that it does. */
   #mayLeave(): boolean {
     const { time, source } = this.#options;
     if (source.endpoints.length < 2 || time.now() - this.#leftAtMs < LEAVE_MS) return false;
@@ -248,6 +266,10 @@ export class ArchiveAgent {
     return true;
   }
 
+  /**
+   * Acknowledges the stored entries, and pings the member. Reports a problem while the member's times cannot be used, and
+   * requests a new snapshot when a long period without times has ended.
+   */
   #onTick(watch: MemberWatch, writer: LogWriter): void {
     const { time, state, upkeep } = this.#options;
     this.#acknowledge();
@@ -282,7 +304,8 @@ export class ArchiveAgent {
     state.enter(resume?.position.index ?? 0);
     if (resume !== null) state.onStored(resume.position.index, resume.mark);
     const run = history === null ? undefined : runsOf(history).at(-1);
-    // If the last segment is damaged, earlier snapshots do not count, because a restore from them cannot get past it.
+    // `run` is the last stretch of the log without a gap. Only snapshots from the given index on count as recent ones. If the
+    // last segment is damaged, no earlier snapshot counts, because a restore from it cannot get past that segment.
     if (run !== undefined)
       await upkeep.enter(history, resume?.isDamaged === true ? run.last + 1 : run.first);
     this.#writer = resume === null ? null : this.#writerAfter(archived, resume);
@@ -310,6 +333,7 @@ export class ArchiveAgent {
     );
     await upkeep.enter(null, firstIndex);
     logger.info({ folder: archive.objects.uri(folder), firstIndex }, "started a new archive");
+    // The entry before the first one was never read, so its term and hash are unknown.
     const position = { index: firstIndex - 1, term: 0, hash: UNKNOWN_HASH };
     this.#writer = this.#writerAfter(archived, { position, mark: null, tailMarks: [] });
     return this.#writer;
@@ -346,6 +370,7 @@ export class ArchiveAgent {
     if (index > 0) this.#reader?.ack(index);
   }
 
+  /** Repeats an upload until it succeeds. Keeps acknowledging meanwhile, so that the cluster keeps the log for the archiver. */
   async #retry(store: () => Promise<void>): Promise<void> {
     const { signal, time, state } = this.#options;
     for (let failures = 0; ; failures++) {
@@ -363,7 +388,9 @@ export class ArchiveAgent {
     }
   }
 
-  /** Handles a cluster that no longer has the next entry, because the archiver or the store was unavailable for too long. */
+  /**
+   * Handles a cluster that no longer has the next entry, because the archiver or the object store was unavailable for too long.
+   */
   async #onGone(firstIndex: number): Promise<void> {
     const { archive, signal, state, logger } = this.#options;
     const archived = this.#archived;

@@ -1,7 +1,7 @@
 /**
- * Reads and writes the objects of an archive. A history is the folder with one cluster's log, and a segment is a part of that
- * log. A tail records until when no entry followed the last segment, and a proof is the result of a test restore. See
- * `layout.ts`.
+ * Reads and writes the objects of an archive in an object store. A history is the folder with one cluster's log, and a segment is
+ * a part of that log. A tail records how long the cluster stayed idle after the last segment, and a proof is the result of a test
+ * restore. See `layout.ts`.
  */
 import { basename, dirname } from "node:path/posix";
 import { decodeSegment, type Segment } from "../../archive/segment.ts";
@@ -31,7 +31,7 @@ export interface SegmentFile {
 
 export class ArchiveStore {
   readonly objects: ObjectStore;
-  /** See `archiveFolder`. */
+  /** The folder of the archive, which contains its histories. */
   readonly folder: string;
 
   constructor(objects: ObjectStore, folder: string) {
@@ -45,7 +45,10 @@ export class ArchiveStore {
     return await readInventory(this.objects, this.folder, prefix, signal);
   }
 
-  /** Stores an object unless it exists already. It may exist after a lost reply, or because another archiver was first. */
+  /**
+   * Stores an object unless it exists already. It may exist after a lost reply, or because a second archiver of the same cluster
+   * was first. If `clocks` is given, it learns the time of the object store from the upload.
+   */
   async create(
     key: string,
     bytes: Uint8Array,
@@ -59,7 +62,8 @@ export class ArchiveStore {
   }
 
   /**
-   * Stores a segment and reads it back. Returns false if the store has a damaged object under this key and will not replace it.
+   * Stores a segment and reads it back. Returns false if the object store has a damaged object under this key and will not
+   * replace it.
    */
   async createSegment(
     key: string,
@@ -67,6 +71,7 @@ export class ArchiveStore {
     signal: AbortSignal,
     clocks: Clocks,
   ): Promise<boolean> {
+    // Resolves with true if the object has these entries, false if it has other entries, and null if it is damaged.
     const holds = (): Promise<boolean | null> =>
       this.holds(key, segment, signal).catch(nullIfDamaged);
     await this.create(key, segment.bytes, signal, clocks);
@@ -91,7 +96,8 @@ export class ArchiveStore {
   }
 
   async #put(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
-    // A store does not let one owner overwrite another's objects. In an archive, the owner is the name of the object's folder.
+    // Every object has an owner, and only that owner may overwrite it. In an archive, the owner is the name of the object's
+    // folder.
     const owner = basename(dirname(key));
     await this.objects.put(key, once(bytes), { owner, signal });
   }

@@ -1,6 +1,7 @@
 /**
- * Stores snapshots (bases) in an archive, so that no restore has to replay much of the log. Also deletes what is older than the
- * window, the period that must stay restorable.
+ * Stores snapshots in an archive, so that no restore has to replay much of the log. The code calls such a snapshot a base, and
+ * the folder with one cluster's snapshots and log a history. Also deletes what is older than the window, the period that must
+ * stay restorable.
  */
 import { randomBytes } from "node:crypto";
 import { encodeManifest, manifestKey } from "../layout.ts";
@@ -33,6 +34,7 @@ export interface BasesOptions {
   readonly log: (line: string) => void;
 }
 
+/** The last entry of a snapshot, and when the snapshot was created. */
 interface Last {
   readonly index: number;
   readonly createdMs: number;
@@ -44,7 +46,7 @@ export class Bases {
   readonly #options: BasesOptions;
   /** The last snapshot after which no log is missing; null if there is none. */
   #last: Last | null = null;
-  /** Counts the calls of `replace`. A snapshot that was begun before the last call does not satisfy it. */
+  /** Counts the calls of `replace`. If it changes while a snapshot is being stored, yet another snapshot is due. */
   #breaks = 0;
 
   constructor(options: BasesOptions) {
@@ -63,7 +65,8 @@ export class Bases {
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
     const createdMs = Date.parse(manifest?.created ?? "");
     const ageMs = now() - createdMs;
-    // A snapshot that is dated in the future is ignored, because its age is unknown.
+    // A snapshot that is dated in the future is ignored, because its age is unknown. So is one without a readable manifest, whose
+    // age is NaN.
     if (ageMs >= -SKEW_MS_MAX) this.#last = { index: base.index, createdMs, atMs: atMs - ageMs };
   }
 
@@ -129,8 +132,11 @@ export class Bases {
   async clean(clusterId: string): Promise<number> {
     const { archive, windowMs, everyMs, signal, now } = this.#options;
     const histories = await archive.inventory(signal);
+    // The lineage lists the restorable periods of this cluster and of the clusters that it has replaced, the oldest first.
+    // Nothing is deleted until this cluster has such a period itself.
     const lineage = await lineageOf(archive, histories, clusterId, signal);
     if (lineage.at(-1)?.history.clusterId !== clusterId) return 0;
+    // An anchor is a snapshot from before the window. Take the newest one that is usable, and delete what precedes it.
     for (const anchor of anchorsOf(lineage, { windowMs, everyMs, nowMs: now() })) {
       const batches = planRemoval(histories, lineage, anchor);
       if (batches.length === 0) break;
@@ -148,6 +154,7 @@ export class Bases {
    */
   async #restoresWindow({ span, base, sinceMs }: Anchor): Promise<boolean> {
     const { archive, signal, log } = this.#options;
+    // The earliest time that the snapshot can restore is that of the first mark (timestamp) in the log after it.
     const mark = await firstMark(archive, span.history, span.run, base.index, signal);
     if (mark === null || mark.unixMs > sinceMs) return false;
     try {
@@ -163,6 +170,7 @@ export class Bases {
     }
   }
 
+  /** Deletes the keys in order, and stops at the first one that a retention policy protects. Returns how many it deleted. */
   async #delete(keys: Batch): Promise<number> {
     const { archive, signal, log } = this.#options;
     for (const [deleted, key] of keys.entries()) {

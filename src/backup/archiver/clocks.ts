@@ -1,6 +1,6 @@
 /**
- * Decides whether to trust the time that a member reports. Any one clock may be wrong, so the clock of the archiver or of the
- * store must agree.
+ * Decides whether to trust the time that a member reports for its log entries, which a restore to a point in time relies on. Any
+ * one clock may be wrong, so the clock of the archiver or that of the object store must agree with the member's.
  */
 import type { Time } from "../../process/time.ts";
 
@@ -11,12 +11,15 @@ export const SKEW_MS_MAX = 10_000;
  * and its wrong times would spoil the later ones.
  */
 export const SETTLE_MS = 300_000;
-/** How often the clock of the store is read. */
+/** How often the clock of the object store is read. */
 const STORE_MS = 60_000;
-/** An upload that takes longer than this tells little about the store's clock, since the store may note any moment of it. */
+/**
+ * An upload that takes longer than this tells little about the object store's clock, since the object store may note any moment
+ * of it.
+ */
 const UPLOAD_MS_MAX = 3_000;
 
-/** Follows a clock, but not its jumps. Times named `atMs` are monotonic. */
+/** Follows a wall clock, but ignores a jump until it has lasted for `SETTLE_MS`. Times named `atMs` are monotonic. */
 class SteadyClock {
   /** What the clock shows at the monotonic time 0; null before it was read. */
   #offsetMs: number | null = null;
@@ -36,6 +39,7 @@ class SteadyClock {
     return this.#offsetMs === null ? null : Math.floor(this.#offsetMs + atMs);
   }
 
+  /** Whether the clock showed about `unixMs` between the monotonic times `fromMs` and `toMs`. False if it was never read. */
   agrees(unixMs: number, fromMs: number, toMs: number): boolean {
     if (this.#offsetMs === null) return false;
     const atMs = unixMs - this.#offsetMs;
@@ -54,7 +58,7 @@ export class Clocks {
     this.#own.onRead(time.wall(), time.now());
   }
 
-  /** Whether an upload has revealed the store's clock yet. */
+  /** Whether an upload has revealed the object store's clock yet. */
   get knowsStore(): boolean {
     return this.#store.at(0) !== null;
   }
@@ -67,7 +71,8 @@ export class Clocks {
   }
 
   /**
-   * Converts a monotonic time to wall time without asking a member. Returns null unless the clocks of archiver and store agree.
+   * Converts a monotonic time to wall time without asking a member. Returns null unless the clocks of the archiver and the object
+   * store agree.
    */
   agreedAt(atMs: number): number | null {
     this.#own.onRead(this.#time.wall(), this.#time.now());
@@ -75,7 +80,7 @@ export class Clocks {
     return unixMs !== null && this.#store.agrees(unixMs, atMs, atMs) ? unixMs : null;
   }
 
-  /** Runs an upload. Now and then it also reads the store's clock, from the new object's modification time. */
+  /** Runs an upload. Now and then it also reads the object store's clock, from the new object's modification time. */
   async during(
     upload: () => Promise<void>,
     modifiedMs: () => Promise<number | null>,

@@ -47,6 +47,7 @@ import { serve, SERVE_FLAGS } from "./serve.ts";
 import { ArchiveState, type ArchiveStatus } from "./state.ts";
 import { verifyArchive } from "./verify-archive.ts";
 
+/** What a command returns; null if it has no result to print. Only a `TransferResult` has the property `kind`. */
 type Outcome = TransferResult | ArchiveStatus | null;
 
 /** The flags of all commands that end by themselves. */
@@ -76,8 +77,10 @@ const status = command(
     using store = await openStore(options);
     const archive = archiveIn(store, options);
     const histories = await archive.inventory(signal);
+    // A history is the archived log of one cluster, and a span is a period of it that can be restored without a gap.
     const spans = await findSpans(archive, histories, options["cluster-id"], signal);
-    // No archiver runs here, so the clock for its uptime stands still. The lag is then the age of the archive's end.
+    // The status is computed as for a running archiver, whose lag is at least its uptime until it has caught up. No archiver runs
+    // here, so the clock for the uptime stands still. The lag is then the age of the archive's end.
     const state = new ArchiveState({ now: () => 0, wall: now });
     const last = spans.at(-1);
     // Treats the last span as current, so that the status takes its revision and the lag from that span.
@@ -113,7 +116,7 @@ const fetch = command(
     const archive = archiveIn(store, options);
     const folder = required(options, "dir");
     const fetched = await timed(io, () => fetchArchive(wantedOf(options, archive, io), folder));
-    // --to-time may contain spaces, but no quotes.
+    // The value of --to-time may contain spaces, so it is quoted for the shell. It cannot contain quotes itself.
     const flags = targetFlags(options).map((flag) =>
       flag.includes(" ") ? ` '${flag}'` : ` ${flag}`,
     );

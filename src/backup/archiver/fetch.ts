@@ -1,4 +1,8 @@
-/** Finds the files that a restore needs in an archive, and copies them to a folder for `quorate snapshot restore`. */
+/**
+ * Finds the files that a restore needs in an archive, and copies them to a folder for `quorate snapshot restore`. Those are a
+ * snapshot (the base), and the log after it up to the target, which is the time or revision to restore. The log is stored in
+ * files called segments. A last file without entries, the tail, records how long the cluster stayed idle after them.
+ */
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { RestorePoint, untimedText } from "../../archive/restore-point.ts";
@@ -62,10 +66,10 @@ export async function fetchFound(
     );
     const logFolder = join(folder, "log");
     await mkdir(logFolder, { mode: 0o700 });
-    for await (const part of logAfter(found, options)) {
-      const path = join(logFolder, part.name);
-      await explainFull(path, () => writeFile(path, part.bytes, { mode: 0o600 }));
-      bytes += part.bytes.length;
+    for await (const logFile of logAfter(found, options)) {
+      const path = join(logFolder, logFile.name);
+      await explainFull(path, () => writeFile(path, logFile.bytes, { mode: 0o600 }));
+      bytes += logFile.bytes.length;
     }
     return { base: file, log: logFolder, bytes };
   } catch (thrown) {
@@ -92,8 +96,8 @@ export async function checkRestore(
   return { ...read, uri: archive.objects.uri(key) };
 }
 
-/** A part of the log. */
-interface Part {
+/** A segment or the tail. */
+interface LogFile {
   readonly name: string;
   readonly bytes: Buffer;
 }
@@ -105,22 +109,25 @@ interface Part {
 async function* logAfter(
   found: Found,
   options: FetchOptions,
-): AsyncGenerator<Part, void, undefined> {
+): AsyncGenerator<LogFile, void, undefined> {
   const { span, base, manifest } = found;
   const { archive, target, signal, log } = options;
   const path = pathFromSnapshot(span.run.segments, base.index);
   const chain = new SegmentChain(base.index, manifest.term ?? 0);
+  // `point` follows the log as it is read. It `isPassed` once the log is beyond the target. It `isSettled` once later segments
+  // can no longer cast doubt on the times around the target, which may take a little more of the log.
   const point = new RestorePoint(target, base.index, manifest.revision);
   for (let at = 0; at < path.length && !point.isSettled; at += PARALLEL) {
-    const parts = path.slice(at, at + PARALLEL).map((range) => {
+    const downloads = path.slice(at, at + PARALLEL).map((range) => {
       const key = segmentKey(span.history.folder, range);
       const reading = retryIfDamaged(() => archive.segmentFile(key, signal), log);
-      reading.catch(() => {}); // thrown when it is awaited, if the part is needed
+      reading.catch(() => {}); // thrown when it is awaited, if the segment is needed
       return { range, key, reading };
     });
-    for (const { range, key, reading } of parts) {
+    for (const { range, key, reading } of downloads) {
       if (point.isSettled) break;
-      // A part that ends with the snapshot, or follows the target, has no entry that the restore applies.
+      // A segment that ends with the snapshot, or follows the target, has no entry that the restore applies. Such a segment only
+      // supplies times, so the restore can do without it if it is damaged.
       const isNeeded = range.last > base.index && !point.isPassed;
       const file = await (isNeeded ? reading : reading.catch(nullIfDamaged));
       if (file === null && point.isPassed) return checkReached(point, options);
@@ -137,6 +144,7 @@ async function* logAfter(
   checkReached(point, options);
 }
 
+/** Adds a segment to the chain, and returns what is new in it. Throws "SnapshotDamaged" if it does not continue the chain. */
 function continued(chain: SegmentChain, { segment }: SegmentFile, uri: string): Continuation {
   try {
     return chain.add(segment);
@@ -149,6 +157,7 @@ function continued(chain: SegmentChain, { segment }: SegmentFile, uri: string): 
   }
 }
 
+/** Throws "NotFound" if the log that was read cannot restore the target. */
 function checkReached(point: RestorePoint, wanted: Wanted): void {
   const shortfall = point.shortfall(false);
   if (shortfall === null) return;

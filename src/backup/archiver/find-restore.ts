@@ -1,6 +1,7 @@
 /**
- * Finds the history and the snapshot from which a target is restored. A history is the archived log of one cluster. A span is a
- * period of a history that can be restored without a gap.
+ * Finds the snapshot (the base) in an archive from which a target is restored. A target is a time, a revision, or the newest
+ * state. An archive can hold the logs of several clusters, because a restore or a switch gives the same data a new cluster ID. A
+ * history is the archived log of one cluster. A span is a period of a history that can be restored without a gap.
  */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { timeText } from "../../base/time-text.ts";
@@ -33,7 +34,8 @@ export interface Found {
 const NAME_ONE = "specify one with --cluster-id, or with clusterID in the source of the restore";
 
 /**
- * Like `lineageOf`, but rejects with "NotFound" if only other clusters were archived here, since those may be unrelated to it.
+ * Returns the spans of a cluster and of the clusters that it has replaced, the oldest first. Rejects with "NotFound" if only
+ * other clusters were archived here, since those may be unrelated to it.
  */
 export async function findSpans(
   archive: ArchiveStore,
@@ -59,12 +61,14 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   const holding = spans.filter((each) => contains(each, target));
   const span = holding.at(-1);
   if (span === undefined) throw whatThereIs(wanted, spans, histories);
+  // Clusters that were archived at the same time are unrelated, so the user has to choose one.
   const rivals = rivalsOf(span, holding);
   if (rivals.length > 0)
     throw lacking(
       wanted,
       `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${NAME_ONE}`,
     );
+  // If the log goes on after the last span, the end of that span is not the newest state.
   if (target.kind === "end" && (await goesOn(wanted, span, histories)))
     throw lacking(
       wanted,
@@ -119,6 +123,7 @@ async function goesOn(
     if (other.clusterId === history.clusterId) {
       if (other.number > history.number) return true;
     } else if (clusterId === null && !other.bases.some(({ isComplete }) => isComplete)) {
+      // Another cluster without a snapshot has no span. Its log is newer if its history was created after this span ended.
       const origin = await archive.json(originKey(other.folder), signal).catch(nullIfDamaged);
       if (Date.parse(String(origin?.["created"])) > toMs - SKEW_MS_MAX) return true;
     }
@@ -126,6 +131,7 @@ async function goesOn(
   return false;
 }
 
+/** Whether the snapshot is known to precede the target, by the first mark (a time with its revision) in the log after it. */
 async function isBefore(
   { span: { history, run }, base, manifest }: Found,
   { archive, target, signal }: Wanted,
@@ -137,6 +143,7 @@ async function isBefore(
   return target.kind === "time" ? mark.unixMs <= target.unixMs : mark.revision <= target.revision;
 }
 
+/** Returns the error for a target that no span contains. The message lists what can be restored instead. */
 function whatThereIs(
   wanted: Wanted,
   spans: readonly Span[],
@@ -148,6 +155,7 @@ function whatThereIs(
       "NotFound",
       `${archive.objects.uri(archive.folder)} has nothing to restore yet: it needs a snapshot and the log after it`,
     );
+  // Adding 999 ms rounds the beginning up, since the text has no fractions of a second.
   const ranges = spans.map((span) =>
     target.kind === "time" && span.isTimed
       ? `${timeText(span.fromMs + 999)} to ${timeText(span.toMs)}`

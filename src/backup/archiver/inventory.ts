@@ -1,6 +1,7 @@
 /**
- * Builds the inventory of an archive from a listing of its store. The archive has a history for each cluster's log. A history
- * contains bases (snapshots), segments (parts of the log), tails (records of idle time), and proofs (results of test restores).
+ * Builds the inventory of an archive from a listing of its object store. The archive has a history for each cluster's log. A
+ * history contains bases (snapshots), segments (parts of the log), tails (records of idle time), and proofs (results of test
+ * restores).
  */
 import { type IndexRange, missingBetween } from "../../archive/segment-names.ts";
 import { manifestKey } from "../layout.ts";
@@ -24,9 +25,9 @@ export interface StoredBase {
   readonly folder: string;
   /** Keys of its files. */
   readonly keys: readonly string[];
-  /** Whether its manifest exists. */
+  /** Whether its manifest exists, which is the file that is written last. */
   readonly isComplete: boolean;
-  /** When its last file was written, by the clock of the store; null if that is unknown. */
+  /** When its last file was written, by the clock of the object store; null if that is unknown. */
   readonly modifiedMs: number | null;
 }
 
@@ -36,9 +37,9 @@ export interface History {
   readonly folder: string;
   /** Hexadecimal. */
   readonly clusterId: string;
-  /** Numbers the histories with this cluster id, from 1. */
+  /** Numbers the histories with this cluster id, from 1. A cluster gets another history if its log goes back. */
   readonly number: number;
-  /** When it was last written, by the clock of the store; null if that is unknown. */
+  /** When it was last written, by the clock of the object store; null if that is unknown. */
   readonly modifiedMs: number | null;
   /** Ordered by their first entry. */
   readonly segments: readonly StoredSegment[];
@@ -55,7 +56,7 @@ export interface History {
 /** A stretch of a history's log in which no entry is missing. */
 export interface Run extends IndexRange {
   readonly segments: readonly StoredSegment[];
-  /** The complete snapshots from which the run can be restored. */
+  /** The complete snapshots from which the run can be restored: those that end within the run, or directly before it. */
   readonly bases: readonly StoredBase[];
 }
 

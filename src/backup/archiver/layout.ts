@@ -5,9 +5,9 @@
  * PATH/CLUSTER/HISTORY/origin.json                         the cluster that the log belongs to
  * PATH/CLUSTER/HISTORY/base/INDEX-UID/snapshot.db.gz       a snapshot that contains the log up to this entry
  * PATH/CLUSTER/HISTORY/base/INDEX-UID/manifest.json        written last: if it exists, the snapshot is complete
- * PATH/CLUSTER/HISTORY/log/FIRST-LAST.qlog                 the log, in parts: see src/archive/segment.ts
- * PATH/CLUSTER/HISTORY/tail/INDEX-TIME[-UID].qlog          until when nothing followed this entry
- * PATH/CLUSTER/HISTORY/proof/TIME-UID.json                 the archive was restored and compared with the cluster
+ * PATH/CLUSTER/HISTORY/log/FIRST-LAST.qlog                 a segment, or part of the log: see src/archive/segment.ts
+ * PATH/CLUSTER/HISTORY/tail/INDEX-TIME[-UID].qlog          a tail: the cluster stayed idle after this entry until TIME
+ * PATH/CLUSTER/HISTORY/proof/TIME-UID.json                 a proof: a test restore was compared with the cluster
  * ```
  *
  * No key is written twice, since a bucket with a retention policy rejects that. Earlier releases overwrote HISTORY/tail.qlog and

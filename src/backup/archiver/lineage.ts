@@ -27,6 +27,7 @@ export async function lineageOf(
     return restorableSpans(archive, own, signal);
   });
   const mine = all.filter(({ history }) => own.includes(history));
+  // Leave out the spans after this cluster's last one, and all spans of rivals: clusters that were archived at the same time.
   const rivals = new Set(mine.flatMap((span) => rivalsOf(span, all)));
   const last = mine.at(-1);
   const earlier = last === undefined ? all : all.slice(0, all.indexOf(last) + 1);

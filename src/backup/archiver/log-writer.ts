@@ -1,6 +1,11 @@
 /**
- * Stores the log of one cluster in order, in parts called segments. A segment also has marks, each of which says that an entry
- * was the cluster's last one at a certain time. While nothing is written, marks are stored in a tail, a segment without entries.
+ * Stores the log of one cluster in an archive, in order, in objects called segments. The writer collects entries in one segment
+ * while it uploads the previous one. Several archivers may store the same log at once, and each ends its segments at other
+ * entries.
+ *
+ * A segment also has marks, each of which says that an entry was the cluster's last one at a certain time. A mark may arrive
+ * after its entry. `Timeline` decides which marks are stored. While the cluster is idle, marks are stored in a tail, a segment
+ * without entries.
  */
 import { randomBytes } from "node:crypto";
 import type { LogBatch } from "../../client/client.ts";
@@ -19,7 +24,7 @@ import { segmentKey, tailKey } from "./layout.ts";
 import type { Resume } from "./place.ts";
 import { Timeline } from "./timeline.ts";
 
-/** A part is closed at this size, so that archiver and restore need little memory. */
+/** A segment is closed at this size, so that archiver and restore need little memory. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
 
 export interface LogWriterOptions extends Resume {
@@ -31,7 +36,7 @@ export interface LogWriterOptions extends Resume {
   readonly time: Clock;
   /** Calls `store` again until it succeeds. Rejects only when the archiver stops. */
   readonly retry: (store: () => Promise<void>) => Promise<void>;
-  /** Called after a part was stored and read back. */
+  /** Called after a segment was stored and read back. */
   readonly onStored: (segment: BuiltSegment) => void;
   /** Called when a new snapshot is needed, because a restore from the earlier ones cannot reach the times that follow. */
   readonly onBreak: (reason: string) => void;
@@ -45,6 +50,7 @@ export class LogWriter {
   /** The last entry that is stored. */
   #stored: LogPosition;
   #markedIndex: number;
+  /** The upload of a segment that is in progress; null if there is none. */
   #storing: Promise<void> | null = null;
 
   constructor(options: LogWriterOptions) {
@@ -55,6 +61,7 @@ export class LogWriter {
     this.#timeline = new Timeline(mark);
     this.#builder = new SegmentBuilder(clusterId, position, 0);
     this.#note(options.tailMarks);
+    // Without an earlier mark, it is unknown how old the first entries are. The time 0 stands for unknown.
     if (mark === null) this.#timeline.onMissed(0);
   }
 
@@ -105,6 +112,7 @@ export class LogWriter {
   add({ firstIndex, entries, mark }: LogBatch, isConfirmed: boolean): void {
     const added = entries.slice(this.nextIndex - firstIndex);
     if (added.length > 0) {
+      // If the last entry has its mark, the new entries end an idle period. Record how long that period lasted.
       if (this.unmarkedIndex === this.nextIndex) {
         this.#repeatLastMark();
         this.#note(this.#timeline.endPause());
@@ -112,12 +120,16 @@ export class LogWriter {
       this.#builder.add(Math.max(firstIndex, this.nextIndex), added, null);
     }
     if (mark === null || mark.index <= (this.#timeline.last?.index ?? 0)) return;
+    // A segment can hold marks only for its own entries and for the entry before them. The mark of an older entry is dropped, and
+    // the timeline learns only its time, or 0 if that time is unreliable.
     if (mark.index >= this.#builder.lastIndex - this.#builder.entryCount)
       this.#note(this.#timeline.accept(mark, isConfirmed, this.#options.time.now()));
     else this.#timeline.onMissed(isConfirmed && !mark.isLate ? mark.unixMs : 0);
   }
 
-  /** Called when no member can report the times of the entries from `unmarkedIndex` up to `nextIndex` any more. */
+  /**
+   * Notes that the times of the entries from `unmarkedIndex` up to `nextIndex` will stay unknown: no member has them any more.
+   */
   onTimesGone(): void {
     this.#timeline.onMissed(0);
   }
@@ -128,7 +140,7 @@ export class LogWriter {
       this.#timeline.onIdle(index, unixMs, this.#options.time.now());
   }
 
-  /** Begins to store what was added, unless a part is being stored already. */
+  /** Begins to store what was added, unless a segment is being stored already. */
   begin(): void {
     if (this.#storing !== null || this.#builder.entryCount === 0) return;
     const { clusterId, time, onBreak } = this.#options;
@@ -138,7 +150,8 @@ export class LogWriter {
       this.#storing = null;
     });
     this.#storing.catch(() => {}); // thrown by `settle`
-    // If the stored times are in the future, the timeline restarts here. Times may go back only between two segments.
+    // If a wrong clock has put the stored times in the future, the timeline restarts here, since times may go back only between
+    // two segments. The last mark then loses its time. It gets the placeholder 1, which is earlier than any real time.
     if (!this.#timeline.isAhead(time.now())) return;
     const { last } = this.#timeline;
     this.#builder = new SegmentBuilder(clusterId, segment.last, 0);
@@ -146,7 +159,7 @@ export class LogWriter {
     onBreak("the archive has timestamps in the future");
   }
 
-  /** Waits for the part that is being stored. */
+  /** Waits for the segment that is being stored. */
   async settle(): Promise<void> {
     await this.#storing;
   }
@@ -174,8 +187,9 @@ export class LogWriter {
     const [last, idle] = [this.#stored, this.#timeline.idleMark];
     const marks = [...this.#builder.marks, ...(idle === null ? [] : [idle])];
     const mark = marks.at(-1) ?? null;
-    // While the store's clock is unknown, a random suffix forces a new object, which reveals that clock. Without the clock there
-    // may be no newer trusted time, so the name would stay the same.
+    // A member's time is trusted only if another clock agrees, such as that of the object store, which shows in the time of a new
+    // object. A tail is named after its last trusted time, so without that clock the name might never change, and no new object
+    // would be created. A random suffix therefore forces a new object until the clock is known.
     const uid = clocks.knowsStore ? "" : randomBytes(4).toString("hex");
     const key = tailKey(folder, last.index, mark?.unixMs ?? 0, uid);
     await archive.create(key, encodeSegment(clusterId, last, [], marks), signal, clocks);
@@ -183,14 +197,15 @@ export class LogWriter {
     return mark;
   }
 
+  /** Whether all entries are stored, and the mark of the last one has arrived. */
   get #isIdle(): boolean {
     const isStored = this.#storing === null && this.#builder.entryCount === 0;
     return isStored && this.#timeline.last?.index === this.#stored.index;
   }
 
   /**
-   * Begins a new segment with a copy of the last mark. A restore may take the previous segment from another archiver, which has
-   * cut the log before that mark.
+   * Begins a new segment with a copy of the last mark. A restore may combine this segment with a previous one from another
+   * archiver, and that one may lack the mark.
    */
   #repeatLastMark(): void {
     const { last } = this.#timeline;

@@ -1,5 +1,6 @@
 /**
- * Pings the member whose log is being read, to learn the cluster's position, and whether the member's clock can be trusted. Also
+ * Pings the member from which the archiver reads the log. The answer has the cluster's last committed index and the member's
+ * time. From the answers, the archiver learns whether it can trust the member's marks, which are the timestamps of entries. Also
  * detects that the cluster is frozen, which means that it rejects writes because another cluster takes over from it.
  */
 import { reportsFreeze } from "../../api/freeze-alarm.ts";
@@ -19,7 +20,7 @@ export interface MemberWatchOptions {
   readonly signal: AbortSignal;
 }
 
-/** The most pings that are remembered. They are needed until the member's marks (timestamps of entries) have passed them. */
+/** The most pings that are remembered. `confirms` checks the times of marks against them, and drops the old ones. */
 const PINGS_MAX = 1_000;
 
 export class MemberWatch {
@@ -104,6 +105,8 @@ export class MemberWatch {
 
   /** Whether the time of a mark can be trusted. Marks must be passed in order. */
   confirms({ index, unixMs }: LogMark): boolean {
+    // The entry was committed after the last ping that returned a lower index, so its time must lie between that ping and now.
+    // Without such a ping, there is no lower bound. Older pings are no longer needed.
     const before = this.#pings.findLastIndex((ping) => ping.index < index);
     const sinceMs = this.#pings[before]?.atMs ?? Number.NEGATIVE_INFINITY;
     this.#pings = this.#pings.slice(Math.max(0, before));
@@ -116,13 +119,17 @@ export class MemberWatch {
     const { reader, clocks, time } = this.#options;
     const atMs = time.now();
     const index = await reader.ping();
+    // The time on the member's clock, or 0 if the member does not report it.
     const toldMs = reader.unixMs;
     this.#wrongMs = toldMs === 0 || clocks.confirms(toldMs, atMs) ? null : toldMs;
+    // If the index has not changed, this ping replaces the previous one in the list.
     const isIdle = this.#pings.at(-1)?.index === index;
     this.#pings = [...this.#pings.slice(-PINGS_MAX, isIdle ? -1 : undefined), { index, atMs }];
     const isFirst = !this.hasAnswered;
     // The log does not show a freeze: it stands still, or grows by logins and rejected writes. So ask whenever the index changes.
     if (this.#askedIndex !== index) await this.#askIfFrozen(index);
+    // Only the first ping and those of an idle cluster get a wall time. It is the member's time, or else the time on which the
+    // archiver and the object store agree.
     const isTimed = (isIdle || isFirst) && this.obstacle === null;
     return { index, atMs, unixMs: !isTimed ? null : toldMs === 0 ? clocks.agreedAt(atMs) : toldMs };
   }
@@ -133,7 +140,8 @@ export class MemberWatch {
     const status = await client.maintenance.status({ endpoint: reader.endpoint, signal });
     const { errors, raftAppliedIndex } = status;
     const isFrozen = reportsFreeze(errors);
-    // `#frozenIndex` stays only while the same freeze lasts. Between two freezes, the cluster may have accepted writes.
+    // Each freeze has its own error text, so a text that was also in the previous status means that the same freeze lasts. Only
+    // then is `#frozenIndex` kept. Between two freezes, the cluster may have accepted writes.
     if (!reportsFreeze(errors.filter((text) => this.#errors.includes(text))))
       this.#frozenIndex = isFrozen ? Math.max(index, raftAppliedIndex) : null;
     this.#errors = errors;

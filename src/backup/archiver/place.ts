@@ -1,4 +1,7 @@
-/** Finds the folder in which a cluster's log is archived, and the entry at which archiving continues. */
+/**
+ * Finds the folder in which a cluster's log is archived, and the entry at which archiving continues. An archive has a folder,
+ * called a history, for each cluster's log. The log is stored there in files called segments.
+ */
 import { type LogPosition, type Mark, UNKNOWN_HASH } from "../../archive/segment.ts";
 import { type Time, sleep } from "../../process/time.ts";
 import { TransferError } from "../transfer/result.ts";
@@ -51,7 +54,9 @@ export function folderAfter(folder: string): string {
 
 /**
  * Rejects with "StoreConflict" if another cluster is being archived in the archive's folder. A cluster that is new there would
- * mistake the other one for its predecessor. `ended` is a history that the caller has written itself, or null.
+ * mistake the other one for its predecessor. If another history was written recently, waits until it has been quiet for
+ * `QUIET_MS`, and checks whether it has changed. `ended` is a history that the caller has written itself and that is ignored, or
+ * null.
  */
 export async function assertFolderIsFree(
   archive: ArchiveStore,
@@ -62,6 +67,7 @@ export async function assertFolderIsFree(
   const others = async (): Promise<readonly History[]> =>
     (await archive.inventory(signal)).filter(({ folder }) => folder !== ended);
   const before = await others();
+  // Without other histories, this is -Infinity, and there is no wait.
   const lastMs = Math.max(...before.map(({ modifiedMs }) => modifiedMs ?? time.wall()));
   const waitMs = Math.min(QUIET_MS, lastMs + QUIET_MS - time.wall());
   if (waitMs <= 0) return;
@@ -100,6 +106,7 @@ export async function findResume(
     mark ??= segment?.marks.at(-1) ?? null;
     if (mark !== null) break;
   }
+  // If the last segment is damaged, its name still tells the index of its last entry, but not the term or the hash.
   const unknown = { index: last.last, term: 0, hash: UNKNOWN_HASH };
   return { position: position ?? unknown, mark, tailMarks, isDamaged: position === null };
 }

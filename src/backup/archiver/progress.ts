@@ -1,6 +1,6 @@
 /**
- * Distinguishes an archiver that is stuck from one that is waiting. While the cluster or the store is unreachable, the archiver
- * keeps retrying. That counts as progress, because a restart would not help.
+ * Distinguishes an archiver that is stuck from one that is waiting. While the cluster or the object store is unreachable, the
+ * archiver keeps retrying. That counts as progress, because a restart would not help.
  */
 import type { Clock } from "../../base/ports.ts";
 import type { ObjectStore } from "../store.ts";
@@ -11,6 +11,7 @@ import type { ObjectStore } from "../store.ts";
  */
 const STUCK_MS = 900_000;
 
+/** A request to the object store that is in progress, and when it last made progress. */
 interface Call {
   readonly key: string;
   movedAtMs: number;
@@ -26,7 +27,7 @@ export class Progress {
     this.#movedAtMs = clock.now();
   }
 
-  /** Called by the loop that reads the log, also after a failure. */
+  /** Records that the loop that reads the log is still running. The loop calls this in each iteration, also after a failure. */
   onTurn(): void {
     this.#movedAtMs = this.#clock.now();
   }
@@ -44,7 +45,7 @@ export class Progress {
     ];
   }
 
-  /** Wraps a store so that the progress of its calls is tracked. */
+  /** Wraps an object store so that the progress of its calls is tracked. */
   watch(store: ObjectStore): ObjectStore {
     return {
       uri: (key) => store.uri(key),

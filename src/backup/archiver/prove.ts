@@ -1,4 +1,7 @@
-/** Implements `archive prove`, which restores the archive and compares the result with a member by HashKV. */
+/**
+ * Implements `archive prove`, a test restore. It restores the archive to a member's current revision, and compares the hash of
+ * the result with the member's HashKV. The outcome is stored in the archive, and is called a proof.
+ */
 import { randomBytes } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -107,6 +110,7 @@ async function hashOfArchive(
   };
   const end = time.now() + CATCH_UP_MS;
   const fetched = join(folder, "archive");
+  // The archive lags behind the cluster, so it may not have the revision yet.
   let files = null;
   while (files === null) {
     files = await fetchArchive(wanted, fetched).catch((thrown: unknown) => {

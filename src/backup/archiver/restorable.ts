@@ -1,6 +1,11 @@
 /**
- * Computes the periods that an archive can restore, from its snapshots and its marks. A mark says that an entry was the cluster's
- * last one at a certain time. A damaged file removes only the times that depend on that file.
+ * Computes the periods that an archive can restore, called spans. An archive has a history for each cluster's log, which is
+ * stored in files called segments. A run is a stretch of that log in which no entry is missing, and yields at most one span. The
+ * span lasts from the first mark after a snapshot (a base) to the last mark of the run.
+ *
+ * A mark says that an entry was the cluster's last one at a certain time. If no clock could be trusted, the mark is untimed, and
+ * tells only the revision. The newest marks may be in a tail, a segment without entries. A damaged file removes only the times
+ * that depend on that file.
  */
 import type { Mark } from "../../archive/segment.ts";
 import { pathFromSnapshot } from "../../archive/segment-names.ts";
@@ -50,7 +55,7 @@ export async function restorableSpans(
 
 /**
  * Returns the first mark at or after the entry `index`, which is the last entry of a snapshot. Returns null if the run has no
- * such mark yet, or if a segment on the way is damaged.
+ * such mark yet, or if a segment on the way is damaged. Untimed marks count only if `needed` is "revision".
  */
 export async function firstMark(
   archive: ArchiveStore,
@@ -65,6 +70,7 @@ export async function firstMark(
   const path = pathFromSnapshot(run.segments, index);
   for (const range of path.slice(0, SEARCHED_MAX)) {
     const segment = await archive.segment(history.folder, range, signal).catch(nullIfDamaged);
+    // A damaged segment that ends with the snapshot is harmless, because a restore needs none of its entries.
     if (segment === null && range.last > index) return null;
     const mark = segment?.marks.find(isFirst);
     if (mark !== undefined) return mark;
@@ -73,6 +79,10 @@ export async function firstMark(
   return (await archive.tail(history, run.last, signal))?.segment.marks.find(isFirst) ?? null;
 }
 
+/**
+ * Returns the span of a run, which begins with the oldest snapshot that has a timed mark after it. If no snapshot has one, the
+ * span can be restored only by revision. Returns null if the run has no usable snapshot or no mark.
+ */
 async function spanOf(
   archive: ArchiveStore,
   history: History,
@@ -106,8 +116,8 @@ async function spanOf(
 
 /**
  * Estimates when a snapshot without timed marks was made, which decides the order of its cluster among others. Some clock was
- * wrong at that time, so the result is the median of the archiver's time, the store's time, and the log's last time. If the log
- * never had a time (`logMs` is 1 or less), the store's time is used.
+ * wrong at that time, so the result is the median of the archiver's time, the object store's time, and the log's last time. If
+ * the log never had a time (`logMs` is 1 or less), the object store's time is used.
  */
 function untimedMs(archiverMs: number, storeMs: number | null, logMs: number): number {
   if (storeMs === null || logMs <= 1) return storeMs ?? archiverMs;

@@ -33,7 +33,7 @@ export async function serve(options: ServeOptions, signal: AbortSignal): Promise
   }
 }
 
-/** Opens the store and builds the agent. The caller calls `close` after the agent has ended. */
+/** Opens the object store and builds the agent. The caller calls `close` after the agent has ended. */
 export async function openAgent(
   options: ServeOptions,
   context: { readonly time: Time; readonly logger: Logger; readonly signal: AbortSignal },

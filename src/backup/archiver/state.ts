@@ -1,5 +1,9 @@
 /**
  * Tracks what an archiver reports about itself, such as its lag and the spans, the periods that can be restored without a gap.
+ *
+ * The lag is measured with pings. The archiver regularly asks a member for the cluster's last index. Once the log is stored up to
+ * that index, the ping is covered: the archive has everything that was written before it. The lag is the age of the last covered
+ * ping.
  */
 import type { Mark } from "../../archive/segment.ts";
 import { timeText } from "../../base/time-text.ts";
@@ -43,13 +47,15 @@ export const PROBLEMS: Readonly<Record<Work, string>> = {
 /** The answer to a ping: at the time of the ping, the cluster had no entry after `index`. */
 export interface Seen {
   readonly index: number;
+  /** The monotonic time of the ping. */
   readonly atMs: number;
   /** The wall time of the ping; null if no restore may rely on it. */
   readonly unixMs: number | null;
 }
 
 /**
- * The most pings that are remembered until their entries are stored. The limit is reached only while the store is unavailable.
+ * The most pings that are remembered until their entries are stored. The limit is reached only while the object store is
+ * unavailable.
  */
 const SEEN_MAX = 1_000;
 
@@ -58,9 +64,11 @@ export class ArchiveState {
   readonly #startedMs: number;
   readonly #problems = new Map<Work, TransferFailure>();
   #spans: readonly Span[] = [];
+  /** The pings that are not covered yet, the oldest first. */
   #seen: Seen[] = [];
   /** The last ping whose entries are all stored. */
   #covered: Seen | null = null;
+  /** The wall time of the last stored timestamp; 0 if none is known. */
   #toMs = 0;
   /** Whether the entries being stored now continue the last span. False while the archive waits for a new snapshot. */
   #isCurrent = true;
@@ -110,7 +118,7 @@ export class ArchiveState {
     this.provedAtMs = typeof provedAt === "string" ? Date.parse(provedAt) : null;
   }
 
-  /** Called when the archiver starts on a cluster's log, which is already stored up to the entry `index`. */
+  /** Forgets the progress in the previous log. The archiver starts on a log that is already stored up to the entry `index`. */
   enter(index: number): void {
     this.index = index;
     this.revision = 0;
@@ -119,7 +127,7 @@ export class ArchiveState {
     this.#covered = null;
   }
 
-  /** Called when everything up to the entry `index` is stored. `mark` is the last stored timestamp, with its revision. */
+  /** Records that everything up to the entry `index` is stored. `mark` is the last stored timestamp, with its revision. */
   onStored(index: number, mark: Omit<Mark, "index"> | null): void {
     this.index = Math.max(this.index, index);
     if (mark !== null) {
@@ -129,7 +137,7 @@ export class ArchiveState {
     this.#cover();
   }
 
-  /** Called when a ping was answered. */
+  /** Records the answer to a ping. */
   onSeen(seen: Seen): void {
     if (this.#seen.length < SEEN_MAX) this.#seen.push(seen);
     this.#cover();
@@ -168,6 +176,7 @@ export class ArchiveState {
     };
   }
 
+  /** Removes the pings whose entries are now stored from `#seen`, and keeps the last of them as `#covered`. */
   #cover(): void {
     const stored = this.#seen.findLastIndex(({ index }) => index <= this.index);
     if (stored < 0) return;

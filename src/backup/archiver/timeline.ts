@@ -1,7 +1,10 @@
 /**
  * Turns the times that members report into the marks of an archive. A mark says that an entry was the cluster's last one at a
  * certain time. Between two marks, a restore assumes that nothing was written until shortly before the second mark. Where that
- * assumption may be wrong, the archive gets a mark without a time.
+ * assumption may be wrong, the archive gets an untimed mark, whose `unixMs` only keeps the marks in order.
+ *
+ * A time is confirmed if a clock other than the member's agrees with it. Each mark is normally at least 1 ms later than the one
+ * before, because a restore takes equal times as a sign that a clock went back.
  */
 import { MARK_DELAY_MS_MAX } from "../../api/log-marks.ts";
 import type { Mark } from "../../archive/segment.ts";
@@ -12,7 +15,7 @@ import { SETTLE_MS } from "./clocks.ts";
 const BACK_MS_MAX = 1_000;
 
 export class Timeline {
-  /** Null if there is none yet. */
+  /** The last mark; null if there is none yet. */
   #last: Mark | null;
   /** The latest time at which no entry had followed the last mark; 0 if none is known. */
   #idleMs = 0;
@@ -66,6 +69,8 @@ export class Timeline {
   accept(told: LogMark, isConfirmed: boolean, nowMs: number): readonly Mark[] {
     const { index, revision, unixMs } = told;
     const lastMs = this.#last?.unixMs ?? 0;
+    // A mark is late if its entries may be much older than its time. Either the member says so, or entries that got no mark of
+    // their own existed long before. If their time is unknown (0), the mark is always late.
     const isLate = told.isLate || unixMs - (this.#missedMs ?? unixMs) > MARK_DELAY_MS_MAX / 2;
     this.#missedMs = null;
     const untimed = (ms: number): Mark =>
@@ -75,11 +80,14 @@ export class Timeline {
     if (!isConfirmed) return [untimed(lastMs + 1)];
     // The clock has gone back. Repeating the last time tells a restore that the earlier mark may be wrong as well.
     if (this.#isBehind(unixMs, nowMs)) return [untimed(lastMs)];
+    // A late mark becomes two marks. The untimed one says that it is unknown when the entries were written, and the timed one
+    // says that they existed at `unixMs`.
     return isLate
       ? [untimed(Math.max(unixMs - 1, lastMs + 1)), timed(lastMs + 2)]
       : [timed(lastMs + 1)];
   }
 
+  /** Whether a confirmed time is clearly earlier than the last mark. Also tracks since when that has been so, for `isAhead`. */
   #isBehind(unixMs: number, nowMs: number): boolean {
     const isBehind = unixMs < (this.#last?.unixMs ?? 0) - BACK_MS_MAX;
     this.#behindAtMs = isBehind ? (this.#behindAtMs ?? nowMs) : null;

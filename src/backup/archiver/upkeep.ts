@@ -1,7 +1,10 @@
 /**
- * Runs the archiver's chores besides storing the log: taking snapshots, deleting old files, reviewing what can be restored,
- * storing tails, and reading the results of proofs (test restores). Each chore runs separately, so that a failure of one does not
- * block the others.
+ * Runs the archiver's chores besides storing the log. Each chore runs separately, so that a failure of one does not block the
+ * others.
+ *
+ * The chore "snapshot" stores a snapshot (a base). "review" lists the archive to find the periods that can be restored.
+ * "deletion" removes the files that have become too old, and is due after a review. "tail" records how long the cluster has been
+ * idle. "proof" reads the result of the last test restore, and requests a new snapshot if that restore differed from the cluster.
  */
 import { type Backoff, backoffMs } from "../../base/backoff.ts";
 import type { Logger } from "../../base/ports.ts";
@@ -53,15 +56,15 @@ export class Upkeep {
    */
   #hasDeleted = false;
   /** The time of the last failed proof that was handled; empty if there was none. */
-  #proof = "";
+  #lastDifferedAt = "";
 
   constructor(options: UpkeepOptions) {
     this.#options = options;
   }
 
   /**
-   * Called when archiving starts or resumes, and the log has no gap from `firstIndex` on. `history` lists the files that are
-   * already stored, and is null if there are none.
+   * Resets the chores when archiving starts or resumes. The archived log has no gap from `firstIndex` on. `history` lists the
+   * files that are already stored, and is null if there are none.
    */
   async enter(history: History | null, firstIndex: number): Promise<void> {
     await this.#options.bases.open(history, firstIndex, this.#options.time.now());
@@ -87,6 +90,8 @@ export class Upkeep {
     if ([...this.#reviewAfter].some((index) => index <= writer.markedIndex))
       this.#maybeRun("review", 0, () => this.#review(writer));
     if (this.#isDeletionDue) this.#maybeRun("deletion", 0, () => this.#delete(writer));
+    // If the time of the last entry arrived after that entry was stored, only a tail can record it. Store that tail at once,
+    // unless the chore is waiting after a failure.
     if (writer.hasLateMark && !this.#failures.has("tail")) this.#notBeforeMs.delete("tail");
     this.#maybeRun("tail", TAIL_MS, () => this.#storeTail(writer));
     this.#maybeRun("proof", PROOF_MS, () => this.#readProof(writer.folder));
@@ -129,6 +134,10 @@ export class Upkeep {
     this.#hasDeleted = false;
   }
 
+  /**
+   * Finds the restorable periods (spans) and reports them. Makes a deletion due if the last span reaches the end of the stored
+   * log.
+   */
   async #review({ folder, clusterId, storedIndex, markedIndex }: LogWriter): Promise<void> {
     const { archive, state, signal } = this.#options;
     for (const index of this.#reviewAfter)
@@ -170,8 +179,8 @@ export class Upkeep {
     const proof = await archive.lastProof(folder, signal);
     state.onProof(proof);
     const differedAt = proof?.["differedAt"];
-    if (typeof differedAt !== "string" || differedAt === this.#proof) return;
-    this.#proof = differedAt;
+    if (typeof differedAt !== "string" || differedAt === this.#lastDifferedAt) return;
+    this.#lastDifferedAt = differedAt;
     if (bases.replaceOlder(Date.parse(differedAt)))
       logger.error({ differedAt }, "a restore of the archive differed from the cluster");
   }

@@ -1,4 +1,7 @@
-/** Implements `archive verify`, which reads a whole archive, checks every byte, and checks that nothing is missing. */
+/**
+ * Implements `archive verify`, which reads a whole archive, checks every byte, and checks that nothing is missing. An archive has
+ * a history for each cluster, with snapshots (bases) and the log in files called segments.
+ */
 import { SegmentChain } from "../../archive/chain.ts";
 import { pathAfter } from "../../archive/segment-names.ts";
 import { readManifest } from "../transfer/backup.ts";
@@ -44,9 +47,11 @@ export async function verifyArchive(
     }
     for (const { first, segments: stored } of runsOf(history)) {
       let chain = new SegmentChain(first - 1, 0);
-      // Parts that only repeat others are left out, as in a restore.
+      // A run is a stretch of the log without a gap, and the chain checks that each segment continues the one before. Two
+      // archivers may have stored the same entries. Segments that only repeat others are left out, as in a restore.
       for (const range of pathAfter(stored, first - 1)) {
         const isWhole = await check(() => verifyNext(archive, history, range, chain, signal));
+        // Start a new chain after a damaged segment, so that the later segments are still checked. The term 0 means unknown.
         if (!isWhole) chain = new SegmentChain(range.last, 0);
         segments++;
         bytes += range.bytes;

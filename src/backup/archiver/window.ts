@@ -1,6 +1,10 @@
 /**
  * Decides which files an archive no longer needs for its window, the period that must stay restorable. No other code deletes from
  * an archive, except for a snapshot that has just been found damaged. Pure.
+ *
+ * An archive has a history for each cluster's log. A history contains snapshots (bases), the log in segments, tails that record
+ * how long the cluster stayed idle after an entry, and proofs, which are the results of test restores. A span is a period of a
+ * history that can be restored without a gap.
  */
 import { manifestKey } from "../layout.ts";
 import type { History, StoredBase, StoredFile } from "./inventory.ts";
@@ -21,14 +25,16 @@ export interface Anchor {
   readonly base: StoredBase;
   /** The beginning of the window by the clocks of archiver and members. The snapshot must be able to restore this time. */
   readonly sinceMs: number;
-  /** The beginning of the window by the clock of the store. */
+  /** The beginning of the window by the clock of the object store. */
   readonly storedSinceMs: number;
 }
 
+/** Keys that must be deleted in this order. */
 export type Batch = readonly string[];
 
 /**
- * Returns the snapshots that are older than the window, the newest first. `lineage` comes from `lineageOf`.
+ * Returns the snapshots that are older than the window, the newest first. `lineage` has the spans of the cluster and of the
+ * clusters that it has replaced, the oldest first.
  *
  * Any clock may be wrong, and all of them may be the clock of one machine. So a snapshot is old only if every clock says so, and
  * if enough snapshots have followed it to fill the window. That count is reliable, because a monotonic clock measures the time
@@ -49,9 +55,9 @@ export function anchorsOf(lineage: readonly Span[], window: Window): readonly An
 }
 
 /**
- * Returns the keys to delete, in batches from old to new. If the bucket retains a key, only the rest of that batch has to wait.
- * The caller must have read the anchor, and found that it restores the beginning of the window. The plan does not depend on the
- * files that it deletes, so after an interruption the next plan continues the work.
+ * Returns the keys to delete, in batches from old to new. If a retention policy protects a key, only the rest of that batch has
+ * to wait. The caller must have read the anchor, and found that it restores the beginning of the window. The plan does not depend
+ * on the files that it deletes, so after an interruption the next plan continues the work.
  */
 export function planRemoval(
   histories: readonly History[],
@@ -71,6 +77,9 @@ function isOlder({ modifiedMs }: Pick<StoredFile, "modifiedMs">, sinceMs: number
   return modifiedMs !== null && modifiedMs <= sinceMs;
 }
 
+/**
+ * Returns the batches for the anchor's own history: older or incomplete snapshots, segments, tails, and all proofs but the last.
+ */
 function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): readonly Batch[] {
   const { folder, tails, proofs } = history;
   const isOld = (file: Pick<StoredFile, "modifiedMs">): boolean => isOlder(file, storedSinceMs);
@@ -79,6 +88,7 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
   );
   // The segment with the snapshot's last entry is kept, because it tells the time of that entry.
   const segments = history.segments.filter(({ last }) => last < base.index);
+  // A tail is obsolete if its entry precedes the snapshot's last entry, or if the same entry has a newer tail.
   const isReplaced = (index: number, at: number): boolean =>
     index < base.index || tails[at + 1]?.index === index;
   return [
@@ -93,7 +103,8 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
 }
 
 /**
- * Sorts keys for deletion. Manifests go first, so that a partly deleted snapshot does not look complete. The origin goes last.
+ * Sorts keys for deletion. Manifests go first, so that a partly deleted snapshot does not look complete. The origin, the file
+ * that describes the history, goes last.
  */
 function inOrder(keys: readonly string[], history: string): readonly string[] {
   const rank = (key: string): number =>

@@ -1,4 +1,7 @@
-/** `transfer backup`: streams a member's snapshot to a store, verifies it, and writes the manifest last. */
+/**
+ * Implements `transfer backup`, which streams a member's snapshot to an object store and verifies it. The manifest, a file that
+ * describes the snapshot, is written last, so a backup is complete if its manifest exists.
+ */
 import { dirname, normalize } from "node:path";
 import {
   type Compression,
@@ -90,9 +93,11 @@ export async function verifyUpload(
   try {
     await verifySnapshot(store, key, expected, signal);
   } catch (thrown) {
-    await deleteUnnamed(store, key, AbortSignal.timeout(DELETE_MS)).catch((error: unknown) => {
-      log(`${store.uri(key)} is left behind: ${String(error)}`);
-    });
+    await deleteUnlessComplete(store, key, AbortSignal.timeout(DELETE_MS)).catch(
+      (error: unknown) => {
+        log(`${store.uri(key)} is left behind: ${String(error)}`);
+      },
+    );
     throw thrown;
   }
 }
@@ -101,7 +106,11 @@ export async function verifyUpload(
  * Deletes the snapshot unless its folder has a manifest. A manifest can exist if Kubernetes has given up on this pod's node, and
  * a replacement pod has completed the backup while this pod was still running.
  */
-async function deleteUnnamed(store: ObjectStore, key: string, signal: AbortSignal): Promise<void> {
+async function deleteUnlessComplete(
+  store: ObjectStore,
+  key: string,
+  signal: AbortSignal,
+): Promise<void> {
   const manifest = normalize(manifestKey(dirname(key)));
   if ((await store.head(manifest, signal)) === null) await store.delete(key, signal);
 }

@@ -1,4 +1,6 @@
-/** Turns flags into the objects that several commands need: a store, a cluster to read from, and a moment in an archive. */
+/**
+ * Turns flags into the objects that several commands need: an object store, a cluster to read from, and a moment in an archive.
+ */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { parseTime } from "../../base/time-text.ts";
 import { decodeLoosely } from "../../base/text.ts";
@@ -61,6 +63,7 @@ export function archiveIn(store: ObjectStore, options: FlagValues<typeof PLACE>)
   return new ArchiveStore(store, archiveFolder(options.path, required(options, "cluster")));
 }
 
+/** Returns what to fetch from an archive: the time or revision, and the cluster. */
 export function wantedOf(
   options: FlagValues<typeof TARGET>,
   archive: ArchiveStore,
@@ -97,7 +100,10 @@ export async function openStore(options: StoreOptions): Promise<SealedStore> {
   return new SealedStore(await openPlainStore(options), options["encryption-key-file"]);
 }
 
-/** The store that a restore reads, directly or through a relay. */
+/**
+ * Opens the object store that a restore reads. A pod that cannot mount the volume with the backups reads it through a relay, a
+ * process in another pod. This is not the `openSource` of `source.ts`, which connects to a cluster.
+ */
 export async function openSource(
   options: StoreOptions & FlagValues<typeof RELAYED>,
 ): Promise<SealedStore> {

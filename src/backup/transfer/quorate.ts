@@ -11,7 +11,10 @@ export interface RestoredMember {
   readonly peerUrls: string;
   /** Added to the snapshot's revision, so that watchers of the previous cluster never see a revision go back. */
   readonly bumpRevision: number;
-  /** The cluster's incarnation, which increases with each recovery. It has to match the one in the members' boot files. */
+  /**
+   * The cluster's incarnation, which increases with each recovery. It has to match the one that the operator gives the members
+   * when they start.
+   */
   readonly incarnation: number;
   /** The kind of cluster that the restored cluster will follow. Absent if it follows none. */
   readonly follow?: "etcd" | "quorate";
@@ -67,6 +70,7 @@ export async function runQuorate(
   if (code === 0) return stdout;
   const text = stderr.trim().slice(-ERROR_CHARACTERS);
   const reason = code === EXIT_USAGE ? "Misconfigured" : "SnapshotDamaged";
+  // The message names only the subcommand, such as `snapshot restore`, without flags and paths.
   const name = args.filter((argument) => /^[a-z]+$/.test(argument)).join(" ");
   throw new TransferError(reason, `quorate ${name}: ${text || `exited with code ${code}`}`);
 }

@@ -10,8 +10,8 @@
  * D.restored           marker: JSON with the nonce and the phase
  * ```
  * The nonce identifies the restore. A restore may be killed at any moment, and continues when it runs again with the same nonce.
- * The marker says "built" before `D` is touched and "done" afterwards. In between are two renames, and the files that exist show
- * which of them have happened.
+ * The marker says "built" before `D` is touched and "done" afterwards. In between are two renames: `D` becomes
+ * `D.before-<nonce>`, and the new data become `D`. The files that exist show which of the renames have happened.
  */
 import { mkdir, readFile, readdir, rename, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
@@ -81,8 +81,9 @@ type Target = Pick<RestoreOptions, "dataDir" | "nonce" | "log">;
 
 export async function runRestore(options: RestoreOptions): Promise<RestoreResult> {
   const { dataDir, nonce, log } = options;
-  // The previous data are deleted if the VolumeSnapshot or the followed cluster still has them. They may share files with the new
-  // data through hard links, and without those links no space is taken twice.
+  // The previous data are not kept if they exist elsewhere: in the VolumeSnapshot from which this volume was copied, or in the
+  // cluster that the restored one will follow. They may share files with the new data through hard links, and would take space of
+  // their own once the member replaces those files.
   const dropsPrevious = options.snapshot === null || options.member.follow !== undefined;
   let marker = await readMarker(dataDir);
   if (marker?.nonce !== nonce) {
@@ -135,13 +136,13 @@ function asideOf({ dataDir, nonce }: Target): string {
 }
 
 async function rejectIfInUse({ snapshot, dataDir, inPlace }: RestoreOptions): Promise<void> {
-  const isFull = await hasData(dataDir);
-  if (snapshot === null && !isFull)
+  const isOccupied = await hasData(dataDir);
+  if (snapshot === null && !isOccupied)
     throw new TransferError(
       "NotFound",
       `the volume has no data in ${dataDir}: specify a VolumeSnapshot of a member's volume`,
     );
-  if (snapshot === null || inPlace || !isFull) return;
+  if (snapshot === null || inPlace || !isOccupied) return;
   throw new TransferError(
     "VolumeInUse",
     `${dataDir} already contains a member's data: restoring a new cluster needs an empty volume`,
@@ -220,8 +221,8 @@ async function swap(options: Target, dropsPrevious: boolean): Promise<void> {
   const { dataDir, log } = options;
   const built = join(workDirOf(options), "data");
   const aside = asideOf(options);
-  // The work directory stays until the marker says "done". If it is gone earlier, the next check would conclude that the swap has
-  // happened, and the old data would pass for the restored ones.
+  // If `built` is missing, an earlier attempt has already renamed it. That conclusion holds only while the work directory exists,
+  // which stays until the marker says "done". Without this first check, the old data could pass for the restored ones.
   if (!(await exists(dirname(built))))
     throw new TransferError("NotFound", `the restored data in ${built} was deleted`);
   if (!(await exists(built))) return;

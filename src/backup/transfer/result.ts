@@ -1,6 +1,7 @@
 /**
- * The result of a transfer: one line of JSON in the container's termination message. That message is all that the operator knows
- * of a finished transfer.
+ * Defines the results and errors of a transfer, which is one run of `quorate-operator transfer` in a backup or restore Job. The
+ * result is one line of JSON in the container's termination message. That message is all that the operator knows of a finished
+ * transfer. The commands of `quorate archive` use the same types. "Store" means the object store that holds the backups.
  */
 import { StoreError, type StoreErrorKind } from "../store.ts";
 

@@ -66,10 +66,12 @@ export interface Source {
   close(): void;
 }
 
+/** How long a member may take to report its status. */
 const STATUS_MS = 3_000;
 /** How long followers may take to catch up before the leader is used. */
 const CATCH_UP_MS = 5_000;
 const RETRY_MS = 250;
+/** How long a member may take to send the next piece of its snapshot. */
 const IDLE_MS = 60_000;
 /**
  * A member reads its whole database before it sends the first piece. So the wait for that piece is extended by `IDLE_MS` for
@@ -107,6 +109,7 @@ export async function openSource(options: SourceOptions): Promise<Source> {
 /** Chooses a member that has every write acknowledged so far. */
 export async function chooseSource(client: Client, options: SourceOptions): Promise<Reported> {
   const { signal } = options;
+  // A linearizable read returns a revision that includes every acknowledged write. The key does not matter.
   const { revision } = await client.kv.range("\0", { countOnly: true, signal });
   const members = await client.cluster.list({ signal });
   return await choose(client, members, revision, options);
@@ -122,7 +125,7 @@ export async function openClient({
   const build = (password: string | null): Client =>
     new Client({
       endpoints,
-      // HTTPS_PROXY is for the store of the backups.
+      // HTTPS_PROXY is meant for the object store that holds the backups, not for the members.
       useHttpsProxy: false,
       timeoutMs: 20_000,
       ...(tlsDir === null
@@ -181,6 +184,7 @@ export async function* snapshotPieces(
   }
 }
 
+/** Reads a snapshot. Its first piece also tells the position in the log, so `position` and `bytes` share that piece. */
 class SnapshotReader {
   readonly #pieces: AsyncIterator<SnapshotPiece, void>;
   readonly #member: Candidate;
@@ -223,6 +227,10 @@ class SnapshotReader {
   }
 }
 
+/**
+ * Polls the members until one that the policy allows has reached the revision `floor`. After `CATCH_UP_MS`, makes a last attempt,
+ * in which "PreferFollower" also accepts the leader.
+ */
 async function choose(
   client: Client,
   members: readonly Member[],

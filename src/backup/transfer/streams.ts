@@ -46,9 +46,11 @@ export async function* checkedSnapshot(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const hash = createHash("sha256");
   let bytes = 0;
+  // The last `DIGEST_BYTES` bytes so far. They may be the checksum itself, so they are hashed only when more bytes follow.
   let tail: Uint8Array = new Uint8Array();
   for await (const chunk of source) {
     bytes += chunk.length;
+    // A large chunk replaces the whole tail, which is then hashed. A small chunk is appended to the tail instead.
     const seen = chunk.length >= DIGEST_BYTES ? chunk : Buffer.concat([tail, chunk]);
     if (seen === chunk) hash.update(tail);
     const kept = Math.max(0, seen.length - DIGEST_BYTES);

@@ -1,6 +1,6 @@
 /**
  * Implements `quorate-operator transfer`, the program that runs in backup and restore Jobs. The builders in
- * `operator/backup/jobs` write its command line.
+ * `operator/backup/jobs` write its command line. The store in this file is the object store that holds the backups.
  */
 import { writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -115,11 +115,11 @@ const restore = command(
       const fetch: StoredLog["fetch"] = (folder, checkSpace) =>
         fetchArchive({ ...wanted, checkSpace }, folder);
       const snapshot = { fetch, flags: targetFlags(options) };
-      return await runRestore({ snapshot, ...targetOf(options, io) });
+      return await runRestore({ snapshot, ...destinationOf(options, io) });
     }
     const key = required(options, "key");
     const describe = (): Promise<SnapshotInfo> => snapshotInfoOf(options, store, key, io.signal);
-    return await runRestore({ snapshot: { store, key, describe }, ...targetOf(options, io) });
+    return await runRestore({ snapshot: { store, key, describe }, ...destinationOf(options, io) });
   },
 );
 
@@ -179,7 +179,7 @@ const restoreCopy = command(
     help: "turns a copy of a member's volume into the data of a new cluster",
     flags: { ...MEMBER, ...ONE_TIME },
   },
-  (options, io) => runRestore({ snapshot: null, ...targetOf(options, io) }),
+  (options, io) => runRestore({ snapshot: null, ...destinationOf(options, io) }),
 );
 
 const replace = command(
@@ -280,19 +280,20 @@ async function copyRunning(
     const sizeBytes = await running.size(io.signal);
     return { expected: { sha256: null, plainSha256: null }, sizeBytes };
   };
-  const target = targetOf(options, io);
+  const destination = destinationOf(options, io);
   try {
     return await runRestore({
-      ...target,
+      ...destination,
       snapshot: { store: running, key: "", describe },
-      member: { ...target.member, follow },
+      member: { ...destination.member, follow },
     });
   } finally {
     running.close();
   }
 }
 
-function targetOf(
+/** Returns the options of a restore except for its source: the data directory, and the member to create there. */
+function destinationOf(
   options: FlagValues<typeof MEMBER>,
   { signal, now, log }: TransferIo,
 ): Omit<RestoreOptions, "snapshot"> {

@@ -7,10 +7,11 @@ import { Meter, checkedSnapshot, drain, decompressed } from "./streams.ts";
 export interface ExpectedHashes {
   /** Of the stored file. */
   readonly sha256: string | null;
-  /** Of the plain snapshot. */
+  /** Of the uncompressed snapshot. */
   readonly plainSha256: string | null;
 }
 
+/** The sizes and hashes that were found. Unlike in `ExpectedHashes`, `sha256` here belongs to the uncompressed snapshot. */
 export interface VerifiedSnapshot {
   readonly sizeBytes: number;
   readonly sha256: string;
