@@ -1,4 +1,9 @@
-/** The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes the connections on. */
+/**
+ * The server: accepts connections, detects TLS, HTTP/2 and HTTP/1.1, and passes each connection to the code for its protocol.
+ *
+ * The sockets belong either to the main thread ("the event loop") or to optional network threads, which also do the TLS
+ * handshakes. For a socket of a network thread, the event loop gets a `ThreadSocket` as a stand-in.
+ */
 import { createServer as createTcpServer, type Server as TcpServer, type Socket } from "node:net";
 import { type SecureContextOptions, type Server as TlsServer, TLSSocket } from "node:tls";
 import { type ListenAddress, listenOn, listenShared, type TcpAddress } from "./accept.ts";
@@ -24,6 +29,7 @@ import {
 } from "./tls.ts";
 
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
+/** Bounds for the interval of the sweep, in which every HTTP/2 connection checks its timeouts. */
 const SWEEP_MS_MAX = 1_000;
 const SWEEP_MS_MIN = 10;
 /** How long `close` waits for clients to close their half of the connections. */
@@ -48,7 +54,9 @@ export interface GrpcServerOptions extends EngineOptions {
 
 export class GrpcServer {
   readonly counters: Counters;
+  /** The state that all HTTP/2 connections share. */
   readonly #engine: Engine;
+  /** Closes idle connections when the server is near its connection limit. */
   readonly #crowding: Crowding;
   readonly #http1: Http1;
   readonly #connections: Set<Connection> = new Set();
@@ -61,8 +69,9 @@ export class GrpcServer {
   readonly #onDisconnected: GrpcServerOptions["onDisconnected"];
   #threads: NetworkThreads | null = null;
   #sweeper: NodeJS.Timeout | null = null;
+  /** Set by both `drain` and `close`. From then on, new connections are rejected. */
   #draining = false;
-  /** Null until `takeTraffic` is called. */
+  /** The traffic of the connections that have closed since the last `takeTraffic`. Null before its first call. */
   #closedTraffic: ConnectionTraffic[] | null = null;
   /** Called when the last socket has closed. */
   readonly #onAllClosed: Set<() => void> = new Set();
@@ -187,6 +196,7 @@ export class GrpcServer {
     const addAll = async (at: TcpAddress): Promise<void> => {
       for (let count = 0; count < LISTENERS_PER_ADDRESS; count++) await add(at, true);
     };
+    // `listenShared` opens several listeners on one port. It returns null if the system does not allow that.
     const shared =
       this.#manyListeners && "port" in wanted ? await listenShared(wanted, addAll) : null;
     return shared ?? (await add(wanted, false));
@@ -199,7 +209,7 @@ export class GrpcServer {
     return listener;
   }
 
-  /** Returns a function that creates a listener. All of them share the certificates and the queue. */
+  /** Returns a function that creates a listener. All these listeners share the certificates and the queue of handshakes. */
   #listenTls(tls: TlsListenerOptions): () => TcpServer {
     const secure = createTlsListener(tls, this.#engine.limits.handshakeTimeoutMs, (socket) =>
       this.#serveSecure(socket),
@@ -273,7 +283,7 @@ export class GrpcServer {
     });
   }
 
-  /** Accepts TLS and plaintext. */
+  /** On a port that accepts both TLS and plaintext, tells the two apart by the client's first bytes. */
   #detectTls(socket: Socket, queue: HandshakeQueue, { onPlaintext }: TlsListenerOptions): void {
     const clearDeadline = this.#deadline(socket);
     detectTls(socket, (isTls) => {
@@ -309,6 +319,7 @@ export class GrpcServer {
     return true;
   }
 
+  /** Keeps the socket in `#sockets` until it closes, and then calls `onEnd`. */
   #track(socket: ServerSocket, onEnd: (() => void) | null): void {
     this.#sockets.set(socket, onEnd);
     socket.on("error", ignore);
@@ -329,6 +340,7 @@ export class GrpcServer {
       const count = Math.min(seen.length, PREFACE.length);
       const isHttp2 = PREFACE.subarray(0, count).equals(seen.subarray(0, count));
       const isHttp1 = isHttp2 ? false : startsLikeHttp1(seen);
+      // Too few bytes have arrived to decide.
       if ((isHttp2 && count < PREFACE.length) || isHttp1 === null) return;
       clearDeadline();
       socket.off("data", onData);
@@ -340,7 +352,10 @@ export class GrpcServer {
     socket.resume();
   }
 
-  /** Serves HTTP/2, and reads it into memory that is reused where the socket allows that. */
+  /**
+   * Serves HTTP/2. `first` has the bytes that were already read to detect the protocol. Where the socket allows it, further bytes
+   * are read "in place": into one reused buffer, instead of a new buffer for each read.
+   */
   #serveInPlace(socket: ServerSocket, first: Buffer | null): void {
     if (socket instanceof ThreadSocket) {
       const served = this.#serve(socket, first);
@@ -348,13 +363,14 @@ export class GrpcServer {
       return;
     }
     let connection: Connection | null = null;
-    const own = readInPlace(socket, (chunk) => connection?.receive(chunk));
-    if (own !== null) {
+    const replacement = readInPlace(socket, (chunk) => connection?.receive(chunk));
+    // To read in place, a plain socket is replaced by a new socket object for the same connection.
+    if (replacement !== null) {
       const onEnd = this.#sockets.get(socket) ?? null;
       this.#sockets.delete(socket);
-      this.#track(own, onEnd);
+      this.#track(replacement, onEnd);
     }
-    connection = this.#serve(own ?? socket, first);
+    connection = this.#serve(replacement ?? socket, first);
     if (socket instanceof TLSSocket) decryptInPlace(socket, (chunk) => connection.receive(chunk));
   }
 
@@ -378,6 +394,7 @@ export class GrpcServer {
     const shortest = Math.min(handshakeTimeoutMs, keepaliveIntervalMs, keepaliveTimeoutMs) / 4;
     const everyMs = Math.max(SWEEP_MS_MIN, Math.min(SWEEP_MS_MAX, shortest));
     this.#sweeper ??= setInterval(() => {
+      // The clock caches its time. Make it read the time again.
       this.#engine.clock.expire();
       const nowMs = this.#engine.clock.now();
       for (const connection of this.#connections) connection.sweep(nowMs);

@@ -47,9 +47,11 @@ export interface ServerCall {
   readonly certificate: PeerCertificate | null;
   /** For the service's own use. The server does not read it. */
   context: unknown;
-  /** Timings that the service records for the observer. */
+  /** Timings that the service records for the `CallObserver`. */
   trace?: unknown;
-  /** Streams: set by the observer when the call begins, to have its messages counted; null if they are not. */
+  /**
+   * For streaming calls. The `CallObserver` sets this when the call begins, to have the messages counted. Null if they are not.
+   */
   messages?: MessageCounts | null;
   /**
    * Calls back once the socket has sent all that was queued so far, so that the memory of its parts may be reused. The callback
@@ -79,7 +81,7 @@ export interface ServerCall {
   reconnect?(ageMsLeast: number): boolean;
 }
 
-/** Makes the parts of a reply. */
+/** Produces a large reply one part at a time, for `UnaryCall.replyParts`. */
 export interface ReplySource {
   /**
    * Returns the next part. Called when the client has window for it. The part must not change until `onSent`. Return null to give
@@ -104,7 +106,10 @@ export interface UnaryCall extends ServerCall {
   replyWhole(parts: readonly Uint8Array[]): void;
   /** Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. */
   replyParts(size: number, source: ReplySource): void;
-  /** Counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read. */
+  /**
+   * Counts a reply of about `bytes` bytes as queued until the call has ended. Call this before a slow read of the reply's data.
+   * Otherwise many such reads could begin before any of them causes backpressure.
+   */
   expectReply(bytes: number): void;
 }
 
@@ -184,7 +189,10 @@ export interface Limits {
   /** For a TLS handshake, and on a port without plaintext also for its first bytes. A pause of the server does not count. */
   readonly tlsHandshakeTimeoutMs: number;
   readonly connectionsMax: number;
-  /** Near `connectionsMax`, this idle time closes a connection that has not begun, or an HTTP/1 one without a request. */
+  /**
+   * When the server is near `connectionsMax`, it closes connections that have been idle for this long. That applies to
+   * connections that have not finished their handshake, and to HTTP/1 connections without a request.
+   */
   readonly crowdedIdleMs: number;
   /** A client that sends PING more often is disconnected with too_many_pings (gRPC proposal A8). */
   readonly keepaliveMinTimeMs: number;
@@ -240,7 +248,10 @@ export interface HttpStream {
   writeHead(status: number, headers: Readonly<Record<string, string>>): void;
   /** Queues a part of the body, after `writeHead`. The bytes must not change afterwards. Never blocks; see `queuedBytes`. */
   write(bytes: Uint8Array): void;
-  /** Makes the next writes, which must have `bytes` in all, one HTTP/1 chunk. Otherwise each is a chunk. Absent for HTTP/2. */
+  /**
+   * Sends the next writes, which must total `bytes` bytes, as one chunk of HTTP/1's chunked encoding. Without this call, each
+   * write is a chunk. Absent for HTTP/2.
+   */
   beginChunk?(bytes: number): void;
   /** See `ServerCall.reconnect`. */
   reconnect(ageMsLeast: number): boolean;

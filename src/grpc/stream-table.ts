@@ -1,4 +1,9 @@
-/** The streams of one connection: opens them, and handles their HEADERS, DATA and RST_STREAM frames. */
+/**
+ * The streams of one connection: opens them, and handles their HEADERS, DATA and RST_STREAM frames.
+ *
+ * A request's "head" is its parsed headers. "Held" bytes are the memory of requests that have not arrived completely, which is
+ * limited both for the connection and for the server.
+ */
 import type { PeerCertificate } from "node:tls";
 import { NumberMap } from "../base/number-map.ts";
 import { Abuse, type AbuseMeter } from "./abuse.ts";
@@ -39,8 +44,9 @@ export interface StreamTableHost {
   reconnect(ageMsLeast: number): boolean;
 }
 
+/** Larger headers are not kept for the next request. */
 const HEAD_KEPT_BYTES_MAX = 16_384;
-/** The usual method is replaced after at most this many calls of another method. */
+/** Caps the votes for `usualHead`, so that this many calls of another method are enough to replace it. */
 const USUAL_VOTES_MAX = 32;
 const HEADERS_TOO_LARGE = encodeFields([[":status", "431"]]);
 
@@ -49,15 +55,23 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   readonly bodyBytesMax: number;
   /** Joins HEADERS and CONTINUATION frames. */
   readonly block: HeaderBlockReader;
+  /** Flow control for requests: decides how much the client may send. */
   readonly intake: ConnectionIntake;
   /** The client's SETTINGS_INITIAL_WINDOW_SIZE. */
   initialWindowBytes: number = DEFAULT_WINDOW_BYTES;
-  /** Streams with a higher id are ignored: the client opened them after the server's GOAWAY. */
+  /**
+   * `STREAM_ID_MAX` until the server sends the final GOAWAY of a drain, and then the stream id in that GOAWAY. Streams with a
+   * higher id are ignored.
+   */
   acceptedMax: number = STREAM_ID_MAX;
   /** The highest stream id that the client has used. */
   lastStreamId = 0;
+  /** Number of streams that were opened so far. */
   opened = 0;
-  /** The newest headers for the method that most of the recent calls had, by Boyer and Moore's majority vote. */
+  /**
+   * The newest head of the method that this connection has recently called most often, as found by Boyer and Moore's majority
+   * vote. Traffic reports use it to describe the client.
+   */
   usualHead: RequestHead | null = null;
   #usualVotes = 0;
   readonly #host: StreamTableHost;
@@ -69,6 +83,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   /** The headers of the last request: the next one usually repeats them. Null if they are too large to keep. */
   #head: RequestHead | null = null;
   #heldBytes = 0;
+  /** Number of handlers that still run although the client has canceled their call. */
   #abandoned = 0;
 
   constructor(host: StreamTableHost, engine: Engine, writer: ConnectionWriter, abuse: AbuseMeter) {
@@ -135,6 +150,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     for (const stream of this.#streams.values()) this.#lose(stream);
   }
 
+  /** Counts `bytes` more held bytes for the stream, or fewer if negative. Returns false, and counts nothing, if over a limit. */
   hold(stream: Stream, bytes: number): boolean {
     // A stream's end returns all its memory. Memory that its consumer returns afterward must not be counted twice.
     const change = Math.max(bytes, -stream.heldBytes);
@@ -143,6 +159,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     return true;
   }
 
+  /** Like `hold`, for bytes that belong to no stream yet, such as those of an unfinished header block. */
   onBlockKept(bytes: number): boolean {
     const { counters } = this.engine;
     const fits =
@@ -197,6 +214,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   /** Handles HEADERS on a stream that is closed, or whose id was skipped. */
   #onLateHeaders(streamId: number): void {
     const closing = this.#closedStreams.find(streamId);
+    // The client may have sent the frame before it received the server's RST_STREAM.
     if (closing === Closing.resetByUs) return;
     if (closing === Closing.ended)
       throw new ConnectionError(ErrorCode.streamClosed, "HEADERS after the end");
@@ -233,12 +251,14 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     }
     stream.contentLength = head.contentLength;
     const faulty = head.malformed !== null || this.block.selfDependent;
+    // The last test finds a request that announces a body but ends with its headers.
     if (faulty || !fits || (endStream && (head.contentLength ?? 0) > 0)) {
       this.hold(stream, -stream.heldBytes);
       this.rejectStream(streamId, fits ? ErrorCode.protocolError : ErrorCode.refusedStream);
       return;
     }
     this.#open(stream);
+    // Only a gRPC method can become `usualHead`, and only with a head that is small enough to keep.
     if (head === this.#head && head.method !== null) this.#vote(head);
     const timeout = head.timeoutAt < 0 ? undefined : values[head.timeoutAt];
     this.#serve(stream, head, timeout);
@@ -260,6 +280,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       if (head.error !== null) rejectCall(stream, head.error.status, head.error.text);
       return;
     } else {
+      // Queued unary replies are counted apart from streamed messages, so that an unread stream does not delay them.
       if (head.method.kind === "unary") stream.backlog = this.#writer.replies;
       const call = new Call(this, stream, head, head.method, timeout);
       stream.consumer = call;
@@ -347,6 +368,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     stream.consumer?.onRemoteEnd();
   }
 
+  /** Handles DATA for a stream that is not open. It is no error if the server has ignored or reset that stream. */
   #onLateData(streamId: number): void {
     if (streamId === 0 || streamId > this.lastStreamId) {
       if (streamId > this.acceptedMax) return;

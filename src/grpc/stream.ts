@@ -1,6 +1,9 @@
 /**
  * The sending half of one HTTP/2 stream, with its flow-control windows. What the client can take now is written into the
- * connection's output; the rest waits here.
+ * connection's output; the rest waits in the stream's queue.
+ *
+ * A reply consists of headers, any amount of data, and an ending, which is usually trailers. A large reply may come from a
+ * `ReplySource`, which produces the next part only when the queue is empty and the client has window for it.
  */
 import { assertDefined } from "../base/assert.ts";
 import type { Backlog } from "./send/backlog.ts";
@@ -50,7 +53,7 @@ export interface StreamHost {
   onBlocked(stream: Stream): void;
   /** Calls back once the socket has sent what is in `output` now; never if the connection is lost. */
   onSent(callback: () => void): void;
-  /** The backlog, which counts queued bytes, for the messages of streaming calls. */
+  /** Counts the queued bytes of all streaming calls on the connection. Unary replies have a separate `Backlog`. */
   readonly messages: Backlog;
   /** `bytes` more are queued, or fewer if negative. The stream's backlog counts them already. */
   onQueued(bytes: number): void;
@@ -58,8 +61,8 @@ export interface StreamHost {
   onFinished(stream: Stream, reset: ErrorCode | null): void;
 }
 
-/** Parts of at least this size are linked into the output instead of being copied. */
-const LINK_BYTES_MIN = 4_096;
+/** The output refers to a DATA payload of at least this size. A smaller payload is copied into the output. */
+const UNCOPIED_BYTES_MIN = 4_096;
 
 export class Stream {
   readonly id: number;
@@ -89,8 +92,9 @@ export class Stream {
   #awaitsPart = false;
   /** Bytes that the source has still to return. At 0 it is not called again, so that the trailers do not wait for window. */
   #sourceBytes = 0;
-  /** Total bytes taken from the queue: now, and at the consumer's last `onQueueShrunk`. */
+  /** Total bytes that have moved from the queue to the output. */
   #takenBytes = 0;
+  /** The value of `#takenBytes` at the consumer's last `onQueueShrunk`. */
   #reportedBytes = 0;
   /** Callbacks of `onSent`, each waiting for a value of `#takenBytes`. Null until there is one. */
   #unsent: ByteMarks | null = null;
@@ -128,6 +132,8 @@ export class Stream {
       this.finish(TRAILERS_OK_BLOCK);
       return;
     }
+    // The whole reply fits now, so it is written without the queue. A frame header has 9 bytes, with the stream id at offset 5.
+    // The gRPC prefix follows it: a 0 for "not compressed", and the message's length in 4 bytes.
     const { host, id } = this;
     const { output } = host;
     const headers = HEADERS_FRAME.length;
@@ -274,6 +280,7 @@ export class Stream {
     while (!this.gone) {
       const piece = this.#nextPiece();
       if (piece === 0) {
+        // The source has more parts, but the next one is not ready or cannot be sent yet.
         if (this.#source !== null) return false;
         if (this.#ending !== null) this.#writeEnding(this.#ending);
         break;
@@ -297,7 +304,10 @@ export class Stream {
     if (!this.pump(Number.POSITIVE_INFINITY)) this.host.onBlocked(this);
   }
 
-  /** Size of the next piece, 0 if there is none now. Calls the source only if its part can be sent. */
+  /**
+   * Returns how many contiguous bytes are next in the queue, or 0 if it is empty. Refills an empty queue from the source, but
+   * only if the new part can be sent.
+   */
   #nextPiece(): number {
     let piece = this.#queue?.pieceBytes ?? 0;
     while (piece === 0 && this.#source !== null && !this.#awaitsPart) {
@@ -329,6 +339,7 @@ export class Stream {
   #queuePart(part: Uint8Array | null): number {
     const source = this.#source;
     if (source === null) return 0;
+    // The source has given the reply up for lack of resources.
     if (part === null) {
       this.#source = null;
       this.reset(ErrorCode.enhanceYourCalm);
@@ -349,11 +360,11 @@ export class Stream {
     const { host } = this;
     const { output } = host;
     const queue = assertDefined(this.#queue, "something waits");
-    const linked = count >= LINK_BYTES_MIN;
-    const at = output.reserve(FRAME_HEADER_BYTES + (linked ? 0 : count));
+    const isUncopied = count >= UNCOPIED_BYTES_MIN;
+    const at = output.reserve(FRAME_HEADER_BYTES + (isUncopied ? 0 : count));
     writeFrameHeader(output.bytes, at, count, FrameType.data, 0, this.id);
     const piece = queue.take(count);
-    if (linked) output.append(piece);
+    if (isUncopied) output.append(piece);
     else output.bytes.set(piece, at + FRAME_HEADER_BYTES);
     if (queue.bytes === 0) this.#queue = null;
     this.sendWindow -= count;
@@ -364,6 +375,7 @@ export class Stream {
     host.onWrote();
   }
 
+  /** Whether `size` bytes can bypass the queue: nothing waits before them, and both windows and the socket have room. */
   #maySend(size: number): boolean {
     return (
       this.#queue === null &&
@@ -397,6 +409,7 @@ export class Stream {
       const { bytes } = output;
       writeFrameHeader(bytes, at, count, FrameType.data, 0, id);
       at += FRAME_HEADER_BYTES;
+      // Only the first frame has the gRPC prefix. `done` counts the prefix too, so offsets in `message` are that much lower.
       if (done === 0) {
         bytes[at] = 0;
         writeUint32(bytes, at + 1, message.length);

@@ -17,7 +17,7 @@ let setOption: CFunction | null = null;
 
 export function keepAlive(socket: Socket): void {
   socket.setKeepAlive(true, 1000 * IDLE_SECONDS, 1000 * INTERVAL_SECONDS, PROBES);
-  // Node 25, and Node 24 before 24.19, take only the first two arguments.
+  // Node 25, and Node 24 before 24.19, take only the first two arguments. There, the other two are set with `setsockopt`.
   if (socket.setKeepAlive.length > 2 || process.platform !== "linux") return;
   const { fd = -1 } = (Reflect.get(socket, "_handle") ?? {}) as { readonly fd?: number };
   if (fd < 0) return;
@@ -26,7 +26,10 @@ export function keepAlive(socket: Socket): void {
   setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, Int32Array.of(PROBES), 4);
 }
 
-/** Returns `setsockopt`. Without koffi, returns a function that does nothing, so connections keep Node's probes. */
+/**
+ * Returns `setsockopt`. Without koffi, the optional package that calls C, returns a function that does nothing, so connections
+ * keep Node's probes.
+ */
 function loadSetOption(): CFunction {
   try {
     return loadKoffi().load(null).func("int setsockopt(int, int, int, const void *, unsigned int)");

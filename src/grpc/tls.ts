@@ -58,7 +58,10 @@ export class HandshakeQueue {
   readonly #begun: WeakSet<Socket> = new WeakSet();
   #waiting: Socket[] = [];
   #scheduled = false;
-  /** False if Node lacks the private field `_parent`. Then only the deadline of the listener ends a handshake. */
+  /**
+   * Whether the queue can tell which handshake has ended. It needs Node's private field `_parent`, which leads from a TLS socket
+   * to its TCP socket. Without that field, the queue closes no socket, and only the listener's own timeout ends a handshake.
+   */
   #seesHandshakesEnd = true;
 
   constructor(listener: Server, crowding: Crowding, timeoutMs: number) {
@@ -74,6 +77,7 @@ export class HandshakeQueue {
 
   /** `socket` must be paused, with all its data unread. */
   push(socket: Socket): void {
+    // Near the connection limit, idle sockets are closed. A socket counts as idle until its handshake has ended.
     const stopWatching = this.#crowding.watch(socket, () => this.#seesHandshakesEnd);
     const clearDeadline = this.#deadline(socket);
     this.#onSecure.set(socket, () => {
@@ -123,12 +127,12 @@ interface Contexts {
 }
 
 /** The CAs of each listener, for `findRejection`. */
-const authorities = new WeakMap<Server, readonly X509Certificate[]>();
+const trustedCas = new WeakMap<Server, readonly X509Certificate[]>();
 
 /** Uses certificates and CAs for all further handshakes. */
 export function setCertificates(listener: Server, options: SecureContextOptions): void {
   listener.setSecureContext({ ...options, secureOptions: SECURE_OPTIONS });
-  authorities.set(listener, parseCertificates([options.ca ?? []].flat().join("\n")));
+  trustedCas.set(listener, parseCertificates([options.ca ?? []].flat().join("\n")));
   // As in Go, an intermediate CA may be trusted without the CA that signed it. Node.js has that option only for clients.
   (listener as Contexts)._sharedCreds?.context?.setAllowPartialTrustChain?.();
 }
@@ -159,17 +163,20 @@ export function createTlsListener(
     onRejected?.(known ?? addressOf(socket), reason);
     socket.destroy();
   };
-  const mustProve = tls.options.requestCert === true && tls.options.rejectUnauthorized !== false;
+  // If clients need a certificate, OpenSSL checks the chain first. `findRejection` then checks a rejected chain again, and may
+  // still accept it. For an accepted chain, `keepAccepted` may still find a reason against it, which goes into `reasons`.
+  const needsCertificate =
+    tls.options.requestCert === true && tls.options.rejectUnauthorized !== false;
   const reasons = new WeakMap<TLSSocket, string | null>();
-  const trusted = (): readonly X509Certificate[] => authorities.get(listener) ?? [];
-  if (mustProve) {
+  const trusted = (): readonly X509Certificate[] => trustedCas.get(listener) ?? [];
+  if (needsCertificate) {
     listener.on("keylog", (_line, socket) =>
       takeOverVerdict(socket, () => reasons.set(socket, keepAccepted(socket, trusted()))),
     );
   }
   listener.on("secureConnection", (socket) => {
     socket.on("error", ignore);
-    if (mustProve) {
+    if (needsCertificate) {
       const reason = reasons.get(socket) ?? findRejection(socket, trusted(), "client")?.reason;
       if (reason !== undefined) return reject(socket, reason);
       socket.authorized = true;

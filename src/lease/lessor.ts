@@ -1,7 +1,8 @@
 /**
  * Keeps the leases. The replicated part is the same on all members and only changed by log entries: leases, the keys attached to
  * them, and their checkpoints. A checkpoint records how much time a lease has left, so that a new leader need not start it over.
- * The deadlines exist only on the leader (the "primary"), in monotonic milliseconds that the caller passes in.
+ * The deadlines exist only on the leader, in monotonic milliseconds that the caller passes in. As in etcd, "primary" here means
+ * the leader's lessor, and has nothing to do with standby clusters.
  *
  * A lease never expires early: not after a change of leader (the new one starts with the TTL left at the last checkpoint, or the
  * full TTL), not after a pause, and not because of a checkpoint from before a renewal.
@@ -24,12 +25,14 @@ export const CHECKPOINT_INTERVAL_MS: number = 5 * 60_000;
 /** A new leader writes its first checkpoints sooner. Otherwise long leases would never end while the leader keeps changing. */
 export const FIRST_CHECKPOINT_MS: number = 30_000;
 const CHECKPOINTS_A_BATCH = 1_000;
+/** At most `EXPIRED_A_SCAN` leases expire in each interval of this length, which is called a scan. */
 const SCAN_INTERVAL_MS = 500;
 const EXPIRED_A_SCAN = 500;
 const REVOKES_IN_FLIGHT = 16;
 const REVOKE_RETRY_MS = 3_000;
 /** With more leases than this, a new leader spreads their deadlines over time. */
 const SPREAD_LEASES = 1_000;
+/** The most deadlines that fall into one second after they were spread. */
 const EXPIRIES_A_SECOND = 750;
 
 export type GrantOutcome =
@@ -157,7 +160,9 @@ export class Lessor {
   readonly #checkpoints = new ExpiryHeap<Lease>();
   /** Leases whose revoke is proposed, at most `REVOKES_IN_FLIGHT`. */
   readonly #revoking = new Map<bigint, PendingRevoke>();
+  /** When the current scan began. The initial value makes the first call of `expired` begin a scan. */
   #scanStartMs = Number.NEGATIVE_INFINITY;
+  /** Number of leases that have expired in the current scan. */
   #scanned = 0;
   /** Number of leases granted since the start. */
   grantedCount = 0;
@@ -224,6 +229,7 @@ export class Lessor {
     this.#store(lease);
     this.grantedCount++;
     this.grantedSeconds += ttl;
+    // The base-2 logarithm of the TTL, rounded up.
     const power = ttl > 2 ** (TTL_POWERS - 1) ? TTL_POWERS : 32 - Math.clz32(ttl - 1);
     this.grantedTtls[power] = (this.grantedTtls[power] ?? 0) + 1;
     if (this.#primary) this.#start(lease, nowMs);
@@ -346,7 +352,10 @@ export class Lessor {
     return { kind: "renewed", ttl: lease.ttl };
   }
 
-  /** Gives a lease that has not expired its full time again. Unlike a renewal, this is forgotten when the leader changes. */
+  /**
+   * Gives a lease that has not expired its full time again, while its renewal waits for a quorum to confirm the leader. Unlike a
+   * renewal, this is forgotten when the leader changes.
+   */
   postpone(id: bigint, nowMs: number): void {
     const lease = this.#leases.get(id);
     if (!this.#primary || lease === undefined) return;
@@ -421,6 +430,7 @@ export class Lessor {
     }
   }
 
+  /** The lease's deadline, even if its revoke is already proposed. Infinity on a member that does not lead. */
   #deadlineOf(lease: Lease): number {
     const at = this.#expiries.timeOf(lease.expiry);
     return at < Infinity ? at : (this.#revoking.get(lease.id)?.deadlineMs ?? Infinity);
@@ -435,6 +445,7 @@ export class Lessor {
     this.#scheduleCheckpoint(lease, nowMs);
   }
 
+  /** Schedules the lease's next checkpoint, or cancels it if the lease expires before then. */
   #scheduleCheckpoint(lease: Lease, nowMs: number, afterMs: number = CHECKPOINT_INTERVAL_MS): void {
     const at = nowMs + afterMs;
     if (this.#deadlineOf(lease) > at) {

@@ -13,8 +13,8 @@
  * A generation is the life of a key from its creation to its deletion (`key-index.ts`). A key whose only revision is the put that
  * created it has 0 generations, followed by the main and the sub revision of that put.
  *
- * The checkpoint contains the state at the main revision in its header. It is written in slices while the store serves
- * requests, and leaves out newer changes. A compaction meanwhile makes it invalid.
+ * The checkpoint contains the state at the main revision in its header. It is written in slices of a few milliseconds while the
+ * store serves requests, and leaves out newer changes. A compaction meanwhile makes it invalid.
  */
 import { type Key, successor } from "../base/bytes.ts";
 import { crc32c } from "../base/checksum.ts";
@@ -125,6 +125,8 @@ class BlockWriter {
     const key = leaf.keyAt(slot);
     const newest = leaf.mains[slot] as number;
     const isFirst = leaf.createAt(slot) === newest && leaf.versionAt(slot) === 1;
+    // The form with 0 generations has no create revision and version. So a key needs a generation if a compaction has removed its
+    // first put, even if it has only one revision left.
     const history = leaf.historyAt(slot) ?? (isFirst ? null : onlyPut(leaf, slot));
     if (history === null) {
       if (newest > this.#main) return;
@@ -144,6 +146,8 @@ class BlockWriter {
     }
     const [last] = generations;
     if (last === undefined) return;
+    // `leaseOf` knows only the current lease. If the key was live at the checkpoint's revision and has changed since, its lease
+    // at that revision is unknown.
     const isNewer = newest > this.#main;
     const isLive = !last.ended || (last.mains.at(-1) as number) > this.#main;
     this.#key(key, isLive ? this.#leaseOf(key) : 0n, isNewer && isLive);

@@ -1,6 +1,10 @@
 /**
  * Compaction removes old revisions. When the entry is applied, they become unreadable, at the same revision on every member. Then
- * each member removes their records in slices, at its own speed, and continues after a restart.
+ * each member removes their records in slices, at its own speed, and continues after a restart. A slice is a short piece of work
+ * between two turns of the event loop.
+ *
+ * A compaction also computes the hash that HashKV returns at its revision, because the records for that hash are gone afterward.
+ * The backend's bucket `meta` has the progress:
  *
  * ```
  * meta "scheduledCompactRev" -> main, 8 bytes big-endian     written when the entry is applied
@@ -31,11 +35,14 @@ const FINISHED: Uint8Array = Buffer.from("finishedCompactRev", "latin1");
 const INDEX_SLOTS = 512;
 /** Records in one slice, also about a millisecond. Each slice is followed by its share of the configured pause. */
 const SLICE_ROWS = 125;
-/** Number of unchanged runs of records (`kept-runs.ts`) that one slice takes over from the previous compaction. */
+/**
+ * A run is a group of neighboring records that the previous compaction kept, with their hash (`kept-runs.ts`). A run that loses
+ * no record need not be read. One slice takes over this many such runs.
+ */
 const SLICE_RUNS = 4_096;
 /** Bytes of records in one slice. With fewer, one turn of writes could add more than a slice removes. */
 const SLICE_BYTES = 2 * 1024 * 1024;
-/** For a range with fewer revisions than this, it is not worth opening LevelDB's table files. */
+/** Records are read straight from LevelDB's table files, but for fewer revisions than this it is not worth opening them. */
 const TABLE_REVISIONS_MIN = 4_096;
 
 export type CompactOutcome =
@@ -71,7 +78,10 @@ interface Job {
   main: number;
   /** The compact revision before this compaction. */
   readonly before: number;
-  /** Whether the previous compaction had finished. Only then does this one see all records since, and compute a valid hash. */
+  /**
+   * Whether the previous compaction had finished when this one was scheduled. Only then does this job see all records since that
+   * compaction, and compute a valid hash.
+   */
   readonly gapless: boolean;
   readonly done: Deferred<void>;
 }
@@ -200,11 +210,13 @@ export class Compactor {
   async #remove(job: Job): Promise<boolean> {
     const core = this.#core;
     const { main } = job;
+    // Wait for the readers that still need older revisions, and then until all buffered writes are in the backend.
     await core.pins.waitForPinsBelow(main);
     await core.buffer.drain();
     if (core.closed) return false;
     const retained = new Retained(core.index, main);
     const previous = this.#kept;
+    // Visit every key, to find the revisions that stay and the runs that lose a record. Returning false continues the walk.
     await anySlot(core, (leaf, slot) => {
       retained.add(leaf, slot);
       if (!previous.isEmpty) previous.touch(leaf, slot, main);
@@ -225,6 +237,7 @@ export class Compactor {
     return true;
   }
 
+  /** Each step is either a range of revisions to read, or a run to take over unread. Returns false if the store was closed. */
   async #removeAll(pass: Pass, steps: Iterable<Step>): Promise<boolean> {
     const core = this.#core;
     const view = core.backend.view();
@@ -275,6 +288,7 @@ export class Compactor {
 
   #removeRow([recordKey, value]: BackendRow, { retained, hasher, kept }: Pass): void {
     const core = this.#core;
+    // For a record in a value file, LevelDB has only a summary. Its `head` is the record without the value.
     const summary = summaryOf(recordKey, value);
     const head = summary?.head ?? checkedPayload(recordKey, value);
     const revisionKey = recordKey.subarray(1);
@@ -309,6 +323,7 @@ export class Compactor {
     while (this.#core.writing && !this.#core.closed) await this.#core.scheduler.turn();
   }
 
+  /** Allows the buffer to commit the changes so far to the backend. They count as part of the last applied entry. */
   #seal(): void {
     const { buffer } = this.#core;
     buffer.seal(buffer.appliedIndex, buffer.term);

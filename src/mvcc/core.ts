@@ -33,11 +33,15 @@ export interface StoreCounts {
 }
 
 export class Core {
+  /** The records on disk: LevelDB and the value files. */
   readonly backend: Backend;
+  /** Collects writes, and commits them to `backend` in batches. */
   readonly buffer: BackendBuffer;
   readonly scheduler: Scheduler;
   readonly index: TreeIndex;
+  /** The changes that are applied, but not committed to `backend` yet. */
   readonly pending: PendingChanges = new PendingChanges();
+  /** The revisions that readers still need, which a compaction must not remove yet. */
   readonly pins: Pins = new Pins();
   readonly storedRecords: StoredRecords;
   /** Listeners that are told by how much each write changes the size of a key. */
@@ -56,7 +60,7 @@ export class Core {
   revision: Revision = FIRST_REVISION;
   /** Set when a compaction is applied, before its records are removed. Invariant: <= revision. */
   compactRevision: number = NEVER_COMPACTED;
-  /** The newest change in the index. During a write it is above `revision`. */
+  /** The main and the sub revision of the newest change in the index. During a write, `headMain` is above `revision`. */
   headMain: number = FIRST_REVISION;
   headSub: number = SUB_MAX;
   /** Whether a write is in progress. A long one takes several turns of the event loop. */

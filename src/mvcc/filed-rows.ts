@@ -6,7 +6,7 @@ import type { ValueRead } from "../backend/backend.ts";
 import type { Core } from "./core.ts";
 import type { Pin, Position } from "./pins.ts";
 
-/** Pins the position of the range until `release`, so that no compaction removes the records. */
+/** "Filed" means in a value file. Pins the revision of the range until `release`, so that no compaction removes the records. */
 export class FiledRows {
   readonly #core: Core;
   readonly #pin: Pin;

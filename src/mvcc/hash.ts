@@ -49,6 +49,7 @@ export interface HashPart {
   readonly bytes: number;
 }
 
+/** Two views of one reused buffer for `etcdKeyOf`. It is filled with `_`, so that the separator is already in place. */
 const tombstoneKey = Buffer.alloc(REVISION_KEY_BYTES + 2, "_");
 const putKey = tombstoneKey.subarray(0, REVISION_KEY_BYTES + 1);
 
@@ -59,6 +60,7 @@ function etcdKeyOf(revisionKey: Uint8Array): Uint8Array {
   return revisionKey.length === REVISION_KEY_BYTES ? putKey : tombstoneKey;
 }
 
+/** `record` is either the whole record, or the summary that LevelDB has of a record in a value file. */
 export function hashPartOf(revisionKey: Uint8Array, record: Uint8Array | Summary): HashPart {
   const key = etcdKeyOf(revisionKey);
   if (record instanceof Uint8Array)
@@ -90,7 +92,7 @@ export class HistoryHasher {
     this.#crc = crc32c(payload, crc32c(etcdKeyOf(revisionKey), this.#crc));
   }
 
-  /** Whether the hash includes a record. For a record at or below the compact revision, it asks `isKept` instead of `keeps`. */
+  /** Whether the hash includes a record. `isKept` decides for a record at or below the compact revision; `#keeps` is not used. */
   includes(
     { main, tombstone }: { readonly main: number; readonly tombstone: boolean },
     isKept: () => boolean,
@@ -214,7 +216,10 @@ export function recordKeyOf(main: number): Uint8Array {
   return key;
 }
 
-/** Returns a function that tells which records at or below `compactRevision` the hash at `revision` includes. */
+/**
+ * Returns a function that tells which records at or below `compactRevision` the hash at `revision` includes. As in etcd, these
+ * are the records that are still the live version of their key at `revision`, unless no key is live there.
+ */
 export async function keptBelow(
   core: Pick<Core, "index" | "scheduler">,
   compactRevision: number,

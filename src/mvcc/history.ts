@@ -1,4 +1,7 @@
-/** Reads the changes of past revisions, for watchers that catch up. */
+/**
+ * Reads the changes of past revisions, for watchers that catch up. Each call returns a slice: a run of complete revisions. Older
+ * changes come from the backend on disk. The newest ones are "pending": applied, but still only in memory.
+ */
 import type { BackendIterator, BackendRow, ValueRead } from "../backend/backend.ts";
 import { checkedPayload } from "../backend/record.ts";
 import { summaryOf } from "../backend/values/summary.ts";
@@ -30,37 +33,33 @@ export async function readChanges(
   const pending = core.pending.slice(from, end);
   const storedEnd = Math.min(end, core.pending.firstMain);
   if (from < storedEnd) {
-    const continuity = new GapDetector(from, core.compactRevision);
+    const gaps = new GapDetector(from, core.compactRevision);
     const view = core.backend.view();
     // Read whole records, not summaries, at the compact revision. A running compaction may still remove such a record, and then
     // only the view has it.
     const summaries = from > core.compactRevision;
     const rows = view.iterate(recordKeyOf(from), recordKeyOf(storedEnd), { summaries });
     try {
-      if (await addStored(slice, rows, continuity)) continuity.finish(storedEnd);
+      if (await addStored(slice, rows, gaps)) gaps.finish(storedEnd);
     } finally {
       await rows.close();
       await view.close();
     }
-    await continuity.check(core);
+    await gaps.check(core);
   }
   for (const change of pending) if (!slice.add(change, change.record.length)) break;
   return { changes: slice.changes, next: slice.next ?? end };
 }
 
 /** Adds the stored records to the slice. Returns false if the slice was full before the last one. */
-async function addStored(
-  slice: Slice,
-  rows: BackendIterator,
-  continuity: GapDetector,
-): Promise<boolean> {
+async function addStored(slice: Slice, rows: BackendIterator, gaps: GapDetector): Promise<boolean> {
   for (;;) {
     const batch = await rows.next(ROWS_MAX);
     if (batch.length === 0) return true;
     for (const row of batch) {
       const change = toChange(row);
       if (!slice.add(change, row[1].length)) return false;
-      continuity.add(change.main, change.sub);
+      gaps.add(change.main, change.sub);
     }
   }
 }
@@ -106,12 +105,14 @@ class Slice {
   }
 }
 
+/** Implements `History.previousRecord`: finds the key's record at the revision before the change, for prev_kv. */
 export function previousRecord(
   core: Core,
   change: Change<EventRecord>,
 ): EventRecord | undefined | Promise<Uint8Array | undefined> {
   const before = change.main - 1;
   const replaced = change instanceof StoredChange ? change.previous : null;
+  // A pending change knows the version that it replaced. That is the wrong version if the same transaction wrote it.
   const known = replaced !== null && replaced.main <= before ? replaced : null;
   if (known !== null && known.record !== null) return known.record;
   // Like etcd: the result of a range at the previous revision.
@@ -121,6 +122,7 @@ export function previousRecord(
   const { main, sub } = version;
   const record = version.record ?? core.pending.record(main, sub);
   if (record !== undefined) return record;
+  // A record in a value file is read later, straight into its event. A size of -1 means that the record is in LevelDB.
   const length = core.backend.values.sizeOf(main, sub);
   return length < 0 ? loadOne(core, main, sub, before) : { main, sub, length };
 }
@@ -130,6 +132,7 @@ export async function readRecords(
   reads: readonly ValueRead[],
   from: number,
 ): Promise<void> {
+  // The pin keeps a compaction from removing the records. It is at `from - 1`, because some of them are previous records.
   const pin = core.pins.pin(from - 1);
   try {
     await core.backend.values.readMany(reads);

@@ -11,7 +11,7 @@ export interface IndexSize {
 /** A leaf without its keys: a buffer with 24 bytes for each slot, and the objects around it. */
 const LEAF_BUFFER_BYTES = 24 * LEAF_MAX;
 const LEAF_OBJECT_BYTES = 1_000;
-/** A `Generation` with its array. */
+/** The history of a key with several revisions: a `Generation` object with its array of revisions. */
 const HISTORY_BYTES = 136;
 /** A revision in such an array, with its share of the spare places. */
 const REVISION_BYTES = 10;

@@ -33,6 +33,7 @@ export class KeptRuns {
   /** The compaction's revision, which is the last one that the runs cover; 0 for none. */
   readonly #main: number;
   readonly #runs: OpenRun[] = [];
+  /** The `from` of the last call of `add`. */
   #lastFrom = -1;
 
   constructor(main: number) {
@@ -42,6 +43,7 @@ export class KeptRuns {
   /** Adds a record, or a run of an earlier compaction, in the order of revisions. */
   add({ from, records, crc, bytes }: Run): void {
     const last = this.#runs.at(-1);
+    // The records of one main revision stay in one run even if that run is full, because runs are found by main revision.
     if (last !== undefined && (last.records + records <= RUN_RECORDS || from === this.#lastFrom)) {
       last.records += records;
       last.crc = joinCrc32c(last.crc, crc, bytes);
@@ -64,16 +66,18 @@ export class KeptRuns {
 
   /** What a compaction at `main` has to do, in order, after `touch` was called for every key. */
   *steps(main: number): Generator<Step, void> {
-    let unread: number | null = this.isEmpty ? 0 : null;
+    // Neighboring touched runs merge into one range to read, which begins at `readFrom`. Without runs, everything is read.
+    let readFrom: number | null = this.isEmpty ? 0 : null;
     for (const run of this.#runs) {
-      if (run.isTouched) unread ??= run.from;
+      if (run.isTouched) readFrom ??= run.from;
       else {
-        if (unread !== null) yield { from: unread, end: run.from };
-        unread = null;
+        if (readFrom !== null) yield { from: readFrom, end: run.from };
+        readFrom = null;
         yield run;
       }
     }
-    yield { from: unread ?? this.#main + 1, end: main + 1 };
+    // The revisions since the previous compaction are in no run, so they are always read.
+    yield { from: readFrom ?? this.#main + 1, end: main + 1 };
   }
 
   #runAt(main: number): OpenRun {

@@ -19,10 +19,13 @@ export interface PastChange {
 export function pastChanges(core: Core, key: Key, before: number, count: number): PastChange[] {
   const { index, revision, compactRevision } = core;
   const changes: PastChange[] = [];
-  // The index may have more at both ends: a write in progress, and what a running compaction is about to remove.
+  // The index may have revisions that must not be listed: those of a write in progress, above `revision`, and those that a
+  // running compaction is about to remove. So the walk begins no higher than `revision` and no lower than `compactRevision`, and
+  // ends with the first change at or below `compactRevision`.
   const last = Math.max(Math.min(before - 1, revision), compactRevision);
   index.visit(key, successor(key), (leaf, slot) => {
     for (const change of changesUpTo(key, leaf.historyAt(slot) ?? onlyPut(leaf, slot), last)) {
+      // A compaction keeps that last change if it is a put, or a deletion at exactly the compact revision.
       const isRetained = change.version !== null || change.main >= compactRevision;
       if (isRetained && change.main < before) changes.push(change);
       if (change.main <= compactRevision || changes.length >= count) break;
@@ -52,6 +55,7 @@ export async function forEachRevisionAt(
   return !core.closed;
 }
 
+/** Yields the key's changes from the main revision `last` downward, one for each main revision. */
 function* changesUpTo(key: Key, newest: Generation, last: number): Generator<PastChange> {
   let upTo = last;
   for (let life: Generation | null = newest; life !== null; life = life.older) {

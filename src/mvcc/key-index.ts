@@ -37,8 +37,9 @@ export class Generation {
   ended: boolean;
   /** The previous generation, which has ended. */
   older: Generation | null;
-  /** `bytes` is the total size of the records of the last `sized` revisions. `key-sizes.ts` reads the others when needed. */
+  /** The total size of the records of the newest `sized` revisions. */
   bytes = 0;
+  /** Number of revisions that `bytes` includes. `key-sizes.ts` reads the sizes of the older ones from disk when needed. */
   sized = 0;
 
   constructor(create: number, version: number, older: Generation | null) {
@@ -99,6 +100,7 @@ export class Generation {
     if (count <= 0) return;
     this.mains = withRoom(this.mains.slice(count));
     if (this.subs !== null) this.subs = withRoom(this.subs.slice(count));
+    // The total includes dropped revisions, whose own sizes are not known. So it must be counted again.
     if (this.sized > this.mains.length) this.bytes = this.sized = 0;
   }
 }
@@ -204,6 +206,7 @@ function vanishes(generation: Generation, main: number): boolean {
 /** Returns `numbers` with `last` appended: the same array if it has room, else a copy. */
 function appended(numbers: number[], last: number): number[] {
   const { length } = numbers;
+  // An array literal has exactly the size of its elements, while `push` would reserve more.
   if (length === 0) return [last];
   if (length === 1) return [numbers[0] as number, last];
   if (length === 2) return [numbers[0] as number, numbers[1] as number, last];

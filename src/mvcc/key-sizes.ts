@@ -21,7 +21,10 @@ const SLICE_KEYS = 2_048;
 const SLICE_GENERATIONS = 16_384;
 /** Bytes of keys, or of records that are read, in one slice. */
 const SLICE_BYTES = 512 * 1024;
-/** The assumed size of a record if there are no value files, so that LevelDB has records of any size. A slice then reads 16. */
+/**
+ * The size that a slice assumes for a record that it must read from LevelDB. With value files, such records are small. Without
+ * them, a record may have any size, so this assumption lets a slice read only 16.
+ */
 const ANY_VALUE_BYTES = SLICE_BYTES / 16;
 
 export interface SizeQuery {
@@ -86,7 +89,7 @@ export function measureSlice(
         return false;
       }
       generations += generationsAt(leaf, slot);
-      // The empty key only marks a raised revision.
+      // No client can write the empty key. It only marks a revision that was raised, as by a restore with `--bump-revision`.
       if (key === "") continue;
       const bytes = totalBytes(leaf, slot);
       if (bytes < 0) {
@@ -125,6 +128,7 @@ function totalBytes(leaf: Leaf, slot: number): number {
   return bytes;
 }
 
+/** Counts the key's changes in the main revisions (after, upTo]. */
 function changesOf(leaf: Leaf, slot: number, { after, upTo }: SizeQuery["writes"]): number {
   const newest = leaf.mains[slot] as number;
   if (newest <= after) return 0;
@@ -134,6 +138,7 @@ function changesOf(leaf: Leaf, slot: number, { after, upTo }: SizeQuery["writes"
   for (; generation !== null; generation = generation.older) {
     const before = generation.search(after, SUB_MAX);
     changes += generation.search(upTo, SUB_MAX) - before;
+    // This generation reaches back to `after`, so the older ones have no change in the interval.
     if (before >= 0) break;
   }
   return changes;
@@ -166,6 +171,7 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
       // A write or a compaction may replace these arrays meanwhile, but moves nothing in them.
       const { mains, subs, sized, ended } = each;
       const tombstoneAt = ended ? mains.length - 1 : -1;
+      // The newest `sized` revisions have a size already. The others follow from newest to oldest, as `noteSize` expects.
       for (let at = mains.length - sized - 1; at >= 0; at--) {
         const [main, sub] = [mains[at] as number, subs?.[at] ?? 0];
         yield { key, main, sub, generation: each, isTombstone: at === tombstoneAt };
@@ -186,6 +192,7 @@ async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<
     const { key, main, sub } = record;
     const size = record.isTombstone ? tombstoneSize(key) : values.sizeOf(main, sub);
     sizes.push([record, size]);
+    // Tombstones and records in value files have a known size. Any other record has -1, and must be read from LevelDB.
     if (size >= 0) continue;
     reads.push(toRevisionKey(main as Revision, sub, false));
     bytes += key.length + valueBytes;

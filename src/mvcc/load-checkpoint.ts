@@ -51,13 +51,17 @@ export async function loadCheckpoint(
   const from = toRecordKey(Bucket.keys, toRevisionKey((header.main + 1) as Revision, 0, false));
   await backend.scan(Bucket.keys, (recordKey, value) => scan.add(recordKey, value), from);
   scan.index();
+  // A compaction has finished since the checkpoint was written. Repeat it on the index, whose copy still has those revisions.
   if (progress.finished > header.compactRevision) {
     for (let at: Key | null = OPEN_END; at !== null;) {
       at = index.compactSlice(at, progress.finished, Number.MAX_SAFE_INTEGER);
     }
   }
   const isCompacting = progress.scheduled !== progress.finished;
+  // The index must have one revision for each stored record, unless an unfinished compaction has already removed some records.
   if (!isCompacting && index.countRevisions() !== buffer.totals(Bucket.keys).count) return null;
+  // The checkpoint lacks the lease of a key that changed while it was written. Usually the scan has found that change, and with
+  // it the lease. If a crash has lost the change, the lease is read from the key's older record.
   for (const key of unknown) {
     const version = index.current(key);
     if (version === null || version.main > header.main) continue;

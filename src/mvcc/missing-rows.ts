@@ -44,16 +44,18 @@ export class MissingRows {
         if (main > high) high = main;
       }
     });
+    // A counting sort. It counts the rows of each group, and sums up the counts to get the offset at which each group begins.
+    // Then it copies each row to its group's offset, and advances that offset.
     const width = (high - low + 1) / GROUPS;
-    const ends = new Uint32Array(GROUPS + 1);
+    const offsets = new Uint32Array(GROUPS + 1);
     await this.#eachSlice(turn, (from, end) => {
       for (let at = from; at < end; at++) {
         const next = Math.floor(((mains[at] as number) - low) / width) + 1;
-        ends[next] = (ends[next] as number) + 1;
+        offsets[next] = (offsets[next] as number) + 1;
       }
     });
     for (let group = 1; group <= GROUPS; group++) {
-      ends[group] = (ends[group] as number) + (ends[group - 1] as number);
+      offsets[group] = (offsets[group] as number) + (offsets[group - 1] as number);
     }
     const grouped = new MissingRows();
     grouped.#grow(count);
@@ -62,8 +64,8 @@ export class MissingRows {
       for (let at = from; at < end; at++) {
         const main = mains[at] as number;
         const group = Math.floor((main - low) / width);
-        const to = ends[group] as number;
-        ends[group] = to + 1;
+        const to = offsets[group] as number;
+        offsets[group] = to + 1;
         grouped.rows[to] = this.rows[at] as number;
         grouped.mains[to] = main;
         grouped.subs[to] = this.subs[at] as number;

@@ -1,16 +1,20 @@
-/** The changes that are not committed to the backend yet. Reads of the history find them here. */
+/**
+ * Holds the pending changes: those that are applied, but not yet written to the backend on disk. Reads of the history find them
+ * here. In this file, "committed" means written to the backend, not committed by Raft.
+ */
 import type { Key } from "../base/bytes.ts";
 import type { Change } from "./change.ts";
 import { encodeDeleteEvent } from "./record.ts";
 import type { Revision } from "./revision.ts";
 import type { Version } from "./version.ts";
 
+/** A change with its record in memory. It is either pending, or was read back from the backend. */
 export class StoredChange implements Change {
   readonly key: Key;
   readonly tombstone: boolean;
   readonly main: Revision;
   readonly sub: number;
-  /** The version that this change replaces. Null if there is none, or if the change was read from the store. */
+  /** The version that this change replaces. Null if there is none, or if the change was read from the backend. */
   readonly previous: Version | null;
   /** Index of the log entry before this change's entry. The change is committed once the backend commits a higher index. */
   readonly afterIndex: number;

@@ -35,6 +35,7 @@ export class PrefixSize {
     const query = {
       from: this.#next,
       end: prefixEnd(this.#prefix) ?? OPEN_END,
+      // An empty interval of revisions, because the number of writes to each key is not needed here.
       writes: { after: Infinity, upTo: Infinity },
       visit: (_key: Key, liveBytes: number): void => void (this.#bytes += liveBytes),
     };

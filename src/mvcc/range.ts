@@ -1,4 +1,9 @@
-/** Declares the query and the result of a range, and walks the index to select the rows: the keys that the range returns. */
+/**
+ * Declares the query and the result of a range, and walks the index to select the rows: the keys that the range returns.
+ *
+ * The walk keeps three numbers apart. It *counts* the keys that exist in the interval. Those that pass the revision filters
+ * *match*. It *selects* as many of the matches as the limit requires. A slot is the place of one key in a leaf of the index.
+ */
 import { type Key, successor } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
 import { SUB_MAX } from "./key-index.ts";
@@ -87,7 +92,7 @@ export function isGet(query: RangeQuery): boolean {
   return query.end === null && !query.countOnly && !query.keysOnly && !isFiltered(query);
 }
 
-/** Whether the index alone has the result. Then the rows contain no lease, as in etcd. */
+/** Whether the index alone has the result, so that no record is read. The rows then contain no lease, as in etcd. */
 export function isIndexed(query: RangeQuery): boolean {
   return query.keysOnly && query.sortTarget !== "value";
 }
@@ -113,7 +118,7 @@ export interface RowTarget {
 
 /**
  * Visits the keys of a query as they were at one position in the history, in steps. If the index can change between two steps,
- * the caller must pin the position. Each step continues after the last key of the step before.
+ * the caller must pin the position, so that no compaction removes it. Each step continues after the last key of the step before.
  */
 export class RangeWalk {
   isDone = false;
@@ -134,8 +139,8 @@ export class RangeWalk {
   /**
    * Whether the walk need not count keys: no count is wanted, or the position is the newest, for which the index has the count.
    */
-  readonly #countKnown: boolean;
-  readonly #counted: boolean;
+  readonly #skipsCounting: boolean;
+  readonly #wantsCount: boolean;
   readonly #revision: Revision;
   #from: Key;
   readonly #end: Key;
@@ -157,7 +162,7 @@ export class RangeWalk {
     this.#query = query;
     this.#main = position.main;
     this.#sub = position.sub;
-    this.#counted = counted;
+    this.#wantsCount = counted;
     this.#revision = core.revision;
     this.#from = query.key;
     this.#end = query.end ?? successor(query.key);
@@ -165,8 +170,8 @@ export class RangeWalk {
     this.#selectMax = query.countOnly ? 0 : selectMax(query, this.#filtered);
     this.#byMatches = this.#filtered || !counted;
     this.#stopAt = this.#byMatches && !query.countOnly ? this.#selectMax + 1 : this.#selectMax;
-    this.#countKnown = !counted || (query.end !== null && core.isHead(position));
-    if (counted && this.#countKnown) {
+    this.#skipsCounting = !counted || (query.end !== null && core.isHead(position));
+    if (counted && this.#skipsCounting) {
       this.#count = core.index.countLive(query.key, this.#end);
     }
   }
@@ -182,12 +187,12 @@ export class RangeWalk {
   /** Visits about `slotsMax` further keys. Returns true when the walk has ended. */
   step(slotsMax: number): boolean {
     this.isDone = true;
-    if (this.#countKnown && this.#matched >= this.#stopAt) return true;
+    if (this.#skipsCounting && this.#matched >= this.#stopAt) return true;
     let visited = 0;
     this.#core.index.visit(this.#from, this.#end, (leaf, from, to) => {
       let slot = from;
       for (; slot < to && this.#matched < this.#stopAt; slot++) this.#visit(leaf, slot);
-      if (this.#countKnown && this.#matched >= this.#stopAt) return false;
+      if (this.#skipsCounting && this.#matched >= this.#stopAt) return false;
       visited += slot - from;
       if (slot < to) visited += this.#countRest(leaf, slot, to);
       if (visited < slotsMax) return true;
@@ -209,6 +214,7 @@ export class RangeWalk {
     let count = to - from === leaf.count ? leaf.live : leaf.countLive(from, to);
     let changed = 0;
     for (let slot = from; slot < to; slot++) {
+      // A key that was last changed before the position is already counted correctly.
       if ((mains[slot] as number) < main) continue;
       changed++;
       if (leaf.isLive(slot)) count--;
@@ -240,10 +246,11 @@ export class RangeWalk {
 
   /** Counts a key that exists at the position. Returns whether the key is selected as a row. */
   #selects(leaf: Leaf, slot: number, mod: number, create: number): boolean {
-    if (!this.#countKnown) this.#count++;
+    if (!this.#skipsCounting) this.#count++;
     if (!this.#passes(mod, create)) return false;
     if (this.#matched++ < this.#selectMax) return true;
-    if (!this.#counted) this.#next = leaf.keyAt(slot);
+    // This is the first match after the limit.
+    if (!this.#wantsCount) this.#next = leaf.keyAt(slot);
     return false;
   }
 

@@ -1,7 +1,7 @@
 /**
- * Reads a single key, or lists the keys of an interval as rows in `RowFields`. Both return without a promise if there is little
- * to do and nothing to wait for. Longer work runs in slices of a few milliseconds, and pins its position in the history, so that
- * no compaction removes its records.
+ * Reads a single key, or lists the keys of an interval. Each key of a result is a "row", and `RowFields` holds the rows of a list
+ * in encoded form. Both kinds of read return without a promise if there is little to do and nothing to wait for. Longer work runs
+ * in slices of a few milliseconds, and pins its position in the history, so that no compaction removes its records.
  */
 import { giveBuffer } from "../base/buffer-pool.ts";
 import type { Key } from "../base/bytes.ts";
@@ -50,6 +50,7 @@ export class Reader {
   range(query: RangeQuery, scratch: Uint8Array | null): RangeOutcome | Promise<RangeOutcome> {
     const core = this.#core;
     core.counts.ranges++;
+    // The cache has only the newest record of each key. During a write, that record may not be visible to readers yet.
     if (query.revision <= 0 && !core.writing && isGet(query)) {
       const entry = core.index.cachedRecord(query.key);
       if (entry !== null) return found([entry.view], core.revision);
@@ -66,6 +67,7 @@ export class Reader {
     if (isGet(query)) return this.#get(query.key, position, scratch);
     const rows = new RowFields();
     const summary = this.#list(query, position, rows, true);
+    // The rows can be returned at once only if the list has ended, no row is in a value file, and all fit into one buffer.
     if (summary instanceof Promise || rows.filed !== null || rows.bytes > PART_BYTES / 2) {
       return this.#takeAll(summary, rows);
     }
@@ -108,6 +110,7 @@ export class Reader {
     return records as Uint8Array[];
   }
 
+  /** The position after the last change of the revision that the query reads. */
   #endOf({ revision }: RangeQuery): Position {
     return { main: revision > 0 ? revision : this.#core.revision, sub: SUB_MAX };
   }
@@ -127,6 +130,7 @@ export class Reader {
     const pin = core.pins.pin(position.main, position.sub);
     try {
       const records = await core.storedRecords.load([main], [sub]);
+      // A record in a value file is not cached here, because the kernel's page cache already has it.
       const isFiled = core.backend.values.sizeOf(main, sub) >= 0;
       if (!isFiled) core.index.cacheRead(key, main, sub, records[0] as Uint8Array);
       return found(records, revision);
@@ -145,16 +149,18 @@ export class Reader {
     const collector = new RowCollector(core, query, position, rows);
     const selection = isSorted(query) ? new Selection() : null;
     const walk = new RangeWalk(core, query, position, selection ?? collector, counted);
+    // Continue asynchronously if one step does not finish the walk, or if the values must be loaded to sort by them.
     if (!walk.step(STEP_SLOTS) || query.sortTarget === "value") {
-      return this.#listOn(query, position, walk, selection, collector);
+      return this.#finishList(query, position, walk, selection, collector);
     }
     if (selection !== null) for (const row of selection.sorted(query, null)) collector.add(row);
     return collector.isComplete
       ? walk.summary
-      : this.#listOn(query, position, walk, null, collector);
+      : this.#finishList(query, position, walk, null, collector);
   }
 
-  async #listOn(
+  /** Does what `#list` could not do at once: the rest of the walk, the sorting, and the loading of records. */
+  async #finishList(
     query: RangeQuery,
     position: Position,
     walk: RangeWalk,

@@ -70,8 +70,10 @@ export class IndexBuilder {
 
   /** Checks a record and collects it for the index. Keeps no reference to `recordKey` or `stored`. */
   add(recordKey: Uint8Array, stored: Uint8Array): void {
+    // For a record in a value file, LevelDB has only a summary. Its `head` is the record without the value, and has no CRC.
     const summary = countRow(this.totals, recordKey, stored);
     const value = summary?.head ?? stored;
+    // A record key is the bucket's byte, the main and the sub revision, and one more byte for a tombstone.
     const tombstone = recordKey.length === REVISION_KEY_BYTES + 2;
     if (!tombstone && recordKey.length !== REVISION_KEY_BYTES + 1) {
       throw corruption(recordKey, "its key is not a revision");
@@ -84,7 +86,8 @@ export class IndexBuilder {
     const at = this.#keys.push(key) - 1;
     this.#mains[at] = this.main;
     this.#subs[at] = this.sub;
-    this.#creates[at] = reader.create || this.main; // A revision raised by a restore has 0.
+    // Only tombstones and the empty record that `--bump-revision` writes have no create revision.
+    this.#creates[at] = reader.create || this.main;
     this.#versions[at] = tombstone ? 0 : reader.version;
     this.#sizes[at] = summary?.size ?? stored.length - CRC_BYTES;
     const lease = tombstone ? 0n : reader.lease(value);

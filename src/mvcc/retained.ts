@@ -37,6 +37,7 @@ export class Retained {
    */
   has({ main, sub }: FullRevision, head: Uint8Array): boolean {
     const back = this.#main - main;
+    // Such a record has no bit, so its key is looked up in the index.
     if (sub > 0 || back >= REVISIONS_MAX)
       return this.#index.isRetained(keyOf(head), this.#main, main, sub);
     return ((this.#bits[back >> 3] as number) & (1 << (back & 7))) !== 0;
@@ -44,6 +45,7 @@ export class Retained {
 
   #keep(main: number, sub: number): void {
     const back = this.#main - main;
+    // The key's only revision is newer than the compaction.
     if (back < 0) return;
     this.isEmpty = false;
     if (sub > 0 || back >= REVISIONS_MAX) return;

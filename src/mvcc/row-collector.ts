@@ -1,7 +1,7 @@
 /**
  * Turns the rows (keys) that a range selects into encoded fields of the response. Records in memory are copied at once. Records
- * in value files stay there until they are sent. All other records are loaded afterward in the order of revisions, which is their
- * order in the store, so that each block is read once.
+ * in value files stay there until they are sent. All other records are in LevelDB, and their rows are called "missing". They are
+ * loaded afterward in the order of revisions, which is their order on disk, so that each of LevelDB's blocks is read once.
  */
 import { EMPTY, type Key } from "../base/bytes.ts";
 import type { Core } from "./core.ts";
@@ -29,6 +29,7 @@ export class RowCollector implements RowTarget {
   readonly #core: Core;
   readonly #position: Position;
   readonly #rows: RowFields;
+  /** Whether the query asks only for keys, so that each row is built from the index, without its record. */
   readonly #isIndexed: boolean;
   readonly #keysOnly: boolean;
   /** Null until a row must be loaded. */
@@ -49,6 +50,7 @@ export class RowCollector implements RowTarget {
     return this.#missing === null;
   }
 
+  /** Adds the key in a slot of the index as the next row. `rows.place` reserves the row's bytes in the buffer `rows.open`. */
   select(
     leaf: Leaf,
     slot: number,
@@ -123,6 +125,7 @@ export class RowCollector implements RowTarget {
   #addUncached(main: number, sub: number): boolean {
     const core = this.#core;
     const rows = this.#rows;
+    // The size is -1 unless the record is in a value file.
     const size = core.backend.values.sizeOf(main, sub);
     if (size >= 0) {
       (rows.filed ??= new FiledRows(core, this.#position)).push(main, sub);
@@ -130,6 +133,7 @@ export class RowCollector implements RowTarget {
       return true;
     }
     const row = rows.extend();
+    // A pending record is one that is still in memory, because it has not been written to the backend yet.
     const pending = main < core.pending.firstMain ? undefined : core.pending.record(main, sub);
     if (pending !== undefined) rows.copy(row, pending);
     else (this.#missing ??= new MissingRows()).push(row, main, sub);
@@ -152,11 +156,12 @@ export class RowCollector implements RowTarget {
       }
       rows.throwIfReleased();
       for (const part of parts) rows.add(places, part);
-      const left: number[] = [];
+      // The backend leaves out the records that it cannot return as ready-made fields. Those are loaded separately.
+      const leftOut: number[] = [];
       for (let at = from; at < from + order.length; at++) {
-        if (!rows.has(ordered.rows[at] as number)) left.push(at);
+        if (!rows.has(ordered.rows[at] as number)) leftOut.push(at);
       }
-      if (left.length > 0) await this.#loadEach(ordered, left);
+      if (leftOut.length > 0) await this.#loadEach(ordered, leftOut);
     }
   }
 

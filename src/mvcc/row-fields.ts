@@ -1,7 +1,7 @@
 /**
- * Holds the rows (keys) of a range as encoded `kvs` fields of a RangeResponse. The fields are filled in any order. They are taken
- * in the order of the response, one buffer (a part) at a time, as the client reads them. A record in a value file takes no memory
- * until it is read into its part.
+ * Holds the rows (keys) of a range as encoded `kvs` fields of a RangeResponse. The fields are filled in any order, and stored in
+ * buffers called blocks. As the client reads, they are taken out in the order of the response, and copied into one buffer after
+ * another, called parts. A record in a value file takes no memory until it is read into its part.
  */
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
@@ -30,9 +30,10 @@ interface Block {
 export class RowsReleased extends Error {}
 
 export class RowFields {
-  /** Number and total size of all fields, and of those that were taken. */
+  /** Number and total size of all fields. */
   count = 0;
   bytes = 0;
+  /** Number and total size of the fields that were taken. */
   taken = 0;
   takenBytes = 0;
   /** The memory that the rows take. */
@@ -41,7 +42,7 @@ export class RowFields {
   open: Buffer = NO_BYTES;
   #openAt = 0;
   #openBlock = -1;
-  /** Null until a row is in a value file. */
+  /** Reads the records of the rows that are in value files. Null until there is such a row. */
   filed: FiledRows | null = null;
   readonly #blocks: (Block | null)[] = [];
   /**
@@ -120,6 +121,7 @@ export class RowFields {
     const places = this.#places;
     const endMax = Math.min(this.count, this.taken + rowsMax);
     let end = this.taken + 1;
+    // Begin with the size of the first row, and add further rows as long as they fit into a part.
     let size = places[3 * end - 1] as number;
     for (; end < endMax; end++) {
       const more = places[3 * end + 2] as number;
@@ -136,7 +138,8 @@ export class RowFields {
   }
 
   /**
-   * Frees the memory, and the pin that keeps rows in value files readable. The caller must call this unless it took a last row.
+   * Frees the memory, and the pin that keeps rows in value files readable. The caller must call this unless `take` has returned
+   * the last row.
    */
   release(): void {
     if (this.#isReleased) return;
@@ -162,6 +165,7 @@ export class RowFields {
     let size = places[3 * first + 2] as number;
     let row = first + 1;
     if (number === FILED) {
+      // For such a row, `from` is the size of the record. This only queues the read, which `take` performs.
       this.filed?.read(buffer, writeHead(buffer, to, from));
       this.taken = row;
       return to + size;

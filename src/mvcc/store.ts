@@ -1,7 +1,10 @@
 /**
- * The replicated keys with their history: each write creates a revision, and reads see any revision that is not compacted. The
- * index of all keys, the most recently used values and uncommitted changes are in memory. Everything else is read from the
- * backend.
+ * The replicated keys with their history: each write creates a revision, and reads see any revision that is not compacted. Each
+ * change of a key is stored as a record in the backend, which is LevelDB with the value files. The index of all keys, the most
+ * recently used values, and the changes that have not reached the backend yet are in memory.
+ *
+ * A position is a point in the history: a main revision, and a sub revision within it. A reader pins its position to keep a
+ * compaction from removing the records that it needs.
  */
 import type { Backend, ValueRead } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -52,7 +55,7 @@ export interface StoreOptions {
   /** Milliseconds of pause for each batch; 10 by default. */
   readonly compactionPauseMs?: number;
   readonly compactionObserver?: CompactionObserver;
-  /** A checkpoint that `writeCheckpoint` has written. If it is null, which is the default, all records are read. */
+  /** A saved copy of the index, from `writeCheckpoint`. If it is null, which is the default, all records are read. */
   readonly checkpoint?: CheckpointSource | null;
   /** Called if the store is damaged or background work has failed. The process must end. */
   readonly onFatal: (error: unknown) => void;
@@ -235,6 +238,7 @@ export class Store implements History {
 
   /** Keeps `position` readable until the pin is released, even if it is compacted meanwhile. */
   pin(position: Position): Pin {
+    // A position inside a main revision also needs the state at the end of the previous main revision.
     const floor = position.sub === SUB_MAX ? position.main : position.main - 1;
     assert(
       floor >= this.#core.compactRevision || position.main >= this.#core.revision,
@@ -318,8 +322,9 @@ export class Store implements History {
   }
 
   /**
-   * Continues a compaction that was not finished before the last stop. Call this only after all reads have ended whose results
-   * are compared with the store's totals. A compaction changes the records before the totals, so the two would disagree.
+   * Continues a compaction that was not finished before the last stop. At a start, some checks compare the stored records with
+   * the backend's totals: their number, size, and digest. Call this only after those checks, because a compaction changes the
+   * records before the totals, so the two would disagree.
    */
   resumeCompaction(): void {
     this.#compactor.resume();

@@ -1,4 +1,8 @@
-/** Loads records by revision. The small loads of one turn of the event loop share one call into the backend. */
+/**
+ * Loads records by revision. A record is in one of three places: pending (in memory, not yet written to the backend), in a value
+ * file, or in LevelDB. `values.sizeOf` returns -1 unless it is in a value file. The small loads of one turn of the event loop
+ * share one call into the backend.
+ */
 import { deferred, type Deferred } from "../base/deferred.ts";
 import type { Backend, PackedFields, PackedKeys } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -16,7 +20,7 @@ interface Load {
 
 /** The result of `loadFields`. It lacks the records that the backend could not return as fields. */
 export interface StoredFields {
-  /** The keys in `parts` are sorted by revision. For each key number, this has the position of that revision in the request. */
+  /** `parts` has the records sorted by revision. `order[n]` is the position in the request of the nth revision in that order. */
   readonly order: ArrayLike<number>;
   readonly parts: readonly PackedFields[];
 }
@@ -39,9 +43,8 @@ export class StoredRecords {
   }
 
   /**
-   * Returns the record of a put without waiting for the disk, or else undefined. That works if the put is pending (not yet
-   * committed to the backend), or in a cached part of a value file. A record from a value file is read into `scratch` if it fits.
-   * Throws "corruption".
+   * Returns the record of a put without waiting for the disk, or else undefined. That works if the put is pending, or in a part
+   * of a value file that is in the page cache. A record from a value file is read into `scratch` if it fits. Throws "corruption".
    */
   now(main: number, sub: number, scratch: Uint8Array | null = null): Uint8Array | undefined {
     const pending = this.#pending.record(main, sub);
@@ -81,8 +84,8 @@ export class StoredRecords {
    * compacted. Rejects with "corruption" if one is absent or damaged.
    */
   async load(mains: readonly number[], subs: readonly number[]): Promise<Uint8Array[]> {
-    if (mains.length > KEYS_PER_READ || this.#hasValue(mains, subs))
-      return await this.#loadLong(mains, subs);
+    if (mains.length > KEYS_PER_READ || this.#hasAnyInValueFile(mains, subs))
+      return await this.#loadSorted(mains, subs);
     const recordKeys: Uint8Array[] = [];
     const slab = Buffer.allocUnsafe(mains.length * KEY_BYTES);
     for (let at = 0; at < mains.length; at++) {
@@ -112,13 +115,13 @@ export class StoredRecords {
     }
   }
 
-  #hasValue(mains: readonly number[], subs: readonly number[]): boolean {
+  #hasAnyInValueFile(mains: readonly number[], subs: readonly number[]): boolean {
     const { values } = this.#backend;
     return mains.some((main, at) => values.sizeOf(main, subs[at] as number) >= 0);
   }
 
-  /** Reads the records of a long range in the order of revisions, which is their order in the store. */
-  async #loadLong(mains: readonly number[], subs: readonly number[]): Promise<Uint8Array[]> {
+  /** Reads the records in the order of revisions, which is their order on disk, and returns them in the requested order. */
+  async #loadSorted(mains: readonly number[], subs: readonly number[]): Promise<Uint8Array[]> {
     const order = revisionOrder(mains, subs);
     try {
       const found = await this.#backend.getImmutable(packKeys(mains, subs, order));
@@ -207,6 +210,7 @@ function revisionOrder(mains: ArrayLike<number>, subs: ArrayLike<number>): Array
     return places;
   }
   const step = (subMax + 1) * count;
+  // The combined numbers below would not be exact, so sort with a comparison function instead.
   if ((high - low + 1) * step > Number.MAX_SAFE_INTEGER) {
     const compare = (a: number, b: number): number =>
       (mains[a] as number) - (mains[b] as number) || (subs[a] as number) - (subs[b] as number);

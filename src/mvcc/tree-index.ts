@@ -1,6 +1,8 @@
 /**
  * The index of all keys with their revisions: a B+tree. Inner nodes count the live (not deleted) keys below each child, so that
- * the current number of keys in a range is known after one descent for each bound.
+ * the current number of keys in a range is known after one descent for each bound. A leaf has one slot for each of its keys.
+ *
+ * The index remembers where `#seek` found the last key. The methods `sizeLast`, `cacheLast`, and `uncacheLast` work on that slot.
  *
  * Everything here is synchronous. Callers divide a long walk into slices, and continue each from the last key, because the nodes
  * may change in between.
@@ -99,6 +101,8 @@ export class TreeIndex {
     const previous = newestAt(leaf, slot, key);
     const history = leaf.historyAt(slot);
     if (history === null || !history.ended) {
+      // The key is live, so the put continues its generation: its life from creation to deletion. A key with a single revision
+      // has no `Generation` object yet.
       const generation = history ?? onlyPut(leaf, slot);
       generation.append(main, sub);
       generation.version++;
@@ -191,6 +195,7 @@ export class TreeIndex {
   restoreTombstone(key: Key, main: number, sub: number): boolean {
     if (this.#seek(key)) return this.tombstone(key, main, sub) !== null;
     this.#insert(key, main, sub);
+    // A compaction has removed the key's puts, so its create revision and version are not known.
     const generation = new Generation(0, 0, null);
     generation.append(main, sub);
     generation.ended = true;
@@ -392,6 +397,7 @@ export class TreeIndex {
     const at = this.#pathAt[depth] as number;
     parent.insertAfter(at, separator, right);
     if (parent.children.length <= INNER_MAX) return;
+    // As in `#splitLeaf`: if the new child is the last one, the node stays full, and only that child moves to the new node.
     const atEnd = at === INNER_MAX - 1;
     const halves = parent.split(atEnd ? INNER_MAX : INNER_MAX >> 1);
     this.#insertChild(depth - 1, halves.separator, halves.right);
@@ -410,6 +416,7 @@ export class TreeIndex {
     if (this.#leaf.count === 0) {
       this.#removeChild(this.#depth - 1);
     } else if (this.#leaf.count < LEAF_MAX >> 2) {
+      // The leaf is less than a quarter full. Try to merge it with its right neighbor, or else with its left one.
       if (!maybeMerge(parent, at)) maybeMerge(parent, at - 1);
       this.#dropThinRoot();
     }

@@ -1,6 +1,6 @@
 /**
- * Nodes of the index. A leaf keeps its keys in parallel arrays, with one slot for each key. An inner node counts the live (not
- * deleted) keys below each child.
+ * Nodes of the index, which is a B+tree of all keys. A leaf keeps its keys in parallel arrays, with one slot for each key. An
+ * inner node counts the live (not deleted) keys below each child.
  */
 import { assert } from "../base/assert.ts";
 import type { Key } from "../base/bytes.ts";
@@ -29,8 +29,8 @@ export class Leaf implements RecordPlace {
   /** The retained revisions of each key; null for a key whose only revision is a put. The array is null if no key needs it. */
   histories: (Generation | null)[] | null = null;
   /**
-   * Two numbers for each key with a single revision: its create revision and its version. Both are 0 if that revision is the put
-   * that created the key. The array is null if no key needs it.
+   * Two numbers for each key without a history: its create revision and its version. They are needed if a compaction has removed
+   * the put that created the key, and are both 0 otherwise. The array is null if no key needs it.
    */
   #origins: Float64Array | null = null;
   /** The cached record of each key, or null. The array is null if no key needs it. */
@@ -39,7 +39,8 @@ export class Leaf implements RecordPlace {
   live = 0;
 
   constructor() {
-    // The arrays share one buffer, since each buffer has an overhead of hundreds of bytes.
+    // The arrays share one buffer, since each buffer has an overhead of hundreds of bytes. A slot takes 24 bytes: 8 in `mains`,
+    // and 4 in each of the four columns after it.
     const memory = new ArrayBuffer(LEAF_MAX * 24);
     const numbers = (column: number): Uint32Array =>
       new Uint32Array(memory, LEAF_MAX * (8 + 4 * column), LEAF_MAX);
@@ -256,6 +257,7 @@ export class Inner {
     right.children.push(...this.children.splice(from));
     right.liveCounts.push(...this.liveCounts.splice(from));
     const moved = this.separators.splice(from - 1);
+    // The separator between the two halves belongs to neither. It moves up to the parent.
     const separator = moved.shift() ?? ("" as Key);
     right.separators.push(...moved);
     this.#heads.rebuild(this.separators, this.separators.length);

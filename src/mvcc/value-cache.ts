@@ -1,7 +1,7 @@
 /**
  * Caches the newest records of keys. They are stored one after the other in a ring buffer, so a record needs no buffer of its own
  * and leaves no gap in the heap when it is evicted. A new record replaces the oldest ones. If one of those was used since it was
- * written, it is copied to the front once instead of being evicted ("second chance").
+ * written, it is written again as the newest record instead of being evicted ("second chance").
  *
  * The index refers to each entry from the slot of its key, so a cache hit needs no lookup.
  */
@@ -77,7 +77,7 @@ export class ValueCache {
   /** The next record is written here. The space up to `#gapEnd` is free. */
   #head = 0;
   #gapEnd: number;
-  /** Ends of the list of entries, which are in the order of their position in the ring and include removed ones. */
+  /** Ends of the list of entries, which are in the order in which they were written to the ring, and include removed ones. */
   #oldest: CachedRecord | null = null;
   #newest: CachedRecord | null = null;
   readonly #slabs = new SlabAllocator(COPY_SLAB_BYTES);
@@ -167,6 +167,7 @@ export class ValueCache {
   #makeRoom(size: number): void {
     while (this.#entries >= this.#entriesMax) this.#dropOldest();
     while (this.#gapEnd - this.#head < size) {
+      // The free space ends either at the oldest entry or at the end of the ring.
       if (this.#gapEnd < this.#ringBytes) this.#dropOldest();
       else this.#wrapAround();
     }
@@ -187,8 +188,10 @@ export class ValueCache {
     assert(entry !== null, "an empty cache has room");
     const { at, size, next } = entry;
     const moves = entry.live && entry.used;
+    // The entry gets its second chance, but its copy does not fit between `#head` and the end of the ring.
     if (moves && at < this.#head && this.#ringBytes - this.#head < size) this.#wrapAround();
-    // An entry below `#gapEnd` lies before the free space. The free space then reaches to the end of the ring, and cannot grow.
+    // If the entry directly follows the free space, that space now extends to the next entry, or to the end of the ring if the
+    // next entry is at its beginning. Otherwise the free space already reaches the end of the ring, and cannot grow.
     if (at >= this.#gapEnd)
       this.#gapEnd = next === null || next.at < at ? this.#ringBytes : next.at;
     this.#oldest = next;

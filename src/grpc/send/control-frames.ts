@@ -25,6 +25,7 @@ export function writeGreeting(output: OutputBuffer, limits: Limits): void {
   if (limits.concurrentStreamsMax < UNLIMITED) {
     settings.push([Setting.maxConcurrentStreams, limits.concurrentStreamsMax]);
   }
+  // A setting has a two-byte id and a four-byte value.
   const length = settings.length * 6;
   let at = output.reserve(FRAME_HEADER_BYTES + length);
   writeFrameHeader(output.bytes, at, length, FrameType.settings, 0, 0);

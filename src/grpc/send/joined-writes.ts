@@ -13,7 +13,7 @@ export function joinLargeWrites(socket: Writable): void {
   if (writeApart === undefined) return;
   socket._writev = (pieces: { chunk: unknown; encoding: BufferEncoding }[], done): void => {
     let size = 0;
-    // node:http also writes strings.
+    // node:http also writes strings. A string turns the size into NaN, and such a write is not joined.
     for (const { chunk } of pieces) size += chunk instanceof Uint8Array ? chunk.length : Number.NaN;
     if (Number.isNaN(size) || size < JOINED_BYTES_MIN) {
       writeApart(pieces, done);

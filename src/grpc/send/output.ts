@@ -1,6 +1,7 @@
 /**
  * Collects what a connection sends at the end of the event-loop turn. Frames are written into pooled buffers, called segments. So
- * all replies of a turn take one write and need no buffers of their own. Large parts are inserted by reference, not copied.
+ * all replies of a turn take one write and need no buffers of their own. Large payloads are not copied into a segment. The output
+ * is therefore a list of pieces: ranges of segments, and those payloads between them.
  */
 import type { ServerSocket } from "../peer.ts";
 import { PlainSocket } from "../plain-socket.ts";
@@ -30,18 +31,19 @@ export class OutputBuffer {
   /** The current segment. Write at the offset that `reserve` returns. */
   bytes: Buffer = NONE;
   #length = 0;
-  /** Offset in `bytes` of the part that is not in `#pieces` yet. */
-  #linkedTo = 0;
-  /** Finished pieces in order, and the segments that contain them. */
+  /** Offset in `bytes` of the current piece, which is not in `#pieces` yet. */
+  #pieceFrom = 0;
+  /** The finished pieces, in order. */
   #pieces: Uint8Array[] = [];
-  #used: Buffer[] = [];
+  /** The segments before the current one. Finished pieces refer to them. */
+  #fullSegments: Buffer[] = [];
   #piecesBytes = 0;
   /** Segments that the socket may still read. */
   readonly #inFlight: Buffer[] = [];
 
   /** Bytes not yet given to the socket. */
   get size(): number {
-    return this.#piecesBytes + this.#length - this.#linkedTo;
+    return this.#piecesBytes + this.#length - this.#pieceFrom;
   }
 
   /** Reserves `count` bytes, at most a segment, and returns their offset in `bytes`. All of them must be written. */
@@ -54,7 +56,7 @@ export class OutputBuffer {
 
   /** Adds bytes without a copy. They must not change afterwards. */
   append(owned: Uint8Array): void {
-    this.#link();
+    this.#endPiece();
     this.#pieces.push(owned);
     this.#piecesBytes += owned.length;
   }
@@ -65,11 +67,12 @@ export class OutputBuffer {
     if (this.#inFlight.length > 0 && socket.writableLength === 0) this.#release();
     if (size === 0) return 0;
     if (this.#pieces.length === 0) {
+      // A `PlainSocket` can write straight to the kernel. Only the bytes that the kernel has not taken go through Node's stream.
       const taken = socket instanceof PlainSocket ? socket.writeNow(this.bytes, size) : 0;
       if (taken < size) socket.write(this.bytes.subarray(taken, size));
       this.#inFlight.push(this.bytes);
     } else {
-      this.#link();
+      this.#endPiece();
       let taken = socket instanceof PlainSocket ? socket.writeAllNow(this.#pieces) : 0;
       socket.cork();
       for (const piece of this.#pieces) {
@@ -77,15 +80,15 @@ export class OutputBuffer {
         taken -= piece.length;
       }
       socket.uncork();
-      this.#inFlight.push(...this.#used);
+      this.#inFlight.push(...this.#fullSegments);
       if (this.bytes.length > 0) this.#inFlight.push(this.bytes);
       this.#pieces = [];
-      this.#used = [];
+      this.#fullSegments = [];
       this.#piecesBytes = 0;
     }
     this.bytes = NONE;
     this.#length = 0;
-    this.#linkedTo = 0;
+    this.#pieceFrom = 0;
     // The socket has taken everything already, so it does not need the segments any more.
     if (socket.writableLength === 0) this.#release();
     return size;
@@ -95,9 +98,9 @@ export class OutputBuffer {
   discard(): void {
     this.bytes = NONE;
     this.#length = 0;
-    this.#linkedTo = 0;
+    this.#pieceFrom = 0;
     this.#pieces = [];
-    this.#used = [];
+    this.#fullSegments = [];
     this.#piecesBytes = 0;
     this.#inFlight.length = 0;
   }
@@ -107,19 +110,20 @@ export class OutputBuffer {
     this.#inFlight.length = 0;
   }
 
-  #link(): void {
-    if (this.#length === this.#linkedTo) return;
-    const piece = this.bytes.subarray(this.#linkedTo, this.#length);
+  /** Moves the current piece to `#pieces`. The next piece begins behind it in the same segment. */
+  #endPiece(): void {
+    if (this.#length === this.#pieceFrom) return;
+    const piece = this.bytes.subarray(this.#pieceFrom, this.#length);
     this.#pieces.push(piece);
     this.#piecesBytes += piece.length;
-    this.#linkedTo = this.#length;
+    this.#pieceFrom = this.#length;
   }
 
   #nextSegment(): void {
-    this.#link();
-    if (this.bytes.length > 0) this.#used.push(this.bytes);
+    this.#endPiece();
+    if (this.bytes.length > 0) this.#fullSegments.push(this.bytes);
     this.bytes = takeSegment();
     this.#length = 0;
-    this.#linkedTo = 0;
+    this.#pieceFrom = 0;
   }
 }

@@ -11,14 +11,16 @@ const SENT_PARTS_MAX = 64;
 const NONE: Buffer = Buffer.alloc(0);
 
 /**
- * Messages are copied into shared chunks, because a buffer for each would cost several times the bytes of a watch event. Parts
- * that the caller promises not to change are kept without a copy.
+ * The queue is a list of parts. A part is either a buffer that the caller has promised not to change, or a range of a chunk.
+ * Chunks are buffers into which many messages are copied, because a buffer for each message would cost several times the bytes of
+ * a watch event.
  */
 export class SendQueue {
   bytes = 0;
   #parts: Uint8Array[] = [];
+  /** Index of the first part that is not completely sent. */
   #head = 0;
-  /** Bytes of the first part that were sent. */
+  /** Bytes of the part at `#head` that were sent. */
   #offset = 0;
   #chunk: Buffer = NONE;
   /** The range of the chunk that is filled, and not in `#parts` yet. */
@@ -32,7 +34,7 @@ export class SendQueue {
     this.bytes += owned.length;
   }
 
-  /** Queues a copy of a message, with its prefix. */
+  /** Queues a copy of a message after its gRPC prefix: a 0 for "not compressed", and the length. */
   pushMessage(message: Uint8Array): void {
     const size = MESSAGE_PREFIX_BYTES + message.length;
     if (this.#filledTo + size > this.#chunk.length) this.#nextChunk(size);
@@ -80,6 +82,7 @@ export class SendQueue {
 
   #nextChunk(size: number): void {
     this.#seal();
+    // Chunks grow with the queue, so that a short queue takes little memory.
     const length = Math.max(size, Math.min(2 * this.bytes, CHUNK_BYTES_MAX));
     this.#chunk = Buffer.allocUnsafe(length);
     this.#filledFrom = 0;

@@ -1,6 +1,7 @@
 /**
- * Carries records from one thread to another through shared memory. The sender publishes all records of an event-loop turn at
- * once, and wakes the receiver only if it sleeps, so that a busy pair of threads needs no system calls.
+ * Carries records from one thread to another through a ring buffer in shared memory. A record has a kind, the number of a client
+ * connection, and a payload. The sender publishes all records of an event-loop turn at once, and wakes the receiver only if it
+ * sleeps, so that a busy pair of threads needs no system calls.
  */
 import { untilChanged } from "../../base/until-changed.ts";
 
@@ -32,6 +33,7 @@ export function createRing(): SharedArrayBuffer {
   return new SharedArrayBuffer(CONTROL_BYTES + RING_BYTES);
 }
 
+/** The size of a record in the ring. The payload is padded to a multiple of four bytes, so that every header is aligned. */
 function recordBytes(payloadBytes: number): number {
   return HEADER_BYTES + ((payloadBytes + 3) & ~3);
 }
@@ -79,6 +81,7 @@ export class RingSender {
     this.#sendParts(kind, kind, connection, bytes);
   }
 
+  /** Splits a large payload into several records. The last one has the kind `kind`, and all others have `kindOfParts`. */
   #sendParts(kindOfParts: number, kind: number, connection: number, payload: Uint8Array): void {
     let rest = payload;
     for (; rest.length > PAYLOAD_BYTES_MAX; rest = rest.subarray(PAYLOAD_BYTES_MAX))
@@ -94,6 +97,7 @@ export class RingSender {
 
   /** Whether the receiver has taken everything up to `mark`, which is an earlier value of `sentBytes`. */
   hasDelivered(mark: number): boolean {
+    // `READ` wraps and `sentBytes` does not, but their difference modulo 2^32 is the number of bytes not yet taken.
     const underWay = (this.sentBytes - Atomics.load(this.#control, READ)) >>> 0;
     return this.sentBytes - underWay >= mark;
   }
@@ -116,6 +120,7 @@ export class RingSender {
     if (this.#waiting.length === 1) void this.#waitForRoom();
   }
 
+  /** Writes a record into the ring, wrapping around at its end. Returns false if the ring has no room. */
   #put(kind: number, connection: number, payload: Uint8Array): boolean {
     const used = (this.#written - Atomics.load(this.#control, READ)) >>> 0;
     const size = recordBytes(payload.length);
@@ -142,6 +147,7 @@ export class RingSender {
     while (this.#waiting.length > 0) {
       this.publish();
       Atomics.store(control, SENDER_SLEEPS, 1);
+      // Do not sleep if the ring is already empty, because the receiver would have no reason to wake this thread.
       if (Atomics.load(control, READ) !== this.#written)
         await untilChanged(control, SENDER_SLEEPS, 1);
       let sent = 0;

@@ -1,6 +1,9 @@
 /**
- * A thread that accepts connections, makes their TLS handshakes, and reads and writes their sockets. It passes plain bytes to the
- * event loop, which knows HTTP, and back. Other threads listen on the same addresses: the kernel distributes the connections.
+ * A thread that accepts connections, makes their TLS handshakes, and reads and writes their sockets. It exchanges the unencrypted
+ * bytes with the main thread, here called "the event loop", which handles HTTP. They travel as records through two ring buffers
+ * in shared memory, one for each direction.
+ *
+ * Other threads listen on the same addresses: the kernel distributes the connections.
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { serialize } from "node:v8";
@@ -45,7 +48,7 @@ export interface ThreadData {
 }
 
 /** One connection, as its thread sees it. */
-interface Carried {
+interface ThreadConnection {
   readonly socket: Socket;
   /** Total bytes given to the socket, and how many of them were reported to the event loop as taken by the client. */
   givenBytes: number;
@@ -54,8 +57,9 @@ interface Carried {
   readonly onWritten: () => void;
   /** The event loop wants no data now. */
   isPaused: boolean;
-  /** Bytes read in the current step, and the ring's `sentBytes` when the step before ended. */
+  /** Bytes read in the current step: see `STEP_BYTES`. */
   stepBytes: number;
+  /** The position in the ring (its `sentBytes`) at which the previous step ended. */
   stepMark: number;
   /** The socket is paused, because the event loop has not taken its last two steps yet. */
   isAhead: boolean;
@@ -67,11 +71,11 @@ class NetworkThread {
   readonly #crowding: Crowding;
   readonly #toLoop: RingSender;
   readonly #fromLoop: RingReceiver;
-  readonly #connections: Map<number, Carried> = new Map();
+  readonly #connections: Map<number, ThreadConnection> = new Map();
   readonly #listeners: Server[] = [];
   readonly #tlsListeners: TlsServer[] = [];
   #lastConnection = 0;
-  #publishes = false;
+  #isPublishScheduled = false;
   /** All sockets are paused, because the event loop does not keep up. */
   #isFull = false;
   readonly #onReleased = (): void => {
@@ -79,7 +83,7 @@ class NetworkThread {
     this.#send(Kind.released, 0);
   };
   readonly #publish = (): void => {
-    this.#publishes = false;
+    this.#isPublishScheduled = false;
     this.#toLoop.publish();
   };
 
@@ -107,7 +111,7 @@ class NetworkThread {
   async #listen({ listener, at, tls }: Order & { readonly kind: "listen" }): Promise<void> {
     const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
       if (!this.#admit(socket)) return;
-      if (queue === null) this.#carryPlain(socket, listener, null, 0);
+      if (queue === null) this.#passPlainToLoop(socket, listener, null, 0);
       else if (tls?.allowPlaintext === true) {
         const clearDeadline = closeAfter(
           socket,
@@ -119,7 +123,7 @@ class NetworkThread {
           clearDeadline();
           if (isTls) queue.push(socket);
           else
-            this.#carryPlain(
+            this.#passPlainToLoop(
               socket,
               listener,
               socket.read() as Buffer | null,
@@ -135,6 +139,7 @@ class NetworkThread {
     this.#listeners.push(server);
   }
 
+  /** Sets up TLS for the listener with this number. Returns the queue in which its sockets wait for their handshakes. */
   #secure(
     listener: number,
     options: NonNullable<(Order & { kind: "listen" })["tls"]>["options"],
@@ -154,7 +159,7 @@ class NetworkThread {
         onPlaintext: null,
       },
       this.#data.limits.handshakeTimeoutMs,
-      (socket) => this.#carry(socket, listener, socket, 0),
+      (socket) => this.#passToLoop(socket, listener, socket, 0),
     );
     this.#tlsListeners.push(secure);
     return new HandshakeQueue(secure, this.#crowding, this.#data.limits.tlsHandshakeTimeoutMs);
@@ -175,35 +180,38 @@ class NetworkThread {
     return true;
   }
 
-  /** Passes a connection without TLS to the event loop. */
-  #carryPlain(socket: Socket, listener: number, first: Buffer | null, waitedMs: number): void {
+  /** Like `#passToLoop`, for a connection without TLS. `first` has the bytes that were already read to rule out TLS. */
+  #passPlainToLoop(socket: Socket, listener: number, first: Buffer | null, waitedMs: number): void {
     if (socket.destroyed) return;
     socket.allowHalfOpen = true;
+    // This is the number that `#passToLoop` will assign below.
     const connection = nextConnection(this.#lastConnection, this.#connections);
-    const own = readInPlace(
+    const replacement = readInPlace(
       socket,
       (chunk) => this.#onBytes(connection, chunk),
       socket.allowHalfOpen,
     );
-    own?.on("error", ignore).once("close", this.#onReleased);
-    this.#carry(own ?? socket, listener, null, waitedMs);
+    // To read into a reused buffer, `readInPlace` may replace the socket object. The replacement has no listeners yet.
+    replacement?.on("error", ignore).once("close", this.#onReleased);
+    this.#passToLoop(replacement ?? socket, listener, null, waitedMs);
     if (first !== null) this.#onBytes(connection, first);
   }
 
-  #carry(socket: Socket, listener: number, tls: TLSSocket | null, waitedMs: number): void {
+  /** Numbers the connection, announces it to the event loop, and forwards its bytes and events from now on. */
+  #passToLoop(socket: Socket, listener: number, tls: TLSSocket | null, waitedMs: number): void {
     const connection = nextConnection(this.#lastConnection, this.#connections);
     this.#lastConnection = connection;
-    const carried: Carried = {
+    const state: ThreadConnection = {
       socket,
       givenBytes: 0,
       reportedBytes: 0,
-      onWritten: () => this.#onWritten(connection, carried),
+      onWritten: () => this.#onWritten(connection, state),
       isPaused: false,
       stepBytes: 0,
       stepMark: 0,
       isAhead: false,
     };
-    this.#connections.set(connection, carried);
+    this.#connections.set(connection, state);
     const opening: Opening = {
       listener,
       remoteAddress: socket.remoteAddress ?? "",
@@ -232,36 +240,37 @@ class NetworkThread {
   #onBytes(connection: number, chunk: Buffer): void {
     this.#toLoop.sendBytes(Kind.data, connection, chunk);
     this.#publishSoon();
-    const carried = this.#connections.get(connection);
-    if (carried !== undefined) this.#countStep(carried, chunk.length);
+    const state = this.#connections.get(connection);
+    if (state !== undefined) this.#countStep(state, chunk.length);
     if (this.#isFull || this.#toLoop.waitingBytes < WAITING_BYTES_MAX) return;
     this.#isFull = true;
     for (const { socket } of this.#connections.values()) socket.pause();
   }
 
-  #countStep(carried: Carried, bytes: number): void {
-    carried.stepBytes += bytes;
-    if (carried.stepBytes < STEP_BYTES || carried.isAhead) return;
-    const mark = carried.stepMark;
-    carried.stepBytes = 0;
-    carried.stepMark = this.#toLoop.sentBytes;
+  /** At the end of each step, pauses the socket until the event loop has taken the previous step. */
+  #countStep(state: ThreadConnection, bytes: number): void {
+    state.stepBytes += bytes;
+    if (state.stepBytes < STEP_BYTES || state.isAhead) return;
+    const mark = state.stepMark;
+    state.stepBytes = 0;
+    state.stepMark = this.#toLoop.sentBytes;
     if (this.#toLoop.hasDelivered(mark)) return;
-    carried.isAhead = true;
-    carried.socket.pause();
+    state.isAhead = true;
+    state.socket.pause();
     void this.#toLoop.untilDelivered(mark).then(() => {
-      carried.isAhead = false;
-      this.#maybeResume(carried);
+      state.isAhead = false;
+      this.#maybeResume(state);
     });
   }
 
-  #maybeResume({ socket, isPaused, isAhead }: Carried): void {
+  #maybeResume({ socket, isPaused, isAhead }: ThreadConnection): void {
     if (!this.#isFull && !isPaused && !isAhead) socket.resume();
   }
 
   #onRoom(): void {
     if (!this.#isFull) return;
     this.#isFull = false;
-    for (const carried of this.#connections.values()) this.#maybeResume(carried);
+    for (const state of this.#connections.values()) this.#maybeResume(state);
   }
 
   #send(kind: number, connection: number, payload?: Uint8Array): void {
@@ -270,8 +279,8 @@ class NetworkThread {
   }
 
   #publishSoon(): void {
-    if (this.#publishes) return;
-    this.#publishes = true;
+    if (this.#isPublishScheduled) return;
+    this.#isPublishScheduled = true;
     // After all sockets that are readable now.
     setImmediate(this.#publish);
   }
@@ -281,20 +290,20 @@ class NetworkThread {
       this.#stop();
       return;
     }
-    const carried = this.#connections.get(connection);
-    if (carried === undefined) return;
-    const { socket } = carried;
+    const state = this.#connections.get(connection);
+    if (state === undefined) return;
+    const { socket } = state;
     if (kind === Kind.data) {
-      carried.givenBytes += payload.length;
-      this.#write(carried, payload);
+      state.givenBytes += payload.length;
+      this.#write(state, payload);
     } else if (kind === Kind.end) socket.end(() => this.#send(Kind.end, connection));
     else if (kind === Kind.destroy) socket.destroy();
     else if (kind === Kind.pause) {
-      carried.isPaused = true;
+      state.isPaused = true;
       socket.pause();
     } else {
-      carried.isPaused = false;
-      this.#maybeResume(carried);
+      state.isPaused = false;
+      this.#maybeResume(state);
     }
   }
 
@@ -304,9 +313,10 @@ class NetworkThread {
     process.exit();
   }
 
-  #write({ socket, onWritten }: Carried, payload: Buffer): void {
-    // `payload` is a view of the ring's batch. The first write that has to wait keeps that batch in memory. Later writes are
-    // copied, so that a slow client does not keep a whole batch for each of them.
+  #write({ socket, onWritten }: ThreadConnection, payload: Buffer): void {
+    // The receiver copies a batch of records out of the ring into a reused buffer, and `payload` is a view of that buffer. The
+    // first write that has to wait keeps that batch in memory. Later writes are copied, so that a slow client does not keep a
+    // whole batch for each of them.
     if (socket.writableLength > 0) socket.write(Buffer.from(payload), onWritten);
     else {
       socket.write(payload, onWritten);
@@ -315,10 +325,10 @@ class NetworkThread {
   }
 
   /** Tells the event loop how much the client has taken. */
-  #onWritten(connection: number, carried: Carried): void {
-    const taken = carried.givenBytes - carried.socket.writableLength - carried.reportedBytes;
+  #onWritten(connection: number, state: ThreadConnection): void {
+    const taken = state.givenBytes - state.socket.writableLength - state.reportedBytes;
     if (taken < REPORT_BYTES) return;
-    carried.reportedBytes += taken;
+    state.reportedBytes += taken;
     const bytes = Buffer.allocUnsafe(4);
     bytes.writeInt32LE(taken);
     this.#send(Kind.taken, connection, bytes);

@@ -1,6 +1,10 @@
 /**
- * Starts the threads that accept connections and read and write their sockets, so that the event loop has no system calls and no
- * TLS for them. Each thread listens on every address: the kernel distributes the connections.
+ * Starts the threads that accept connections and read and write their sockets. The main thread, here called "the event loop",
+ * then spends no time on system calls and TLS for these sockets. Each thread listens on every address: the kernel distributes the
+ * connections.
+ *
+ * An `Order`, such as to listen, goes to a thread by `postMessage` and is answered. Everything about connections travels as
+ * records through two ring buffers in shared memory.
  */
 import type { SecureContextOptions, TlsOptions } from "node:tls";
 import { deserialize } from "node:v8";
@@ -42,6 +46,7 @@ export class NetworkThreads {
 
   constructor(options: NetworkThreadsOptions) {
     this.#onError = options.onError;
+    // One int32, in which all threads count their open sockets.
     const sockets = new SharedArrayBuffer(4);
     this.#threads = Array.from(
       { length: options.count },
@@ -92,14 +97,15 @@ class NetworkThread {
   readonly #answers: ((answer: Answer) => void)[] = [];
   /** Number of the thread's open sockets, including those whose protocol is not known yet. */
   #open = 0;
-  #publishes = false;
+  #isPublishScheduled = false;
   #stopped = false;
   readonly #ended: Promise<void>;
+  /** Makes the records sent so far visible to the thread. Waits for a microtask, so that several records share one wake-up. */
   readonly #publish = (): void => {
-    if (this.#publishes) return;
-    this.#publishes = true;
+    if (this.#isPublishScheduled) return;
+    this.#isPublishScheduled = true;
     queueMicrotask(() => {
-      this.#publishes = false;
+      this.#isPublishScheduled = false;
       this.#toThread.publish();
     });
   };
@@ -179,6 +185,7 @@ class NetworkThread {
       else if (kind === Kind.end) socket.onSent();
       else if (kind === Kind.halfClosed) socket.onHalfClosed();
       else {
+        // The remaining kind is `closed`.
         this.#sockets.delete(connection);
         socket.onClosed();
       }

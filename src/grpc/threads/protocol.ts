@@ -1,4 +1,7 @@
-/** Declares the messages between the event loop and a network thread. */
+/**
+ * Declares the messages between the main thread ("the event loop") and a network thread, which owns client sockets. Records
+ * travel through ring buffers in shared memory (`byte-ring.ts`). Orders and their answers travel by `postMessage`.
+ */
 import type { TlsOptions } from "node:tls";
 
 /** Kinds of records. A connection has the number that its thread gave it. */
@@ -19,8 +22,9 @@ export const Kind = {
   failed: 7,
   /** From the thread: there were too many connections, so one was refused. */
   refused: 8,
-  /** From the thread: it has accepted or released one socket. This includes sockets whose protocol is not known yet. */
+  /** From the thread: it has accepted a socket, whose protocol is not known yet. The event loop only counts it. */
   accepted: 9,
+  /** From the thread: an accepted socket has closed, whether or not it was ever announced with `open`. */
   released: 10,
   /** To the thread: close its half of the connection once everything before was sent. From the thread: that has happened. */
   end: 11,

@@ -1,4 +1,7 @@
-/** A connection whose socket belongs to a network thread. The event loop uses it like a socket of its own. */
+/**
+ * A stand-in on the main thread for a socket that belongs to a network thread. Writes become records for that thread, and the
+ * thread's records arrive as calls of the `on…` methods.
+ */
 import { Duplex } from "node:stream";
 import type { DetailedPeerCertificate } from "node:tls";
 import type { RingSender } from "./byte-ring.ts";
@@ -21,9 +24,9 @@ export class ThreadSocket extends Duplex {
   #onBytes: ((chunk: Buffer) => void) | null = null;
   /** Bytes that were written, and that the thread has not yet reported as taken by the client. */
   #untakenBytes = 0;
-  /** Ends the write that waits until the client has taken enough. */
+  /** The callback of the write that waits until the client has taken enough. */
   #onTaken: Done | null = null;
-  /** Ends the writable side. */
+  /** The callback of `_final`, which waits until the thread has sent everything. */
   #onSent: Done | null = null;
   #isPaused = false;
   #isClosed = false;
@@ -64,6 +67,7 @@ export class ThreadSocket extends Duplex {
 
   /** Passes on what the thread has received. */
   onData(payload: Buffer): void {
+    // `#onBytes` must not overtake bytes that are still in the stream's buffer.
     if (this.#onBytes !== null && this.readableLength === 0) this.#onBytes(payload);
     else if (!this.push(Buffer.from(payload)) && !this.#isPaused) {
       this.#isPaused = true;
@@ -106,7 +110,7 @@ export class ThreadSocket extends Duplex {
     else this.once("finish", () => this.destroy());
   }
 
-  /** `ws` calls this to turn a timeout off. There is none. */
+  /** The WebSocket package `ws` calls this to turn the socket's timeout off. This socket has no timeout. */
   setTimeout(): this {
     return this;
   }

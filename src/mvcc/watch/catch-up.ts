@@ -33,11 +33,14 @@ export interface CatchUpOptions {
 
 export class CatchUp {
   readonly #options: CatchUpOptions;
-  /** In the order in which they are served. Watchers of a full stream are in `WatchStream.parked` instead. */
+  /**
+   * The unsynced watchers, in the order in which they are served. A watcher whose stream accepts no more responses is "parked":
+   * it waits in `WatchStream.parked` instead.
+   */
   readonly #waiting = new Set<Watcher>();
   #running = false;
   #isStopped = false;
-  /** Incremented when the history is replaced, which makes a slice in progress invalid. */
+  /** Incremented by `discardSlice`. A round that began with an older value delivers nothing. */
   #epoch = 0;
   /** The last slice, as long as a watcher may need more of it. Its records take several rounds if they are large. */
   #slice: Slice | null = null;
@@ -65,6 +68,7 @@ export class CatchUp {
     this.#wake();
   }
 
+  /** Drops the kept slice and any round in progress. Called when a snapshot has replaced the history. */
   discardSlice(): void {
     this.#epoch++;
     this.#slice = null;
@@ -97,7 +101,10 @@ export class CatchUp {
     this.#running = false;
   }
 
-  /** The watchers of the next round: the first one in turn, and others that need no earlier revision. */
+  /**
+   * Returns the watchers of the next round: the first one in turn, and others that need no earlier revision. On the way, it takes
+   * out the watchers that must be parked, whose next revision (`minRevision`) was compacted, or that have caught up.
+   */
   #choose(): readonly Watcher[] {
     const { compactRevision } = this.#options.history();
     const chosen: Watcher[] = [];
@@ -141,7 +148,9 @@ export class CatchUp {
       this.#memory.reset();
       const responses = slice.gather(group, from, this.#memory, this.#options.responseBytesMax);
       await this.#memory.read(history, from);
+      // A compaction no longer matters here, because the events now contain all their records.
       if (epoch !== this.#epoch) return;
+      // Keep the slice only if one of these watchers needs more of it, and it does not take too much memory.
       if (this.#deliver(chosen, responses) >= slice.next || slice.isHeavy) this.#slice = null;
     } catch (error) {
       if (!isOutdated()) throw error;

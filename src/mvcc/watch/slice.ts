@@ -58,6 +58,7 @@ export class Slice {
     return isCurrent && from >= this.#from && from < this.next;
   }
 
+  /** Whether the slice takes too much memory to be kept for the next round. */
   get isHeavy(): boolean {
     return this.#events.reduce((sum, event) => sum + event.previousBytes, 0) > KEPT_BYTES_MAX;
   }
@@ -103,6 +104,7 @@ export class Slice {
             found = { events: [], bytes: 0, main, next: null };
             byWatcher.set(watcher, found);
           }
+          // The watcher's response is full. It can end only between two revisions, so the rest waits for a later round.
           if (found.next === null && main > found.main && found.bytes >= bytesMaxOf(watcher)) {
             found.next = main;
           }
@@ -113,6 +115,7 @@ export class Slice {
           found.main = main;
         }
       }
+      // The event must not keep its encoded bytes, because the next round reuses `memory`.
       event.forget();
     }
     return { byWatcher, next: this.next };
