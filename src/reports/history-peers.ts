@@ -1,4 +1,7 @@
-/** Asks the other members about changes whose user or time the member that answered does not know, as after a snapshot. */
+/**
+ * Completes the history of a key with what other members know. Each member keeps its own record of who made a change and when.
+ * That record has holes, for example for the changes that the member received in a snapshot.
+ */
 import { equalBytes } from "../base/bytes.ts";
 import type { Client } from "../client/client.ts";
 import {
@@ -16,8 +19,9 @@ import { idText } from "./report.ts";
 const ANSWER_TIMEOUT_MS = 5_000;
 
 /**
- * Fills in missing users and times by asking one member after the other, until nothing is missing. The last of the `count`
- * changes may stay incomplete, since it is only needed for a diff.
+ * Fills in missing users and times by asking one member after the other, until nothing is missing. The oldest of the
+ * `query.count` changes may stay incomplete, because the report does not list it. That change is read only to compute the diff of
+ * the next one.
  */
 export async function withPeers(
   client: Client,
@@ -48,6 +52,7 @@ export async function withPeers(
   return { ...stored, changes };
 }
 
+/** Adds the users and times from `others` to `changes`, wherever both have the same version and value at a revision. */
 function completed(changes: readonly Change[], others: readonly Change[]): Change[] {
   const byRevision = new Map(others.map((other) => [other.kv.modRevision, other]));
   return changes.map((change) => {

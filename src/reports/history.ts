@@ -46,9 +46,10 @@ const CAUSES: Readonly<Record<number, NonNullable<KeyVersion["cause"]>>> = {
 export async function readHistory(client: Client, options: HistoryOptions): Promise<HistoryReport> {
   const { key, limit: wanted = LIMIT, beforeRevision, bytesMax, archive, signal } = options;
   const before = beforeRevision || Number.POSITIVE_INFINITY;
-  // One more change is read, so that the last listed one can be compared with it.
+  // One extra change is read, so that the oldest listed version has an earlier one to be compared with.
   const query = { key, before, count: wanted + 1, bytesMax, signal };
   const stored = await withPeers(client, await readStored(client, query), query);
+  // If reading stopped early because of `bytesMax`, the last change that was read serves as that extra one.
   const limit = isFull(
     stored.changes.map(({ kv }) => kv),
     query,
@@ -65,6 +66,7 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
     gaps.push(
       `No member that answered knows who made ${unknown === 1 ? "one" : unknown} of these changes.`,
     );
+  // On the last page, say that the history does not reach back to the first write, unless a gap of the archive explains that.
   if (!hasMore && completeFrom > FIRST_WRITE && (archived?.gaps.length ?? 0) === 0) {
     const where = archive
       ? "The archive does not have them"
@@ -79,7 +81,11 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
   };
 }
 
-/** Like `withArchived`, but an archive that is out of reach or has no snapshot yet must not hide the store's changes. */
+/**
+ * Adds the archive's changes to those of the store. If the archive is unreachable or has no snapshot yet, returns the store's
+ * changes with a note in `gaps`. It rejects instead if the store has nothing to show: no changes, or those of another cluster
+ * than the archive's.
+ */
 async function withArchivedIfReadable(
   stored: StoredChanges,
   archive: KeyArchive,

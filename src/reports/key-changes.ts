@@ -1,6 +1,7 @@
 /**
- * Reads the changes of a key that the store still has. It uses the History service, or Range and Watch if a server lacks that
- * service.
+ * Reads the changes of a key that the store still has. It uses Quorate's History service, which also reports who made each change
+ * and when. If the server lacks that service, as etcd does, it uses Range and Watch. A row is a KeyValue: one version of the key,
+ * or a deletion.
  */
 import type { ResponseHeader } from "../api/gen/header.ts";
 import type { KeyChange } from "../api/gen/history.ts";
@@ -64,8 +65,8 @@ export async function readStored(client: Client, query: ChangeQuery): Promise<St
 }
 
 /**
- * Whether reading stops because the values of these versions exceed `bytesMax`. It never stops before two versions: the last one
- * serves only for a comparison, and each page must list at least one.
+ * Whether reading stops because the values of these versions exceed `bytesMax`. It never stops before two versions, because each
+ * page of a report must list at least one, and the oldest version is read only to compute a diff.
  */
 export function isFull(rows: readonly KeyValue[], { bytesMax = Infinity }: ChangeQuery): boolean {
   return rows.length > 1 && rows.reduce((sum, { value }) => sum + value.length, 0) > bytesMax;
@@ -80,7 +81,10 @@ export function isComplete(change: KeyChange): boolean {
   return change.author !== null && isTimed(change);
 }
 
-/** Adds what a second source knows about the same change. */
+/**
+ * Adds what a second source knows about the same change. The times of `other` are used only if those of `change` are vague, and
+ * if `other` has exact times or a lower upper bound. A `unixMs` of 0 means that the time is unknown.
+ */
 export function combined(change: Change, other: KeyChange): Change {
   const isOtherCloser =
     isTimed(other) || (other.unixMs > 0 && other.unixMs < (change.unixMs || Infinity));
@@ -94,8 +98,8 @@ export function bareChange(kv: KeyValue, source: Change["source"]): Change {
 }
 
 /**
- * Adds the revision from which no change is missing. `changes` are the newest `count` changes in a store that was compacted at
- * `compactRevision`.
+ * Returns the changes with `completeFrom`, the revision from which no change is missing. `changes` are the newest changes, up to
+ * `count`, in a store that was compacted at `compactRevision`. If there are fewer than `count`, the store has no older ones.
  */
 export function withExtent(
   changes: readonly Change[],
@@ -185,8 +189,9 @@ async function rowAt(
 }
 
 /**
- * Reads the changes with a watch, which is the only call that shows deletions. Its error is also the only way to learn the
- * compact revision, so the first attempt may fail and is then repeated from there.
+ * Reads the changes with a watch, which is the only call that shows deletions. The only way to learn the compact revision is from
+ * the error of a watch that starts before it. The first attempt therefore passes 0 as `compactRevision`. If that attempt fails,
+ * the function calls itself with the revision from the error.
  */
 async function readByWatch(
   client: Client,
@@ -195,6 +200,7 @@ async function readByWatch(
 ): Promise<{ readonly rows: readonly KeyValue[]; readonly compactRevision: number }> {
   const { before, count } = query;
   try {
+    // A compaction keeps the version that was current at its revision. The watch misses that version if it was written earlier.
     const kept = compactRevision === 0 ? null : await rowAt(client, query, compactRevision);
     const rows = await watchRows(client, query, Math.max(1, compactRevision));
     if (kept !== null && kept.modRevision < Math.min(before, compactRevision)) rows.push(kept);

@@ -1,6 +1,6 @@
 /**
- * Shows the keys as a tree of names that end with a slash. Listing one level takes a few reads for each entry, however many keys
- * are below it.
+ * Shows the keys as a tree of folders. A folder is a prefix that ends with a slash, and a level is the keys and folders directly
+ * under a prefix. Listing a level takes a few reads for each entry, however many keys are in its folders.
  */
 import { hash } from "node:crypto";
 import { PermissionType } from "../api/gen/auth.ts";
@@ -14,6 +14,7 @@ const BATCH_KEYS = 100;
 const PAGE_MS = 1_500;
 /** A page ends once its names together reach this size. */
 const NAME_BYTES_MAX = 256 * 1024;
+/** The time that one page may spend on finding out which of its keys have a lease. */
 const LEASES_MS = 1_000;
 const LEASES_AT_ONCE = 8;
 const KNOWN_LEASES_MAX = 20_000;
@@ -45,14 +46,14 @@ export interface TreeOptions {
   /** Need not end with a slash. */
   readonly prefix: Uint8Array;
   readonly from?: Uint8Array | undefined;
-  /** The client's user. If it may not read all keys with the prefix, its roles tell which ones it may. */
+  /** The client's user. If the user may not read all keys with the prefix, only the ranges that its roles may read are listed. */
   readonly user: string | null;
   /** A cache that the caller keeps from one read to the next. */
   readonly leases: KnownLeases;
   readonly signal: AbortSignal;
 }
 
-/** Half-open. An `end` of null is after all keys. */
+/** The key range [from, end). An `end` of null means no upper bound. */
 interface Span {
   readonly from: Key;
   readonly end: Key | null;
@@ -75,12 +76,14 @@ export async function readLevel(client: Client, options: TreeOptions): Promise<T
 }
 
 /**
- * Caches which versions of keys have a lease. Keys are listed from the member's index, which has no leases, so the member must
- * load each value to tell. That is done once for each version, and for a limited time in each read of a level.
+ * Caches which versions of keys have a lease. The member lists keys from its in-memory index, which does not record leases. To
+ * report a key's lease, the member must load the key's value. So each version is looked up only once, and each page spends at
+ * most about `LEASES_MS` on lookups.
  */
 export class KnownLeases {
   readonly #known = new Map<string, boolean>();
 
+  /** Returns the entries with `hasLease` filled in, as far as the cache and the time allow. */
   async addTo(
     entries: readonly TreeEntry[],
     client: Client,
@@ -108,6 +111,7 @@ export class KnownLeases {
   }
 }
 
+/** Reads one page of a level, from the given key ranges only. */
 class Level {
   readonly #client: Client;
   readonly #spans: readonly Span[];
@@ -116,7 +120,7 @@ class Level {
   readonly #leases: KnownLeases;
   readonly #entries: TreeEntry[] = [];
   #nameBytes = 0;
-  /** Null after the last key. */
+  /** The key at which the next read starts; null after the last key. */
   #from: Key | null;
 
   constructor(
@@ -146,6 +150,7 @@ class Level {
     return this.#entries.length < ENTRIES_MAX && this.#nameBytes < NAME_BYTES_MAX;
   }
 
+  /** Reads the next keys of one span, adds their entries, and moves `#from` past those entries. */
   async #readBatch(): Promise<void> {
     const rest = (): Span[] =>
       this.#from === null ? [] : within(this.#spans, { from: this.#from, end: null });
@@ -157,8 +162,10 @@ class Level {
       const groups = [...Map.groupBy(rows, ({ key }) => this.#nameOf(toKey(key)))];
       for (const [at, [name, group]] of groups.entries()) {
         if (!this.#hasRoom()) return;
+        // The limit of the read may have cut off the last group.
         await this.#add(name, group, at < groups.length - 1);
       }
+      // The span is done. `#from` may be past its end already, because adding a folder skips all keys of the folder.
       if (!more && !endsBefore(span.end, this.#from)) this.#from = span.end;
     }
     if (rest().length === 0) this.#from = null;
@@ -217,6 +224,7 @@ async function readableSpans(client: Client, user: string, signal: AbortSignal):
   return merged;
 }
 
+/** Returns the parts of the spans that lie within `bounds`. */
 function within(spans: readonly Span[], bounds: Span): Span[] {
   return spans
     .map(({ from, end }) => ({
@@ -226,6 +234,7 @@ function within(spans: readonly Span[], bounds: Span): Span[] {
     .filter(({ from, end }) => endsBefore(from, end));
 }
 
+/** Whether `a` is less than `b`, where null is greater than all keys. */
 function endsBefore(a: Key | null, b: Key | null): boolean {
   return a !== null && (b === null || a < b);
 }

@@ -53,8 +53,9 @@ export async function readLeases(
 }
 
 /**
- * Asks all members about leases, and merges the answers. The leader knows the remaining times. Another member may know of a newer
- * renewal, or of a grant before the leader's start.
+ * Asks all members about leases, and merges the answers. The leader's answer is the base, because only the leader knows the
+ * remaining times. Another member may know of a newer renewal, or of a grant from before the leader's process started. If no
+ * member answers, as with etcd, it falls back to etcd's own calls.
  */
 export async function findLeases(
   client: Client,
@@ -95,6 +96,7 @@ export async function findLeases(
   };
 }
 
+/** Returns the time of the last known event of a lease: its grant, a renewal, or the closing of its holder's connection. */
 function activeUnixMs({ grantedUnixMs, renewedUnixMs, holder }: LeaseInfo): number {
   return Math.max(grantedUnixMs, renewedUnixMs, holder?.closedUnixMs ?? 0);
 }
@@ -152,8 +154,9 @@ export async function readEndedLeases(
   const request = { sinceUnixMs, key, id, reasons, limit };
   const ask = (asked: EndedLeasesRequest): Promise<Answers<EndedLeasesResponse>> =>
     askEach(client, survey, Holders.listEndedLeases, asked, "ended leases");
-  // Members search only for whole names, but also find leases whose keys they have forgotten. For a prefix, a second request
-  // fetches all ended leases, and their keys are compared here.
+  // A member searches only by a whole key or lock name, not by a prefix. For a prefix, a second request therefore fetches all
+  // ended leases (a `limit` of 0 is the member's maximum), and their keys are compared here. The first request is still needed,
+  // because it also finds leases whose keys the member no longer lists.
   const [named, all] = await Promise.all([
     ask(request),
     isPrefix ? ask({ ...request, key: EMPTY, limit: 0 }) : null,
@@ -171,6 +174,8 @@ export async function readEndedLeases(
   const responses = [...named.answers, ...(all?.answers ?? [])].map(({ response }) => response);
   const droppedUnixMs = Math.max(0, ...responses.map((response) => response.droppedUnixMs));
   const more = ended.length > limit || responses.some((response) => response.more);
+  // Members drop their records of old leases. If the limit has cut the list anyway, that matters only if a dropped lease ended
+  // after the oldest listed one.
   const oldestUnixMs = more ? (ended.at(Math.min(limit, ended.length) - 1)?.unixMs ?? 0) : 0;
   const gaps = new Set([...named.gaps, ...(all?.gaps ?? [])]);
   if (droppedUnixMs > oldestUnixMs)
@@ -184,7 +189,10 @@ export async function readEndedLeases(
   return { ended: ended.slice(0, limit).map((end) => showEnd(end, survey)), more, gaps: [...gaps] };
 }
 
-/** Merges the members' answers, so that each ended lease appears once. The map's keys are the same on all members. */
+/**
+ * Merges the members' answers, so that each ended lease appears once. The map is indexed by lease ID, end time, and revision,
+ * which are the same on all members.
+ */
 function mergeEnds({ answers }: Answers<EndedLeasesResponse>): Map<string, LeaseEnd> {
   const merged = new Map<string, LeaseEnd>();
   for (const end of answers.flatMap(({ response }) => response.ends)) {

@@ -1,4 +1,7 @@
-/** Who holds which lock, and who waits for it. An election is the same queue of keys. */
+/**
+ * Reports which client holds each lock, and which clients wait for it. A lock is a queue of keys named `NAME/LEASE_ID`, and the
+ * oldest key holds the lock. An election is the same kind of queue, but its keys have values.
+ */
 import { Holders } from "../api/gen/methods.ts";
 import { lockNameOf } from "../api/lease-ends.ts";
 import { hex16 } from "../base/hex.ts";
@@ -10,15 +13,15 @@ import { findLeases, gatherPermitted } from "./leases.ts";
 import { askEach, type Survey, surveyMembers, whyUntold } from "./members.ts";
 import { idText, printable, type Report, shownKey } from "./report.ts";
 
-/** The most locks in a report. The leases of this many full queues fit into one request. */
+/** The most locks in a report. Even if each has `WAITERS_MAX` waiters, one request can ask about all of their leases. */
 export const LOCKS_MAX = 200;
 const WAITERS_MAX = 20;
 const VALUE_BYTES_MAX = 64;
 const SEARCHED_KEYS_MAX = 100_000;
 const SEARCHED_PER_PAGE = 10_000;
 /**
- * Matches a key that ends with a lease ID that a server has chosen. It is needed because etcd 3.7 leaves out the lease with
- * `keysOnly`.
+ * Matches a key that seems to be in a lock's queue, because it ends with a lease ID like those that servers choose. etcd 3.7
+ * leaves out a key's lease when it is read with `keysOnly`, so `searchNames` cannot always compare the key with its lease.
  */
 const LIKE_QUEUED = /^(.*)\/[\da-f]{12,19}$/s;
 
@@ -45,6 +48,7 @@ export async function readLocks(
   { prefix = EMPTY, limit = LOCKS_MAX }: LocksOptions = {},
 ): Promise<Locks> {
   const survey = await surveyMembers(client);
+  // Without a leader, only serializable reads succeed.
   const serializable = !survey.reached.some(({ id, status }) => status.leader === id);
   return await readFrom(client, survey, { prefix, limit, serializable });
 }
@@ -96,8 +100,9 @@ export async function longestLockWaitMs(
   vitals: readonly ShownVitals[],
   gaps: string[],
 ): Promise<number> {
-  // Skipped for a leader without vitals, such as etcd, where all keys would have to be read. Also skipped without a leader,
-  // because then every client waits.
+  // Vitals are the figures that a member reports about its present state, including its clock. A leader without vitals, such as
+  // etcd, is not checked, because finding its locks would mean reading all keys. A cluster without a leader is not checked
+  // either, because then every client waits.
   const leader = reached.find(({ id, status }) => status.leader === id);
   const nowMs = vitals.find(({ memberId }) => memberId === idText(leader?.id ?? 0n))?.unixMs;
   if (leader === undefined || nowMs === undefined) return 0;
@@ -129,6 +134,7 @@ async function askNames(
   return { names: [...names].toSorted().slice(0, limit), more, gaps: [] };
 }
 
+/** Finds the names of the locks by listing the keys. This is the fallback for servers that cannot list locks, such as etcd. */
 async function searchNames(
   client: Client,
   prefix: Uint8Array,

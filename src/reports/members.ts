@@ -1,4 +1,10 @@
-/** Asks each member for its own status. That needs no quorum, and a member that is down only leaves a gap in the report. */
+/**
+ * Surveys a cluster: gets the member list, and asks each member for its own status. That needs no quorum, and a member that is
+ * down only leaves a gap in the report.
+ *
+ * A member is tried at the client URLs that it advertises, and then at the given endpoints, which are those that the client was
+ * configured with. Any of these addresses may lead to another member or another cluster, so the IDs in each answer are checked.
+ */
 import { isSidelined } from "../api/boot.ts";
 import type { MethodSpec } from "../api/method.ts";
 import type { Client, Member, StatusResponse } from "../client/client.ts";
@@ -44,6 +50,7 @@ export interface Answers<Response> extends Report {
 }
 
 type Answer = Pick<ReachedMember, "endpoint" | "status" | "statusMs">;
+/** The result of asking one address for its status: the answer, or the text of the error. */
 type Probe = Answer | string;
 
 interface MemberList {
@@ -72,7 +79,8 @@ async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey>
   const survey = await surveyOf(client, await firstList(lists), probe);
   const clusters = new Set((await Promise.all(given)).map(clusterOf).filter(Boolean));
   if (clusters.size < 2) return survey;
-  // The fastest answer must not decide which cluster is examined: a member that was split off looks healthy by itself.
+  // The given endpoints belong to several clusters. The fastest answer must not decide which one is surveyed, because a member
+  // that was split off looks healthy by itself. A cluster with a leader is preferred, and then the one with the most members.
   const all = (await Promise.allSettled(lists)).flatMap((one) =>
     one.status === "fulfilled" ? one.value : [],
   );
@@ -82,6 +90,7 @@ async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey>
   return main === undefined ? survey : await surveyOf(client, main, probe);
 }
 
+/** Finds an address at which each member of the list answers, or the reason why there is none. */
 async function surveyOf(
   client: Client,
   { members: listed, source }: MemberList,
@@ -111,20 +120,21 @@ async function surveyOf(
       return given && { ...given, refusingUrls };
     }),
   );
-  const usurpers = new Set<string>();
+  // The servers that answer at the address of an unreached member. Its `reason` reports them, so `foreignEndpoints` does not.
+  const namedInReasons = new Set<string>();
   for (const [at, member] of listed.entries()) {
     const label = member.name === "" ? idText(member.id) : printable(member.name);
     const answer = found[at];
     if (answer) reached.push({ ...member, label, ...answer });
     else {
       const first = await advertisedBy(member)[0];
-      if (first !== undefined) usurpers.add(identityOf(first));
+      if (first !== undefined) namedInReasons.add(identityOf(first));
       unreached.push({ ...member, label, reason: reasonOf(member, first, isForeign) });
     }
   }
   const given = await Promise.all(client.endpoints.map(probe));
   const foreignEndpoints = given.flatMap((one) =>
-    typeof one !== "string" && isForeign(one) && !usurpers.has(identityOf(one))
+    typeof one !== "string" && isForeign(one) && !namedInReasons.has(identityOf(one))
       ? printable(one.endpoint)
       : [],
   );
@@ -170,7 +180,8 @@ export function whyUntold(thrown: unknown): string {
  * time.
  */
 async function firstList(lists: readonly Promise<MemberList>[]): Promise<MemberList> {
-  // The list on a wrong disk may lack members, so it is the last resort.
+  // A sidelined member is one whose disk has lost data or has another history than the cluster. Its list may lack members, so
+  // that list is used only if no other one arrives.
   const trusted = lists.map(async (pending) => {
     const list = await pending;
     const { source } = list;

@@ -32,6 +32,10 @@ export async function resolveKey(client: Client, text: string): Promise<string> 
   throw new QuorateError("invalidArgument", `${printable(text)} is ambiguous: name one of ${all}`);
 }
 
+/**
+ * Returns the keys that the object could have: one for each resource with this plural name. `path` is `[NAMESPACE/]NAME`. Without
+ * a `group`, the stored CustomResourceDefinitions tell which groups have such a resource.
+ */
 async function keysOf(
   client: Client,
   plural: string,
@@ -58,14 +62,18 @@ async function keysOf(
   const isResource =
     (await exists(prefix + path)) ||
     (await exists({ prefix })) ||
-    // A resource without keys still counts in a Kubernetes store: its last object may have been deleted, and its definition too.
+    // A resource may have no keys, because its last object and its definition were deleted. It still counts if its name is built
+    // in or has a group, and if the store belongs to Kubernetes, which the keys of namespaces show.
     (custom.length === 0 &&
       (isBuiltIn || group !== undefined) &&
       (await exists({ prefix: resourcePrefix("namespaces") })));
   return isResource ? [prefix + path, ...custom] : custom;
 }
 
-/** Whether `plural` names a built-in resource. Each is named after its kind: a message that begins with an object's metadata. */
+/**
+ * Whether `plural` names a built-in resource. The name of such a resource is the lowercase plural of its kind. The kinds are
+ * those of Kubernetes' protobuf messages whose first field is an object's metadata.
+ */
 function isBuiltInResource(plural: string, group: string | undefined): boolean {
   return Object.entries(MESSAGES).some(([type, fields]) => {
     const kind = type.slice(type.lastIndexOf(".") + 1).toLowerCase();

@@ -1,4 +1,8 @@
-/** Finds a revision at which the store can still read a key or a prefix: by its number, by a time, or before a deletion. */
+/**
+ * Finds a past revision at which the store can still read a key or a prefix, so that the changes since then can be undone. The
+ * user names that revision by its number, by a time, or as the one before a deletion. A row is a KeyValue: one version of a key,
+ * or a deletion.
+ */
 import { History } from "../api/gen/methods.ts";
 import { type KeyValue, keyValue } from "../api/gen/mvcc.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -10,7 +14,7 @@ import type { WatchOptions } from "../client/watch.ts";
 import { bareChange, type Change, isTimed } from "./key-changes.ts";
 import { SKEW_MS_MAX, wrongClock } from "./version-at.ts";
 
-/** A key or a prefix in a store that is at `revision`. */
+/** What is searched: `range`, which is a key or a prefix, up to `revision`, which is normally the store's current revision. */
 export interface Scope {
   readonly client: Client;
   readonly range: Uint8Array | { readonly prefix: Uint8Array };
@@ -18,13 +22,17 @@ export interface Scope {
   readonly signal: AbortSignal;
 }
 
+/** The keys of the range that one revision has deleted. `count` is their number. */
 export interface Deletion {
   readonly revision: number;
   readonly count: number;
   readonly firstKey: Uint8Array;
 }
 
-/** The deletions among the revisions that were searched. `first`, `largest`, and `latest` may be the same one. */
+/**
+ * The deletions among the revisions that were searched. `first`, `largest`, and `latest` may be the same one. `count` is the
+ * number of deletions, and `keys` is the number of keys that they have deleted together.
+ */
 export interface Deletions {
   readonly first: Deletion;
   readonly largest: Deletion;
@@ -98,7 +106,10 @@ async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | nu
   return found;
 }
 
-/** Returns a readable revision at which the range is as it was at `revision`. Rejects if there is none. */
+/**
+ * Returns a readable revision at which the range is as it was at `revision`. Rejects if there is none. If `revision` was
+ * compacted, the oldest readable revision still serves for a single key that has not changed in between.
+ */
 export async function readableRevision(scope: Scope, revision: number): Promise<number> {
   if (revision > scope.revision)
     throw notFound(`revision ${revision} is in the future: the store is at ${scope.revision}`);
@@ -112,15 +123,17 @@ export async function readableRevision(scope: Scope, revision: number): Promise<
 }
 
 /**
- * Returns the revision at which the range is as it was at `unixMs`. As with `readVersion`, that revision never includes a later
- * write, and may miss a write of the last seconds before that time.
+ * Returns the revision at which the range is as it was at `unixMs`. Members record the time of a write slightly late. The
+ * revision therefore never includes a later write, but may miss a write of the last seconds before that time.
  */
 export async function revisionAt(scope: Scope, unixMs: number): Promise<number> {
+  // This request only tests whether the member has the History service, so any key and revision will do.
   const probe = { key: toWireRange(scope.range).key, modRevision: 1 };
   if ((await dated(scope, probe)) === "unsupported")
     throw notFound("the member does not record the times of changes. Use --revision");
   const oldest = await oldestFrom(scope, 1);
   const { before, after } = await bisect(scope, oldest, unixMs);
+  // The result is the revision right before the first change that is not known to have been made by `unixMs`.
   const revision = (after?.kv.modRevision ?? scope.revision + 1) - 1;
   if (after !== null) {
     const advice = `Use --revision=${revision} to undo that change, or a later revision to keep it`;
@@ -135,7 +148,8 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
       `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
     );
   if (after !== null) return revision;
-  // Nothing has changed since that time. Returning the current revision would succeed and bring back nothing, so this fails.
+  // Nothing has changed since that time. An undo to the current revision would succeed but restore nothing, so this is an error.
+  // Adding 999 ms rounds the time in the message up to a whole second.
   const latest =
     before === null
       ? "Check the key, and whether it needs --prefix"
@@ -155,7 +169,7 @@ async function bisect(
     const middle = Math.floor((low + high) / 2);
     const row = await firstRow({ ...scope, revision: high }, middle);
     const change = row === null ? null : await changeOf(scope, row);
-    if (change === null || !isBy(change, unixMs)) {
+    if (change === null || !wasMadeBy(change, unixMs)) {
       after = change ?? after;
       high = middle - 1;
       continue;
@@ -171,11 +185,11 @@ async function bisect(
 /** Whether the compaction has removed no change of the range that was made after that time. */
 async function reachesBack(scope: Scope, oldest: number, unixMs: number): Promise<boolean> {
   const kept = await keptRow(scope, oldest);
-  if (kept !== null) return isBy(await changeOf(scope, kept), unixMs);
+  if (kept !== null) return wasMadeBy(await changeOf(scope, kept), unixMs);
   try {
     // Only changes have times, so the first change of any key since the compaction dates the compaction.
     const row = await firstRow({ ...scope, range: { prefix: new Uint8Array() } }, oldest);
-    return row !== null && isBy(await changeOf(scope, row), unixMs);
+    return row !== null && wasMadeBy(await changeOf(scope, row), unixMs);
   } catch (thrown) {
     if (toClientError(thrown).is("permissionDenied")) return false;
     throw thrown;
@@ -193,6 +207,7 @@ export async function changeOf(scope: Scope, place: Place): Promise<Change> {
     : bareChange(keyValue({ key: place.key, modRevision: place.modRevision }), "store");
 }
 
+/** Asks the History service for the key's last change up to `modRevision`, with its time and user. */
 async function dated(
   { client, signal }: Scope,
   { key, modRevision }: Place,
@@ -207,11 +222,15 @@ async function dated(
   }
 }
 
-function isBy(change: Change, unixMs: number): boolean {
+/** Whether the change is known to have been made at or before `unixMs`. A change whose time is unknown has the time 0. */
+function wasMadeBy(change: Change, unixMs: number): boolean {
   return change.unixMs > 0 && change.unixMs <= unixMs;
 }
 
-/** The version that a single key had at the compaction, which may be much older. Null for a prefix. */
+/**
+ * Returns the version that a single key had at `revision`, the oldest readable one. A compaction keeps that version, however long
+ * ago it was written. Returns null for a prefix.
+ */
 async function keptRow(
   { client, range, signal }: Scope,
   revision: number,
@@ -219,7 +238,7 @@ async function keptRow(
   return "prefix" in range ? null : await client.kv.get(range, { revision, signal });
 }
 
-/** The first revision from `revision` on that is not compacted. */
+/** Returns the first revision from `revision` on that is not compacted. It tries `revision` itself, and then bisects. */
 async function oldestFrom(scope: Scope, revision: number): Promise<number> {
   const { key } = toWireRange(scope.range);
   let [compacted, readable] = [revision - 1, scope.revision];

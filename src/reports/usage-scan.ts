@@ -1,4 +1,7 @@
-/** Reads all keys under a prefix from a member that cannot count them, in requests that cost it little memory and time. */
+/**
+ * Reads all keys under a prefix, for the usage report of a server that cannot add up their sizes itself, such as etcd. The
+ * requests are chosen to cost the server little memory and time.
+ */
 import { fromKey, type Key, prefixEnd, successor, toKey } from "../base/bytes.ts";
 import type { Client, KeyValue } from "../client/client.ts";
 import { toClientError } from "../client/error.ts";
@@ -22,7 +25,10 @@ export async function scanKeys(
   visit: (row: KeyValue) => void,
   signal: AbortSignal | undefined,
 ): Promise<number> {
-  /** A stack of ever longer prefixes of the last key. Each request reads only to the end of the longest prefix. */
+  /**
+   * A stack of ever longer prefixes of the last key that was read. Each request reads only to the end of the longest prefix,
+   * which narrows the range that etcd counts. When that prefix is done, the scan continues in the next shorter one.
+   */
   const scopes = [prefix];
   let from = prefix || ZERO;
   let limit = FIRST_PAGE_ROWS;
@@ -41,6 +47,7 @@ export async function scanKeys(
     for (const row of page.rows) visit(row);
     const last = page.rows.at(-1);
     if (last !== undefined) {
+      // The next page is sized to fit into `PAGE_BYTES` if its rows are as large as the largest one here. It at most doubles.
       const largest = Math.max(...page.rows.map(({ key, value }) => key.length + value.length));
       limit = Math.max(1, Math.min(Math.floor(PAGE_BYTES / largest), 2 * limit, PAGE_ROWS_MAX));
     }

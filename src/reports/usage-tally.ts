@@ -34,13 +34,19 @@ export function bytesOf({ liveBytes, historyBytes }: UsageGroup): number {
   return liveBytes + historyBytes;
 }
 
-/** Returns the root under which kube-apiserver keeps its objects. A prefix outside /registry/ is taken as its `--etcd-prefix`. */
+/**
+ * Returns the root under which kube-apiserver keeps its objects. If the prefix does not overlap with /registry/, it is assumed to
+ * be kube-apiserver's `--etcd-prefix`.
+ */
 export function rootOf(prefix: Key): string {
   if (REGISTRY.startsWith(prefix) || prefix.startsWith(REGISTRY)) return REGISTRY;
   return prefix.endsWith("/") ? prefix : `${prefix}/`;
 }
 
-/** The prefix that the keys of this key's row share; null if the key is a row of its own. Not for namespaces. */
+/**
+ * Returns the prefix that all keys in this key's row share; null if the key is a row of its own. Do not call this for a grouping
+ * by namespace, whose rows have no common prefix.
+ */
 export function rowPrefix({ prefix, by, depth }: Grouping, key: string): string | null {
   const limit = prefix.length + NAME_BYTES_MAX;
   let end = prefix.length;
@@ -54,6 +60,7 @@ export function rowPrefix({ prefix, by, depth }: Grouping, key: string): string 
       if (end === 0) break;
     }
   }
+  // An `end` of 0 means that the key has too few segments to be in a group.
   if (end > 0 && end <= limit) return key.slice(0, end);
   return key.length < limit ? null : key.slice(0, limit);
 }
@@ -105,7 +112,9 @@ export class Tally {
   }
 }
 
-/** What is in `total`, but in none of the rows. */
+/**
+ * Returns what is in `total`, but in none of the rows. `earlierBytes` is the size at an earlier count, or -1 if that is unknown.
+ */
 export function restOf(total: UsageGroup, rows: readonly UsageGroup[]): UsageGroup {
   const rest = (field: Exclude<keyof UsageGroup, "name">): number =>
     rows.reduce((left, row) => left - row[field], total[field]);
@@ -119,11 +128,12 @@ export function restOf(total: UsageGroup, rows: readonly UsageGroup[]): UsageGro
   });
 }
 
-/** Tells groups apart. */
+/** Returns a text that identifies a group by its kind and name. */
 export function idOf({ kind, name }: Pick<UsageGroup, "kind" | "name">): string {
   return `${kind}${toKey(name)}`;
 }
 
+/** Groups keys by prefix or by resource. The keys of such a group are adjacent, so only the current group is being counted. */
 class PrefixRows {
   readonly #grouping: Grouping;
   readonly #largest: Largest;
@@ -138,6 +148,7 @@ class PrefixRows {
 
   groupOf(key: Key): UsageGroup {
     const group = this.#group;
+    // Only a prefix's group takes further keys. A single key's group does not, even if the next key begins with that key.
     const isOpen = group.kind === UsageKind.keysWithPrefix;
     if (isOpen && this.#name !== null && key.startsWith(this.#name)) return group;
     this.finish();
@@ -199,6 +210,7 @@ class Largest {
     if (this.#groups.push(group) > 2 * this.#limit) this.take();
   }
 
+  /** Drops all but the `limit` largest groups, and returns those, the largest first. */
   take(): UsageGroup[] {
     const [dropped] = this.#groups.sort(bySize).splice(this.#limit);
     if (dropped !== undefined) this.floorBytes = Math.max(this.floorBytes, bytesOf(dropped));

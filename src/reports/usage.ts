@@ -1,4 +1,7 @@
-/** Reports what fills the store. Asks a member for its count, or reads all keys if the member cannot count. */
+/**
+ * Reports what fills the store. It asks a member for a count, which is the number and the sizes of the keys in each row of the
+ * report. etcd and older releases of Quorate cannot count, so their keys are read and counted here.
+ */
 import type { StatusResponse } from "../api/gen/maintenance.ts";
 import { Usage } from "../api/gen/methods.ts";
 import { encodeKeyValue } from "../api/gen/mvcc.ts";
@@ -41,7 +44,7 @@ export interface UsageOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Options with their defaults. */
+/** The options that decide the rows of the report, with their defaults filled in. */
 export interface UsageQuery {
   readonly prefix: Key;
   readonly by: UsageBy;
@@ -68,10 +71,10 @@ async function prepare(
   options: UsageOptions,
 ): Promise<{ readonly status: StatusResponse; readonly query: UsageQuery }> {
   const { signal } = options;
-  // This fails within the client's usual timeout if no member answers.
+  // If no member answers, this call fails within the client's default timeout. The count would wait for `COUNT_TIMEOUT_MS`.
   const status = await client.maintenance.status({ signal });
   const query = await usageQuery(options, async (prefix) =>
-    // A user who may not count the keys gets rows by prefix, since any comparison with NaN is false.
+    // If the keys cannot be counted, as for a user without permission, NaN makes `usageQuery` group the rows by prefix.
     client.kv.count({ prefix: fromKey(prefix) }, { serializable: true, signal }).catch(() => NaN),
   );
   return { status, query };

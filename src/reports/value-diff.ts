@@ -11,7 +11,10 @@ const CONTEXT_LINES = 2;
 const EDITS_MAX = 1_000;
 const TIMEOUT_MS = 200;
 const LINES_MAX = 200;
-/** In a diff that is too long, a run of removed or added lines is cut to this length. Removals then leave room for additions. */
+/**
+ * In a diff that is too long, a run of removed or added lines is cut to this length. Otherwise the removed lines could use up
+ * `LINES_MAX`, and no added line would be shown.
+ */
 const RUN_LINES_MAX = 80;
 const LINE_CHARACTERS_MAX = 2_000;
 /** How much of a long line is shown before its first change. */
@@ -27,8 +30,9 @@ export function diffValues(before: ShownValue | null, after: ShownValue | null):
 }
 
 /**
- * Returns the diff of two texts. `areCut` says that both were cut at a limit of size. An earlier change then makes their ends
- * differ too, so a last hunk at the very end is dropped.
+ * Returns the diff of two texts. `areCut` says that both were cut at a size limit. A change that adds or removes text shifts the
+ * place of the cut, so the ends differ even if the values do not differ there. A hunk at the very end is therefore dropped,
+ * unless it is the only one.
  */
 export function diffTexts(before: string, after: string, areCut = false): ValueDiff {
   const edits = editsOf(before.split("\n"), after.split("\n"));
@@ -52,7 +56,9 @@ function editsOf(before: string[], after: string[]): string[] {
 
 /** Like `editsOf`, in linear time. The edits are correct, but not always the fewest. */
 function quickEditsOf(before: readonly string[], after: readonly string[]): string[] {
-  // How much more often a line occurs in the rest of `before` than in the rest of `after`.
+  // A line's surplus is how much more often it occurs in the rest of `before` than in the rest of `after`. Where the texts
+  // differ, the new line counts as added if `after` has extra copies of it and `before` has no extra copy of the old line.
+  // Otherwise the old line counts as removed.
   const surpluses = new Map<string, number>();
   const surplusOf = (line: string): number => surpluses.get(line) ?? 0;
   const count = (line: string, by: number): unknown => surpluses.set(line, surplusOf(line) + by);
@@ -88,6 +94,7 @@ function hunksOf(edits: readonly string[]): string[][] {
     if (!edit.startsWith(" "))
       isShown.fill(1, Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1);
   const hunks: string[][] = [];
+  // The number of lines that the hunks so far have added, minus those that they have removed.
   let grown = 0;
   for (
     let from = isShown.indexOf(1), oldLine = 1, done = 0;

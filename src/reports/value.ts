@@ -1,6 +1,6 @@
 /**
- * Formats any stored value as text for people, and a Kubernetes object as a manifest. Neither function rejects, whatever the
- * bytes are.
+ * `showValue` formats any stored value as text for people. `applicable` turns a Kubernetes object into a manifest for `kubectl
+ * apply`. Neither function rejects, whatever the bytes are.
  */
 import { isUtf8 } from "node:buffer";
 import { uncompressed } from "./kubernetes/compression.ts";
@@ -13,14 +13,19 @@ import type { Applicable, ShownValue, ValueFormat, ValueOptions } from "./shown-
 
 export const TEXT_BYTES_MAX: number = 1024 * 1024;
 const GAPS_MAX = 20;
-/** The provider, the version of its format, and the name of the key or of the KMS plugin. */
+/**
+ * Matches the start of a value that kube-apiserver has encrypted. The groups are the provider, the version of its format, and the
+ * name of the key or of the KMS plugin.
+ */
 const ENCRYPTED = /^k8s:enc:([\w-]+):(v\d+):(?:([ -9;-~]+):)?/;
 const SECRET_HIDDEN = "The value holds a Secret, which is hidden without --show-secrets.";
 const UNPACKING_FAILED =
   "kube-apiserver has compressed the value, but it is damaged or has an unknown algorithm.";
 
 type Decoded = Pick<ShownValue, "format" | "text" | "isHidden" | "manager" | "gaps"> & {
-  /** Null if the value is not a whole Kubernetes object. */
+  /**
+   * What was left out to make a manifest. Null if no manifest was asked for, or if the value is not a whole Kubernetes object.
+   */
   readonly notes: readonly string[] | null;
 };
 
@@ -35,6 +40,9 @@ export async function showValue(
   return { format, text: shown, bytes: value.length, isCut, isHidden, manager, gaps };
 }
 
+/**
+ * Returns the form in which a user can write the value back: a manifest or the raw bytes, or else the reason why there is none.
+ */
 export async function applicable(
   key: Uint8Array,
   value: Uint8Array,
@@ -81,6 +89,7 @@ async function decode(
   return { ...plain, format, text: toText() };
 }
 
+/** Guesses from the bytes how kube-apiserver has encoded the value; null if the value does not look like a Kubernetes object. */
 export function encodingOf(bytes: Buffer): Encoding | null {
   const start = bytes.toString("latin1", 0, 64);
   if (start.startsWith("k8s\0")) return "kubernetes-protobuf";

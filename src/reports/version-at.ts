@@ -25,7 +25,10 @@ type Answer = Change | null | string;
 
 const PAGE_CHANGES = 50;
 const ARCHIVE_HINT = "An archive may have it: name one with --cluster and the flags of its store";
-/** Only times that disagree by more than this show a wrong clock. Members note times a little late, and not all at once. */
+/**
+ * A clock counts as wrong only if times disagree by more than this. Smaller differences are normal, because each member records
+ * the time of a change slightly late, and at its own moment.
+ */
 export const SKEW_MS_MAX = 5_000;
 
 /**
@@ -71,8 +74,8 @@ function findByRevision(stored: StoredChanges, revision: number): Answer {
 }
 
 /**
- * Finds the key's last change up to `unixMs`. As in a restore, the result is never a later write, and may miss a write of the
- * last second or two.
+ * Finds the key's last change up to `unixMs`, by going through its changes from the newest to the oldest. Members record the time
+ * of a write slightly late. The result is therefore never a later write, but may miss a write of the last second or two.
  */
 async function findByTime(
   client: Client,
@@ -88,15 +91,18 @@ async function findByTime(
   ) {
     for (const [at, change] of page.changes.entries()) {
       if (change.unixMs > 0 && change.unixMs <= unixMs) {
+        // If an older change has a clearly later time, the clock was wrong for one of the two.
         const isMisdated = page.changes
           .slice(at)
           .some((older) => older.unixMs > change.unixMs + SKEW_MS_MAX);
         return isMisdated ? wrongClock(change) : (doubtAbout(later) ?? change);
       }
+      // The time of this change is known only as a wide interval, and `unixMs` lies within it.
       if (!isTimed(change) && change.earliestUnixMs <= unixMs)
         return `the member does not know whether revision ${change.kv.modRevision} was written before that. Use --revision, or an archive`;
       later = change;
     }
+    // The whole history was seen, and all changes are later. So the key did not exist (null), unless a clock was wrong.
     if (page.completeFrom <= FIRST_WRITE) return doubtAbout(later);
     if (page.changes.length < query.count)
       return `the key did not exist, or that version was compacted. ${ARCHIVE_HINT}`;

@@ -1,6 +1,11 @@
-/** Adds up writes, on a member and across members alike. */
+/**
+ * Adds up the writes of clients. A member uses this to count its own clients, and the report uses it to merge the members'
+ * counts.
+ */
 
-/** What a write costs besides its bytes, so that a flood of deletes or of tiny values also ranks high. */
+/**
+ * Writers are ranked by weight: their bytes, plus this much for each write. So a flood of deletes or tiny values ranks high too.
+ */
 const WRITE_WEIGHT = 256;
 
 export function weightOf(writes: number, bytes: number): number {
@@ -10,8 +15,9 @@ export function weightOf(writes: number, bytes: number): number {
 type Figures = Pick<WriteLoad, "writes" | "bytes" | "rejected" | "inner" | "lead">;
 
 /**
- * Adds up the writes of a client under a prefix. It also finds the longer prefix, with one more segment, that has most of those
- * writes. A running majority vote (Boyer-Moore) does that in constant memory.
+ * Adds up the writes of a client under a prefix, such as `/registry/pods/`. It also finds the inner prefix that has most of their
+ * weight. An inner prefix has one more segment, such as `/registry/pods/prod/`. A running majority vote (Boyer-Moore) finds it in
+ * constant memory.
  */
 export class WriteLoad {
   writes = 0;

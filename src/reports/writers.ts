@@ -30,7 +30,7 @@ export interface WritersOptions {
   readonly survey?: Survey | undefined;
 }
 
-/** A count of one member. */
+/** The writes of one client under one prefix, as one member has counted them over the last `windowMs`. */
 export interface MemberCount extends WriterCount {
   readonly member: string;
   readonly windowMs: number;
@@ -102,6 +102,7 @@ function overlaps({ prefix }: { readonly prefix: Uint8Array }, wanted: string): 
   return own.startsWith(wanted) || wanted.startsWith(own);
 }
 
+/** Returns a client's rows: one for each of its busiest prefixes, and one with an empty prefix for the rest. */
 function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
   const floor = loadOf(counts).weight * PREFIX_SHARE_MIN;
   const kept = heaviestFirst(
@@ -109,6 +110,7 @@ function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
     ({ prefix }) => toKey(prefix),
   ).filter((group, at) => at < PREFIXES_MAX && loadOf(group).weight >= floor);
   const inRows = new Set(kept.flat());
+  // A `lead` of 0 keeps the row for the rest from naming a prefix in `mostlyUnder`.
   const rest = counts
     .filter((count) => !inRows.has(count))
     .map((count) => ({ ...count, prefix: new Uint8Array(0), lead: 0 }));
@@ -128,6 +130,7 @@ function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
   });
 }
 
+/** Groups the counts by `idOf`, and sorts the groups by weight: their bytes, plus a fixed amount for each write. */
 function heaviestFirst(
   counts: readonly MemberCount[],
   idOf: (count: MemberCount) => string,

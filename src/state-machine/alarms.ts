@@ -1,4 +1,8 @@
-/** Alarms. They are raised and cleared by log entries, so that all members reject the same writes. */
+/**
+ * Alarms. They are raised and cleared by log entries, so that all members reject the same writes. Besides etcd's NOSPACE and
+ * CORRUPT, there is the freeze, which stops writes when another cluster takes over. A freeze is a CORRUPT alarm with a special ID
+ * in place of a member's.
+ */
 import { API_ERRORS, type ApiError } from "../api/api-errors.ts";
 import { FOLLOW_ERRORS } from "../api/follow-errors.ts";
 import { isFreezeId } from "../api/freeze-alarm.ts";
@@ -38,7 +42,9 @@ export class Alarms {
     return this.#raised.size > 0 && this.list(type).length > 0;
   }
 
-  /** Returns whether the data of `member` are known to differ. It must not answer reads then. */
+  /**
+   * Whether `member` has a CORRUPT alarm. Its data is then known to differ from that of its peers, so it must not answer reads.
+   */
   isCorrupt(member: bigint): boolean {
     return this.#raised.size > 0 && this.#raised.has(`${AlarmType.corrupt}/${member}`);
   }

@@ -60,8 +60,8 @@ export type CommandName = CommandKind["kind"];
 export type CommandValue<Name extends CommandName> = Extract<CommandKind, { kind: Name }>["value"];
 
 /**
- * The permissions that commands need. Unlisted commands need the role root. These checks decide what an entry does, so a released
- * check must never change.
+ * The permissions that commands need. Unlisted commands need the role root. A check that was released must never change, because
+ * members of different releases would then apply the same entry differently.
  */
 const ENTRY_PERMISSIONS: { readonly [Name in CommandName]?: Permission<CommandValue<Name>> } = {
   put: {
@@ -91,7 +91,8 @@ const ENTRY_PERMISSIONS: { readonly [Name in CommandName]?: Permission<CommandVa
 };
 
 /**
- * Returns what a client needs to propose the command, and again when its entry is applied. The check takes the command's value.
+ * Returns the permission that a command needs. It is checked before the command is proposed, and again when its entry is applied.
+ * Pass the command's `value` to its `check`.
  */
 export function entryPermission(name: CommandName): Permission<unknown> {
   return (ENTRY_PERMISSIONS[name] ?? ROOT_ONLY) as Permission<unknown>;
@@ -99,7 +100,11 @@ export function entryPermission(name: CommandName): Permission<unknown> {
 
 const FIRST_KEY = Buffer.from([0]);
 
-/** All methods return null if the request is permitted. They may only be used while authentication is enabled. */
+/**
+ * Checks permissions. All methods return null if the request is permitted, and may only be used while authentication is enabled.
+ *
+ * A few checks differ between etcd 3.6 and 3.7. `Rules` says which of the two applies, which depends on the cluster version.
+ */
 export class Authorizer {
   readonly #auth: Auth;
   readonly #lessor: Lessor;
@@ -131,7 +136,8 @@ export class Authorizer {
 
   /** For requests that any user may send. */
   checkUser(info: AuthInfo): ApiError | null {
-    // As in etcd, a certificate without a name is denied like one with an unknown name. Health checks rely on that error.
+    // An empty user with an auth revision is a client whose certificate has no name. As in etcd, it gets the same error as a
+    // certificate with an unknown name. Health checks rely on that error.
     if (info.user === "")
       return info.authRevision === 0 ? API_ERRORS.userEmpty : API_ERRORS.permissionDenied;
     if (info.authRevision < this.#auth.revision) return API_ERRORS.authOldRevision;
@@ -172,9 +178,9 @@ export class Authorizer {
   }
 
   /**
-   * Attaching a key to a lease needs write permission on all keys of the lease: without it, a user could prevent others from
-   * revoking the lease. Returning the previous value needs read permission.  The rules of etcd 3.6 also require that for keeping
-   * the value or the lease.
+   * Attaching a key to a lease needs write permission on all keys of the lease. Otherwise a user could attach a key that the
+   * lease's owner may not write, and so prevent the owner from revoking the lease. Returning the previous value needs read
+   * permission. By the rules of etcd 3.6, so does a put with `ignoreValue` or `ignoreLease`.
    */
   #allowsPut(grants: Grants, request: PutRequest): boolean {
     const { key, lease, prevKv, ignoreValue, ignoreLease } = request;
@@ -221,8 +227,8 @@ export class Authorizer {
   }
 
   /**
-   * Whether the permissions cover a range. For an empty range, one that ends where it begins or before, etcd 3.7 checks the first
-   * key. Older builds, and so the rules of 3.6, reject the request.
+   * Whether the permissions cover a range. A range is empty if it ends where it begins, or before. For an empty range, the rules
+   * of etcd 3.7 check only its start key. The rules of 3.6 reject the request, because older releases of Quorate did.
    */
   #covers(coverage: Coverage, { key, rangeEnd }: KeyRange): boolean {
     const interval = toInterval(key, rangeEnd);

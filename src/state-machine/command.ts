@@ -75,14 +75,15 @@ const USER_TAG = 0x12;
 const AUTH_REVISION_TAG = 0x18;
 const OWN_TAG = 0x60;
 const LENGTH_DELIMITED = 2;
+/** Maximum size of the tag and value of the request id, the tag of the kind, and the length. */
 const HEAD_BYTES_MAX = 1 + 10 + 2 + 5;
 /** Maximum size of the origin without the user's name. */
 const ORIGIN_BYTES_MAX = 1 + 5 + 1 + 8 + 2;
 const TWO_28 = 2 ** 28;
 const TWO_20 = 2 ** 20;
 /**
- * Entries are released in the order in which they were created, so whole slabs become free. Node's own buffer pool would mix them
- * with objects that live longer, and fragment the memory.
+ * Entries are allocated from large buffers, called slabs. Entries become garbage in the order in which they were created, so
+ * whole slabs become free. Node's own buffer pool would mix entries with objects that live longer, and fragment the memory.
  */
 const slabs = new SlabAllocator(128 * 1024);
 
@@ -108,7 +109,10 @@ export function encodeCommand(
   return bytes.subarray(0, at + body.length);
 }
 
-/** A 64-bit request id in two parts: the upper 16 and the lower 48 bits. */
+/**
+ * A 64-bit request id in two parts. `prefix`, the upper 16 bits, tells a member which requests are its own. `sequence`, the lower
+ * 48 bits, identifies the request on that member.
+ */
 export interface RequestId {
   prefix: number;
   sequence: number;
@@ -119,6 +123,8 @@ export function readRequestId(entry: Uint8Array, into: RequestId): void {
   into.prefix = 0;
   into.sequence = 0;
   if (entry[0] !== REQUEST_ID_TAG) return;
+  // A number cannot hold 64 bits, so the varint is read in three parts: 28 bits in `low`, 28 in `middle`, and 8 in `high`. The
+  // lower 20 bits of `middle` belong to the sequence, and its upper 8 bits to the prefix.
   let low = 0;
   let middle = 0;
   let high = 0;

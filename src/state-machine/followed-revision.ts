@@ -1,4 +1,7 @@
-/** Writes one revision of a followed etcd, after it was compared with the data that are here. */
+/**
+ * Applies one revision of an etcd that this cluster follows. The revision arrives as the events of a watch on all of etcd's keys.
+ * `differenceOf` checks that the events fit the local store, and `applyRevision` then writes them.
+ */
 import type { FollowedRevision } from "../api/gen/command.ts";
 import { EventType, type KeyValue } from "../api/gen/mvcc.ts";
 import { type Key, toKey } from "../base/bytes.ts";
@@ -22,10 +25,11 @@ export function missingLeaseOf({ events }: FollowedRevision, lessor: Lessor): bi
 type Written = Pick<Version, "create" | "version">;
 
 /**
- * Returns why the events do not fit the data that are here; null if they do. Yields like `applyRevision`.
+ * Returns why the events do not fit the local store; null if they do. Yields after each slice of events, so that the event loop
+ * gets a turn.
  *
- * A put names the revision of the key's creation and the number of its writes since then. So a lost event is noticed at the next
- * event of the same key.
+ * The event of a put has the key's create revision and version, and both must follow from the stored ones. A lost event is
+ * therefore noticed at the next event of the same key.
  */
 export function* differenceOf(
   { revision, events }: FollowedRevision,

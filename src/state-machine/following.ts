@@ -1,9 +1,12 @@
 /**
- * Stores how far this cluster has followed its source cluster. The position is written together with the effects of each entry,
- * so that a restart neither repeats nor skips an entry of the source.
+ * Stores how far this cluster has followed another cluster, its source. The position is written together with the effects of each
+ * entry, so that a restart neither repeats nor skips an entry of the source. The source's entries must have the same effect here
+ * as there, so the source's alarms and cluster version are stored too.
  *
- * In a switch, this cluster takes over without losing writes. It first freezes the source, which means that it raises an alarm
- * there that stops all writes. A promotion ends the following without a switch.
+ * The state is `off`, `following`, or `diverged`, which means that the source has sent something that does not fit the data here.
+ * Following ends in one of two ways. In a switch, this cluster takes over without losing writes. It first freezes the source, by
+ * raising an alarm there that stops all writes. `freezeId` identifies that alarm, and is 0 if there is none. If the switch is
+ * given up, `thaws` is set, and the leader clears the alarm again. A promotion ends the following without a switch.
  */
 import {
   decodeStoredFollow,
@@ -38,7 +41,8 @@ export interface ChangePoint {
 export const FOLLOW_KEY: Uint8Array = Buffer.from("follow");
 
 /**
- * Another key in `meta`. The index is not a field of the record, because older releases would drop it when they write the record.
+ * The key in `meta` for `promotionIndex`. That index is not a field of the record under `FOLLOW_KEY`, because older releases
+ * would drop an unknown field when they write the record.
  */
 const PROMOTION_KEY = Buffer.from("promotionIndex");
 
@@ -99,7 +103,8 @@ export class Following {
    */
   errorFor(kind: CommandKind["kind"], own = false): ApiError | null {
     if (!this.isActive) return null;
-    // An etcd's events do not show its compactions. So the leader asks etcd for them, and compacts at the same revisions.
+    // The watch events from an etcd do not show its compactions. This cluster's leader therefore asks etcd for them, and proposes
+    // compactions at the same revisions.
     if (kind === "compaction" && own && this.followsEtcd) return null;
     return DATA_COMMANDS.has(kind) ? FOLLOW_ERRORS.following : null;
   }
@@ -110,7 +115,9 @@ export class Following {
     return alarms.length === 0 ? null : errorOfAlarms(kind, alarms);
   }
 
-  /** Applies a change. Returns the error if it is rejected. */
+  /**
+   * Applies a change. Returns the error if it is rejected. Here and below, `own` is this cluster's own alarms, not the source's.
+   */
   change(change: FollowChange, at: ChangePoint, own: Alarms): ApiError | null {
     if (change.action === FollowAction.begin) return this.#begin(change, own);
     if (!this.isActive) return FOLLOW_ERRORS.notFollowing;
@@ -148,12 +155,15 @@ export class Following {
       this.#store({ ...this.#record, state: FollowState.diverged, reason });
   }
 
-  /** Counts an entry of the source's log as applied. */
+  /** Stores the position after an entry of the source's log was applied. */
   advance(index: number, term: number): void {
     this.#store({ ...this.#record, index, term });
   }
 
-  /** Applies an entry of the source that concerns its alarms or its version. Returns false for others. */
+  /**
+   * Applies an entry of the source that concerns its alarms or its version. Returns false for other entries. The change is made
+   * only in memory, and the `advance` for the same entry stores it.
+   */
   note(kind: CommandKind): boolean {
     if (kind.kind === "clusterVersion") {
       this.#record = { ...this.#record, sourceVersion: kind.value.version };
@@ -170,6 +180,10 @@ export class Following {
     return true;
   }
 
+  /**
+   * Begins to follow. After a switch, the former source may follow the cluster that took over. `freezeId` then names the alarm
+   * that has frozen this cluster. That alarm is cleared, because a cluster that follows rejects the writes of clients anyway.
+   */
   #begin({ begin, freezeId }: FollowChange, own: Alarms): ApiError | null {
     if (this.isActive) return FOLLOW_ERRORS.alreadyFollowing;
     if (freezeId !== 0n && !own.isCorrupt(freezeId)) return FOLLOW_ERRORS.notFrozen;
@@ -180,8 +194,11 @@ export class Following {
   }
 
   /**
-   * Ends the following. A switch that was given up must not end it, because the source takes writes again. If the log has both an
-   * entry that ends a switch and one that gives it up, the first one decides.
+   * Ends the following, by the switch with this `freezeId`, or by a promotion if that is 0. A switch that was given up must not
+   * end it, because the source takes writes again. If the log has both an entry that ends a switch and one that gives it up, the
+   * first one decides.
+   *
+   * The record then holds this cluster's own position, alarms, and version. The former source needs those to follow this cluster.
    */
   #end(freezeId: bigint, at: ChangePoint, own: Alarms): ApiError | null {
     if (freezeId !== 0n && (!this.isSwitching || this.#record.freezeId !== freezeId))

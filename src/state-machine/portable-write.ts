@@ -1,8 +1,10 @@
 /**
- * Gives a client's write a portable form: one that has the same effect by the rules of etcd 3.6 and 3.7. A member can be rolled
- * back to Quorate's first release at any time. It then applies the rest of its own log, and all entries that it has missed, by
- * the rules of 3.6, whatever the cluster version was. So the member that proposes a write decides in advance whatever depends on
- * the version.
+ * Gives a client's write a portable form: one that has the same effect by the rules of etcd 3.6 and 3.7. The rules differ in some
+ * permissions and in the meaning of negative revisions, and the cluster version normally selects them.
+ *
+ * However, a member can be rolled back to Quorate's first release at any time, and that release knows only the rules of 3.6. It
+ * uses them for the rest of its own log, and for all entries that it has missed. So the member that proposes a write decides in
+ * advance whatever depends on the version.
  */
 import type { ApiError } from "../api/api-errors.ts";
 import type { CommandKind } from "../api/gen/command.ts";
@@ -47,9 +49,10 @@ export function toPortable(
   if (origin === null || !machine.auth.enabled) return { write: portable, origin };
   const error = machine.authorizer.checkKeys(origin, write);
   if (error !== null) return { error };
-  // A write that only 3.7 permits is proposed as the user root, which all rules permit. The entry keeps its revision of users and
-  // roles, so it still fails if they change meanwhile. The keys of a put's lease are not checked again: a key that is attached
-  // meanwhile counts as attached after this write.
+  // A write that only 3.7 permits is proposed as the user root, whom both sets of rules permit everything. The entry keeps the
+  // user's `authRevision`, so it still fails if users or roles change before it is applied. A put with a lease needs permission
+  // on all keys of that lease, and those are not checked again. A key that is attached meanwhile counts as attached after this
+  // write.
   const user = isPermittedBy36(machine, write, origin) ? origin.user : ROOT;
   return { write: portable, origin: { ...origin, user } };
 }
@@ -93,7 +96,9 @@ function readsAtNegativeRevision({ request }: RequestOp): boolean {
 }
 
 /**
- * Replaces each negative revision by its meaning: the latest revision or, since 3.7, a compacted one. See Executor.checkRange.
+ * Replaces the negative revision of each range in the transaction by one that means the same in both sets of rules. By the rules
+ * of 3.7, a negative revision below the compact revision fails as compacted. Any other one means the latest revision, as 0 does.
+ * See Executor.checkRange.
  */
 function withoutNegativeRevisions(machine: Machine, txn: TxnRequest): TxnRequest {
   const convert = ({ request }: RequestOp): RequestOp => {

@@ -31,7 +31,7 @@ export interface StateMachineOptions {
   readonly checkpoint?: CheckpointSource | null;
   /** Called when the state is damaged or cannot be stored. The process must end. */
   readonly onFatal: (error: unknown) => void;
-  /** The upper 16 bits of this member's request ids. */
+  /** The upper 16 bits of this member's request ids. The events below name a request by its `sequence`, the lower 48 bits. */
   readonly requestPrefix: number;
 }
 
@@ -40,7 +40,7 @@ export interface StateMachineEvents {
   /** Returns whether a call on this member waits for the request. */
   isWaiting(sequence: number): boolean;
   onReply(sequence: number, reply: Reply): void;
-  /** The changes of one main revision, in order. For an entry of a followed cluster, `command` is the one from its log. */
+  /** Called with the changes of one revision, in order. For an entry of a followed cluster, `command` is the one from its log. */
   onChanges(revision: Revision, changes: readonly Change[], command: Command): void;
   /** Called before an entry revokes a lease, which may not exist. `request` is valid until this returns. */
   onRevoking(lease: bigint, origin: Origin, request: RequestId): void;

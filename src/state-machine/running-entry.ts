@@ -1,4 +1,8 @@
-/** An entry that takes several turns to apply, because it needs records from the disk or changes many keys. */
+/**
+ * An entry that takes several turns of the event loop to apply, because it changes many keys or needs records from the disk. A
+ * record holds the value and the lease of one version of a key. The entry's work is a generator, which yields the versions whose
+ * records it needs, or undefined to pause.
+ */
 import type { Store } from "../mvcc/store.ts";
 import type { Version } from "../mvcc/version.ts";
 import type { LogEntry } from "./ports.ts";
@@ -12,8 +16,8 @@ export class RunningEntry {
   readonly #work: Work<Reply>;
   readonly #store: Store;
   /**
-   * The versions whose records the next step needs. They need no pin: each stays the newest version of its key until this entry
-   * goes on, so no compaction removes it.
+   * The versions whose records the next step needs. They need no protection from compaction: each stays the newest version of its
+   * key until this entry continues, and a compaction never removes the newest version.
    */
   #needed: readonly Version[] | undefined;
   #loaded: readonly Uint8Array[] | undefined;

@@ -1,7 +1,10 @@
 /**
  * The replicated state machine applies log entries. The result depends only on the state and the entry, never on a clock or on
- * waiting clients, so that all members come to the same state. An error that only this member sees, such as one of its disk,
- * ends the process.
+ * waiting clients, so that all members come to the same state. An error that only this member sees, such as one of its disk, ends
+ * the process. An entry that changes many keys or reads from the disk is applied in slices, between which the event loop runs.
+ * `buffer.seal` marks the end of an entry, and only then may its changes go to the store.
+ *
+ * This cluster may follow another one, the source. The `followed…` commands in its log then wrap what the source has done.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -56,7 +59,7 @@ export class StateMachine {
   readonly authorizer: Authorizer;
   readonly following: Following;
   readonly #options: StateMachineOptions;
-  /** For entries of the followed cluster, whose version may differ. */
+  /** Checks the entries of the source by the rules of the source's cluster version, which may differ from this cluster's. */
   readonly #sourceAuthorizer: Authorizer;
   readonly #executor: Executor;
   readonly #requestId: RequestId = { prefix: 0, sequence: 0 };
@@ -64,7 +67,7 @@ export class StateMachine {
   #running: RunningEntry | null = null;
   /** Whether a call on this member waits for the current entry. */
   #isWaiting = false;
-  /** Whether the reply to the current entry refers to versions of keys, which the waiting call reads. */
+  /** Whether the waiting call will read rows, the versions of keys that the reply refers to. False for an entry of the source. */
   #wantsRows = false;
   /** The term of the current entry. */
   #term = 0;
@@ -131,9 +134,7 @@ export class StateMachine {
     this.#executor = new Executor(store, lessor);
   }
 
-  /**
-   * Writes the key index for a faster next start. Returns null while an entry is applied in slices. See Store.writeCheckpoint.
-   */
+  /** Writes the key index for a faster next start. Returns null in the middle of an entry. See Store.writeCheckpoint. */
   async writeCheckpoint(sink: CheckpointSink): Promise<CheckpointHeader | null> {
     if (this.#running !== null) return null;
     return await this.store.writeCheckpoint((key) => this.lessor.leaseOf(key), sink);
@@ -196,17 +197,15 @@ export class StateMachine {
     return true;
   }
 
-  /**
-   * Reads what the next slice needs from the disk; returns null if it needs nothing. Without this call, `resume` blocks to read
-   * it.
-   */
+  /** Reads what the next slice needs from the disk, so that `resume` does not block. Returns null if it needs nothing. */
   load(): Promise<void> | null {
     return this.#running?.needsRecords === true ? this.#running.load() : null;
   }
 
   /** Applies the next slice of the entry. Returns false if more remain. */
   resume(): boolean {
-    // The call may have timed out meanwhile. It must then get no reply, because it would never release the reply's pin.
+    // The call may have timed out meanwhile, and must then get no reply. A reply may hold a pin, which keeps a compaction from
+    // removing the reply's rows, and that call would never release the pin.
     this.#isWaiting &&= this.#events?.isWaiting(this.#requestId.sequence) ?? false;
     this.#wantsRows &&= this.#isWaiting;
     return this.#step();
@@ -350,6 +349,7 @@ export class StateMachine {
     return this.#done();
   }
 
+  /** Stops following. Adds `bump` to the revision, since the source may have used the next ones for writes that never arrived. */
   #promote(bump: number): Reply {
     const error = this.following.promote(this.#changePoint(bump), this.alarms);
     if (error !== null) return this.#error(error);
@@ -403,8 +403,7 @@ export class StateMachine {
       case "follow":
       case "promotion":
         return null;
-      // A cluster sends its log only while it follows no other one. So the source had stopped following, and these did nothing
-      // there.
+      // A cluster sends its log only after it has stopped following any other. So these commands had no effect at the source.
       case "followedEntry":
       case "followedRevision":
       case "followedUsers":
@@ -419,7 +418,9 @@ export class StateMachine {
     return error === null ? this.#run(command, kind, this.following) : null;
   }
 
-  /** Writes one revision of the followed etcd. Every event is also a check that the data are the same. */
+  /**
+   * Writes one revision of the followed etcd, unless its events show that the data has diverged. Revision 0 changes only leases.
+   */
   #followedRevision(followed: FollowedRevision): Reply | Work<Reply> {
     if (this.following.record.state !== FollowState.following || !this.following.followsEtcd)
       return this.#error(this.#notFollowing());
@@ -507,7 +508,7 @@ export class StateMachine {
     return this.#opReply(op, this.#end(txn));
   }
 
-  /** If a client waits, pins the revisions that the reply refers to until their rows are read. */
+  /** If a call will read the reply's rows, pins them against compaction. A write's previous values are one revision back. */
   #opReply(op: OpReply, wrote: boolean): Reply {
     const { revision } = this.store;
     if (!this.#wantsRows) return { kind: "op", op, revision, pin: null };

@@ -2,6 +2,12 @@
  * Executes transactions. All compares, including those of nested transactions, see the state before the transaction. The
  * operations of the chosen branches run in order and see the changes of earlier ones. All preconditions are checked before the
  * first change, so that a transaction is applied completely or not at all.
+ *
+ * The in-memory key index has a `Version` for each version of a key, with its revisions. The value and the lease are only in the
+ * version's record, which may be on the disk. A transaction that needs records loads them before it changes anything.
+ *
+ * A position in the history is `main`, a revision, and `sub`, a change within it; `SUB_MAX` is the end of the revision.
+ * `isWaiting` says that a client on this member waits for the reply. Otherwise previous values are not collected.
  */
 import { assertDefined } from "../base/assert.ts";
 import { compareBytes, EMPTY, successor, toKey, type Key } from "../base/bytes.ts";
@@ -42,7 +48,9 @@ export type Work<Result> = Generator<readonly Version[] | undefined, Result, rea
 type Content = Pick<PutRequest, "value" | "lease">;
 
 /**
- * A special revision for a range that must fail as compacted. Older releases reject it as a future one. See portable-write.ts.
+ * A special revision for a range that must fail as compacted. The proposing member puts it in place of a negative revision, whose
+ * meaning depends on the cluster version (see portable-write.ts). Older releases fail too, since they take it for a future
+ * revision.
  */
 export const ALWAYS_COMPACTED: number = Number.MAX_SAFE_INTEGER - 1;
 
@@ -80,7 +88,7 @@ export class Executor {
     return { succeeded, ops, nested };
   }
 
-  /** Like `branch`, for any request. `at` must be pinned if entries are applied meanwhile. */
+  /** Like `branch`, for any request. If entries are applied meanwhile, the caller must pin `at` to protect it from compaction. */
   *loadBranch(request: TxnRequest, at: Position): Loading<Branch> {
     let succeeded = true;
     for (const compare of request.compare)
@@ -95,7 +103,10 @@ export class Executor {
     return { succeeded, ops, nested };
   }
 
-  /** Loads the values and leases that these puts keep. All of the puts must run afterward. */
+  /**
+   * Loads the stored value or lease for each put with `ignoreValue` or `ignoreLease`. All of the puts must run afterward, because
+   * only running a put removes it from `#kept`.
+   */
   *loadKept(puts: readonly PutRequest[]): Loading<void> {
     for (const put of puts.filter(keepsContent)) {
       const version = this.#store.current(toKey(put.key));
@@ -127,7 +138,8 @@ export class Executor {
     const { compactRevision } = this.#store;
     if (request.revision === ALWAYS_COMPACTED) return API_ERRORS.compacted;
     if (request.revision > revision) return API_ERRORS.futureRevision;
-    // In etcd a negative revision means the latest for a single Range, and a compacted one for a range inside a transaction.
+    // In etcd 3.7, a negative revision inside a transaction is compared with the compact revision, so it can fail as compacted.
+    // By the rules of 3.6, as in a single Range, it means the latest revision.
     const isOld = request.revision > 0 || (request.revision < 0 && rules.uses37Rules);
     if (isOld && request.revision < compactRevision) return API_ERRORS.compacted;
     return null;
@@ -146,6 +158,10 @@ export class Executor {
     };
   }
 
+  /**
+   * Returns the value and lease for a put that keeps one of them. An earlier operation of this transaction may have deleted or
+   * rewritten the key since `loadKept` ran, and then the loaded content no longer applies.
+   */
   #takeKept(txn: WriteTxn, key: Key, request: PutRequest): Content {
     const kept = assertDefined(this.#kept.get(request), "what a put keeps was loaded");
     this.#kept.delete(request);
@@ -272,7 +288,10 @@ export class Executor {
     return found ? holds : this.#holdsFor(compare, null);
   }
 
-  /** Like `#holds`, for a compare of values or leases. */
+  /**
+   * Like `#holds`, for a compare of values or leases. Records in memory are compared at once. The others are collected in
+   * `missing`, loaded `RECORDS_PER_LOAD` at a time, and then compared.
+   */
   *#holdsForRecords(compare: Compare, at: Position): Loading<boolean> {
     let from = toKey(compare.key);
     const end = toRangeEnd(compare.rangeEnd) ?? successor(from);
@@ -301,8 +320,8 @@ export class Executor {
   }
 
   /**
-   * Whether a compare holds for one key. Values and leases come from `record`, all else from `version`. For a missing key, both
-   * are null.
+   * Whether a compare holds for one key. A compare of values or leases uses only `record`, and any other compare only `version`.
+   * For a key that does not exist, both are null.
    */
   #holdsFor(compare: Compare, version: Version | null, record: Uint8Array | null = null): boolean {
     const order = this.#order(compare, version, record);

@@ -18,8 +18,9 @@ import {
 
 /** Where a batch is expected. Its header must agree. */
 export interface BatchLocation {
-  /** The log's salt; null until it is known, which accepts any. */
+  /** The salt, a random number that all batches of one log share. Null until it is known, and then any salt is accepted. */
   readonly salt: number | null;
+  /** The number of the file, as in its name. A reused file still has batches with its earlier numbers, which are not data. */
   readonly generation: number;
   readonly offset: number;
   /** Bytes between `offset` and the file's end. */
@@ -71,8 +72,9 @@ export function hasValidChecksum(bytes: Uint8Array, head: ParsedHeader): boolean
 }
 
 /**
- * Estimates the size of an invalid batch, only for a log message. Returns 0 if probably no batch was begun here. A batch counts
- * as begun if most of its header fields agree with the location, since one of them may be damaged.
+ * Estimates the size of a torn batch, one whose write a crash has interrupted, only for a log message. Returns 0 if probably no
+ * batch was begun here. A batch counts as begun if most of its header fields agree with the location, since one of them may be
+ * damaged.
  */
 export function tornSize(bytes: Uint8Array, place: BatchLocation, sequence: number): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -93,7 +95,10 @@ function malformed(): QuorateError {
   return new QuorateError("logCorruption", "a log batch with a good checksum is malformed");
 }
 
-/** The metadata of a batch that opens a segment; null for other batches. `bytes` starts with the header. */
+/**
+ * Returns the metadata, which identifies the member and its cluster. Only the first batch of a segment (a file of the WAL) has
+ * it, so the result is null for other batches. `bytes` starts with the header.
+ */
 export function readMetadata(bytes: Uint8Array, head: ParsedHeader): Uint8Array | null {
   if ((head.flags & FLAG_OPENS) === 0) return null;
   const end = entriesStart(bytes, head);

@@ -3,7 +3,7 @@
  * `test/model/simulation/log-device.ts` in memory with simulated crashes.
  */
 
-/** Tells how much of a new file is needed by now. See `LogDevice.create`. */
+/** Returns the fraction of a new file that should be filled with zeros by now, from 0 to 1. See `LogDevice.create`. */
 export type Needed = () => number | Promise<number>;
 
 /** A directory of files of fixed size, each open for writing. The caller chooses the names. */
@@ -25,8 +25,8 @@ export interface LogDevice {
    * the same size instead, and keeps its bytes. After a crash, either all of it has happened or nothing. Rejects with
    * "resourceExhausted" if there is no room, after which the log still works, or with "storage", which is final.
    *
-   * `needed` returns how much of the file is needed by now, from 0 to 1. While the device is ahead of that, it works slowly,
-   * between the log's writes. If `needed` throws, the file is given up.
+   * Writing the zeros delays the log's own writes, so `needed` sets the pace. While the device has filled more of the file than
+   * `needed` returns, it works slowly, between the log's writes. If `needed` throws, the file is given up.
    */
   create(name: string, size: number, recycled: string | null, needed: Needed): Promise<void>;
   /** Removes the file durably, without blocking the event loop. */

@@ -1,6 +1,8 @@
 /**
  * Finds the batch (one write to the WAL) and the term of each durable entry. Stores two numbers for each batch and two for each
  * change of term. Recovery builds the map by the same calls as normal operation, so that both arrive at the same log.
+ *
+ * A segment is one file of the WAL. Its generation is its consecutive number, and its base is the entry before its first one.
  */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Index, Term } from "../raft/types.ts";
@@ -64,16 +66,18 @@ export class LogMap {
     segment.add(first, offset);
     this.#last = (first + batch.count - 1) as Index;
     const { runs } = batch;
-    if (runs[0]?.first !== first) this.#run(first, previousTerm);
-    for (const run of runs) this.#run(run.first, run.term);
+    // `runs` lists only the changes of term. Entries before the first change have the term of the entry before the batch.
+    if (runs[0]?.first !== first) this.#addRun(first, previousTerm);
+    for (const run of runs) this.#addRun(run.first, run.term);
   }
 
-  #run(first: Index, term: Term): void {
+  #addRun(first: Index, term: Term): void {
     if (this.#runTerms.at(-1) === term) return;
     this.#runFirsts.push(first);
     this.#runTerms.push(term);
   }
 
+  /** Drops all entries, so that the log continues at `first`. The segments stay in the map, empty, until `shift` removes them. */
   #restart(first: Index, previousTerm: Term): void {
     const base = { index: (first - 1) as Index, term: previousTerm };
     for (const segment of this.#segments) {
@@ -85,6 +89,7 @@ export class LogMap {
     this.#last = base.index;
   }
 
+  /** Drops the entries from `first` on, which a new batch replaces. */
   #truncate(first: Index, previousTerm: Term): void {
     while ((this.#runFirsts.at(-1) ?? -1) >= first) {
       this.#runFirsts.pop();
@@ -139,6 +144,7 @@ export class LogMap {
     const next = this.#segments[1];
     if (next === undefined || next.base.index >= index) return null;
     const released = assertDefined(this.#segments.shift(), "there are two");
+    // Drop the runs that end before the new first entry. A run ends where the next one begins, so the last run always stays.
     while ((this.#runFirsts[1] ?? Infinity) <= next.base.index + 1) {
       this.#runFirsts.shift();
       this.#runTerms.shift();

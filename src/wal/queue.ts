@@ -1,4 +1,4 @@
-/** Appends that wait for the disk. They are taken in groups, each of which becomes one batch. */
+/** Appends that wait for the disk. They are taken in groups, and each group becomes one batch, which is one write to the WAL. */
 import type { Entry, EntryId, HardState, Index } from "../raft/types.ts";
 import { ENTRY_OVERHEAD_MAX } from "./format.ts";
 
@@ -76,7 +76,10 @@ export class AppendQueue {
   }
 }
 
-/** The hard state after a group. Its commit index is limited to the group's last entry. */
+/**
+ * Returns the hard state for a group's batch. The commit index is limited to `last`, the group's last entry. Otherwise, if a
+ * large append was split, a crash could leave a commit index beyond the end of the log.
+ */
 export function hardStateAfter(
   group: readonly QueuedAppend[],
   before: HardState,
@@ -88,7 +91,7 @@ export function hardStateAfter(
   return { term: state.term, vote: state.vote, commit: last };
 }
 
-/** Index of the entry before a group. */
+/** Returns the index of the entry before a group. For a group without entries or a reset, that is `last`, the end of the log. */
 export function baseOf(group: readonly QueuedAppend[], last: Index): Index {
   for (const { entries, reset } of group) {
     if (reset !== null) return reset.index;

@@ -1,4 +1,10 @@
-/** Reads batches from segments, through a window so that small ones do not need a system call each. */
+/**
+ * Reads batches (the writes to the WAL) from segments (its files). It reads a larger window of the file at a time, so that small
+ * batches do not need a system call each.
+ *
+ * Two things can make entries disappear. They are released when their segment is no longer needed, and replaced when a new leader
+ * overwrites the end of the log.
+ */
 import { assertDefined } from "../base/assert.ts";
 import { EMPTY } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -20,7 +26,10 @@ export interface ParsedBatch {
   readonly bytes: Uint8Array;
 }
 
-/** A device, or only the part of a device that is in memory. The latter's `read` may return fewer bytes than requested. */
+/**
+ * Where bytes are read from: the device, or only bytes that are already in memory. In the second case, `read` may return fewer
+ * bytes than requested.
+ */
 export type Source = Pick<LogDevice, "read" | "sizeOf">;
 
 interface EntryRange {
@@ -175,7 +184,10 @@ export function cachedPartOf(device: LogDevice): Source {
   };
 }
 
-/** Like `readRange` for one window, without blocking. Returns no entries if a part of the range is released or replaced. */
+/**
+ * Like `readRange`, but does not block, and returns only the entries in one window. Returns no entries if a part of the range was
+ * released or replaced, which can also happen during the read.
+ */
 export async function loadRange(
   device: LogDevice,
   map: LogMap,
@@ -186,7 +198,8 @@ export async function loadRange(
   if (first === null) return [];
   const lastIndex = (range.end - 1) as Index;
   const last = assertDefined(map.find(lastIndex), "only durable entries are read");
-  // A replacement rewrites all entries up to the end of the log in a new place. So it shows in the place of the last entry.
+  // Replacing an entry also replaces all later ones, and the new entries go into a new batch. So if the last entry of the range
+  // is still in the same batch, none of the range was replaced.
   const isIntact = (): boolean => {
     const now = map.find(lastIndex);
     return range.from >= map.first && now?.segment === last.segment && now.offset === last.offset;
@@ -198,9 +211,11 @@ export async function loadRange(
   try {
     window = await device.load(segment.name, offset, Math.min(wanted, room, LOAD_WINDOW_BYTES));
     const size = parseHeader(window, { salt, generation: segment.generation, offset, room })?.size;
+    // The first batch must be read whole, even if it is larger than the window.
     if (size !== undefined && size > window.length)
       window = await device.load(segment.name, offset, size);
   } catch (error) {
+    // A read may fail because its segment was released meanwhile, which is not an error.
     if (isIntact()) throw error;
   }
   if (!isIntact()) return [];

@@ -1,6 +1,10 @@
 /**
- * Reads the log when it is opened. Only one write is in flight at a time, so a crash can damage only the last batch. An invalid
- * batch is discarded as incomplete if no valid one follows, and reported as corruption otherwise.
+ * Reads the log when it is opened. The log's files are called segments, and their consecutive numbers are called generations.
+ * Each write to a segment is one batch, and batches have consecutive sequence numbers. A separate vote file has a second copy of
+ * the term and the vote. See format.ts.
+ *
+ * Only one write is in flight at a time, so a crash can damage only the last batch, which is then called torn. An invalid batch
+ * is discarded as torn if no valid one follows, and reported as corruption otherwise.
  */
 import { equalBytes } from "../base/bytes.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -31,9 +35,9 @@ export interface LastBatch {
 }
 
 /**
- * A gap in the log: batches are missing before a segment, so the log begins with that segment. Copying the directory twice
- * without deleting old files causes this. A gap is harmless if the store has all entries before the log, which the caller must
- * check in any case.
+ * A gap in the log: batches are missing before a segment, so the log begins with that segment. This happens if a running member's
+ * directory is copied twice to the same place, and the second pass does not delete the segments that the member has removed
+ * meanwhile. A gap is harmless if the store has all entries before the log, which the caller must check in any case.
  */
 export interface Gap {
   /** The segments before the gap, oldest first. */
@@ -45,7 +49,7 @@ export interface Gap {
 export interface Recovered {
   readonly map: LogMap;
   readonly hardState: HardState;
-  /** Null if there is neither a batch nor a vote record. */
+  /** The random number that all batches of this log share. Null if there is neither a batch nor a vote record. */
   readonly salt: number | null;
   /** Sequence number of the next batch. */
   readonly sequence: number;
@@ -69,6 +73,7 @@ export function recover(device: LogDevice, metadata: Uint8Array | null): Recover
   const vote = readVote(device);
   const { scan, gap } = scanLog(device, metadata, vote?.salt ?? null);
   const end = scan.endPlace();
+  // A vote record says that all batches below its sequence number were durable, so it reveals a log that has lost its end.
   if (vote !== null && vote.sequence > scan.sequence) {
     const missing = `batches ${scan.sequence} to ${vote.sequence - 1}, once durable, are missing`;
     throw corruptionAt(end.name, end.offset, missing);
@@ -86,6 +91,7 @@ export function recover(device: LogDevice, metadata: Uint8Array | null): Recover
   };
 }
 
+/** Scans all segments. If that finds corruption and the log has a gap, scans again from the segment after the last gap. */
 function scanLog(
   device: LogDevice,
   metadata: Uint8Array | null,
@@ -143,6 +149,7 @@ function reconcile(logged: HardState, vote: VoteRecord | null): HardState {
   throw corruptionAt(VOTE_FILE, voteOffset(vote.counter), what);
 }
 
+/** One pass over the segments, which checks that each batch follows from the one before. The public fields are its result. */
 class Scan {
   readonly #metadata: Uint8Array | null;
   readonly map: LogMap = new LogMap();

@@ -1,4 +1,8 @@
-/** Creates segments, the files of the WAL, before they are needed. Reuses segments that the log has released. */
+/**
+ * Creates segments, the files of the WAL, before they are needed. A new segment is filled with zeros, which delays the log's
+ * writes. So when the log releases a segment, because it no longer needs the entries, the file is reused if possible. A segment
+ * is ready when it has been created or reused, and the log has not taken it yet.
+ */
 import { QuorateError } from "../base/errors.ts";
 import type { LogDevice } from "./log-device.ts";
 import { segmentName } from "./format.ts";
@@ -11,14 +15,20 @@ export interface SegmentAllocatorOptions {
   readonly firstBytes: number;
   /** Size of the segments that are in use. */
   readonly usedBytes: () => number;
-  /** The most disk space that a new segment may take. If the next size does not fit, sizes begin again with `firstBytes`. */
+  /**
+   * The most disk space that a new segment may take; negative if the disk is already too full. If the next size does not fit,
+   * sizes begin again with `firstBytes`.
+   */
   readonly roomBytes: () => number | Promise<number>;
+  /** Segments that recovery has found ready. */
   readonly empty: readonly EmptySegment[];
-  /** Generation of the next segment. */
+  /** The generation of the next segment: its consecutive number, which is also its file name. */
   readonly generation: number;
   /** Size of the newest segment; 0 if there is none. */
   readonly newestBytes: number;
-  /** Returns how much of the next segment is needed by now, from 0 to 1. */
+  /**
+   * Returns the fraction of the next segment that should be filled with zeros by now, from 0 to 1. This sets the device's pace.
+   */
   readonly needed: () => number;
   /** Called when another segment is ready. */
   readonly onReady: () => void;
@@ -27,11 +37,11 @@ export interface SegmentAllocatorOptions {
   readonly onFailure: (error: QuorateError) => void;
 }
 
-/** A released segment is removed instead of reused if this many are ready, unless it is small and the disk has room. */
+/** If this many segments are ready, a released one is removed instead of reused. `#isWorthReusing` has an exception. */
 const READY_MAX = 2;
 /**
- * Segments grow once the log is this many times as large as the newest one. Each new segment is filled with zeros, which delays
- * the log's writes, and a short log gets to reuse small segments much sooner than large ones.
+ * The size of new segments doubles once the log is this many times as large as the newest one. Sizes start small because a short
+ * log can release and reuse small segments much sooner than large ones, and then needs no new ones.
  */
 const SEGMENTS_TO_GROW = 6;
 
@@ -88,7 +98,8 @@ export class SegmentAllocator {
     if (this.#ready.length > 0 || this.#creating || this.#closed) return;
     this.#creating = true;
     this.#enqueue(async () => {
-      // A segment that was released meanwhile may have been reused. Then a full disk does not matter.
+      // While this task was queued, a released segment may have become ready. Then no new one is needed, and a full disk does not
+      // matter.
       const isCreated = this.#ready.length === 0 && (await this.#create(null));
       this.#creating = false;
       // A log that was waiting may have taken the new segment already, and then needs another.
@@ -100,7 +111,7 @@ export class SegmentAllocator {
   release(segment: { readonly name: string; readonly size: number }): void {
     this.#enqueue(async () => {
       const { device } = this.#options;
-      const isReused = (await this.#isOfUse(segment.size)) && (await this.#create(segment));
+      const isReused = (await this.#isWorthReusing(segment.size)) && (await this.#create(segment));
       if (!isReused) await device.remove(segment.name);
       if (this.#full) this.ensure();
     });
@@ -122,11 +133,13 @@ export class SegmentAllocator {
     await this.#work;
   }
 
-  async #isOfUse(size: number): Promise<boolean> {
+  /** Whether a released segment should be reused. It must have the size that segments have now, or the sizes would not grow. */
+  async #isWorthReusing(size: number): Promise<boolean> {
     const largest = this.#segmentBytes;
     if (size !== Math.min(this.#newestBytes, largest)) return false;
     if (this.#ready.length < READY_MAX) return true;
-    // A flush of the store releases several small segments at once, and the log needs as many again before the next flush.
+    // Each time the store is flushed to disk, the log releases several small segments at once, and needs as many again before the
+    // next flush. So more are kept, up to the size of one full segment, as long as the disk has room for another full one.
     return this.bytes + size <= largest && (await this.#options.roomBytes()) >= largest;
   }
 
@@ -170,8 +183,9 @@ export class SegmentAllocator {
   }
 
   /**
-   * Returns how much of the segment is needed by now. Throws if the room for it is gone: filling a segment may take seconds, in
-   * which another program can use up the disk.
+   * Returns the fraction of the new segment that should be filled by now. After `close` that is all of it, so that the device
+   * finishes quickly. Throws if the room for the segment is gone: filling it may take seconds, in which another program can use
+   * up the disk.
    */
   async #needed(): Promise<number> {
     const { needed, roomBytes } = this.#options;
@@ -180,7 +194,11 @@ export class SegmentAllocator {
     return this.#closed ? 1 : needed();
   }
 
-  /** Returns the size of the next segment; null if `room` is too small for the smallest useful one. */
+  /**
+   * Returns the size of the next segment. That is the size of the newest one, doubled if the log has grown enough. If that does
+   * not fit into `room`, it is the least size that holds the waiting batch, but not below `firstBytes`. Returns null if neither
+   * fits.
+   */
   #nextBytes(room: number): number | null {
     const { firstBytes, usedBytes } = this.#options;
     const least = Math.max(firstBytes, this.#waitingBytes);

@@ -1,6 +1,6 @@
 /**
- * Verifies a log while it is in use, as recovery would. A damaged batch is found by its CRC, a missing one by the sequence
- * numbers around it.
+ * Verifies a log while it is in use, as recovery would. The log's files are called segments, and each write to them is one batch.
+ * A damaged batch is found by its CRC, and a missing one by the sequence numbers around it.
  */
 import type { QuorateError } from "../base/errors.ts";
 import { type ParsedHeader, hasValidChecksum, parseHeader } from "./decode.ts";
@@ -31,16 +31,19 @@ const WINDOW_BYTES = 256 * 1024;
  * been released meanwhile.
  */
 export async function* verifyLog(extent: LogExtent, read: ReadPart): AsyncGenerator<number, void> {
+  /** The sequence number that the next batch must have; null until the first valid batch. */
   let expected: number | null = null;
   let previousCrc = 0;
   /** Where the valid batches end so far. */
   let end: { readonly name: string; readonly offset: number } | null = null;
   for (const segment of extent.segments) {
+    // The oldest segment has no valid batch, so the damage is at its start.
     if (end !== null && expected === null) break;
     const walk = new SegmentWalk(segment, extent.salt, read);
     for (;;) {
       const head = await walk.next();
       if (head === null) break;
+      // This batch was written after `extent` was taken.
       if (head.sequence >= extent.sequence) return;
       const follows = expected === null || head.sequence === expected;
       if (!follows || (expected !== null && head.previousCrc !== previousCrc)) break;

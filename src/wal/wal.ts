@@ -1,6 +1,10 @@
 /**
- * The write-ahead log. Appends are grouped into batches, each of which takes one write and one sync. The batches go into files
- * called segments.
+ * The write-ahead log. Appends are grouped into batches, each of which takes one write and one sync. Only one batch is in flight
+ * at a time. The batches go into files called segments, which are created in advance. A segment is released, to be reused or
+ * removed, when its entries are no longer needed.
+ *
+ * Each batch has Raft's hard state. A separate vote file has a second copy of the term and the vote, in two slots that are
+ * written in turn.
  */
 import { assert, assertDefined } from "../base/assert.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";
@@ -72,11 +76,13 @@ export class Wal {
   #voteDue = false;
   /** Last index once everything queued is durable. */
   #queuedLast: Index;
-  /** Resets that are not durable yet. */
+  /** The number of calls of `reset` that are not durable yet. */
   #resets = 0;
   #inFlight: InFlight | null = null;
+  /** Set if recovery has found missing batches and ignored the segments before them. `release` removes those segments. */
   #gap: Gap | null;
   #failed = false;
+  /** What `close` waits for. It resolves when the queue is written, or when it never will be. */
   #idle: Deferred<void> | null = null;
   #closing = false;
   /**
@@ -149,7 +155,7 @@ export class Wal {
       device: this.#device,
       segmentBytes: this.#segmentBytes,
       firstBytes: Math.min(FIRST_SEGMENT_BYTES, this.#segmentBytes),
-      // The first segment is not limited: until it exists, there is no member whose store could need the room.
+      // `roomBytes` leaves disk space for the store. The first segment is exempt, because the member cannot start without it.
       roomBytes: () => (this.#tail === null ? Infinity : (options.roomBytes?.() ?? Infinity)),
       usedBytes: () => this.#usedBytes(),
       empty: found.empty,
@@ -167,7 +173,7 @@ export class Wal {
 
   /**
    * Rewrites the last batch and the vote. A process that was killed during a write may have left them in the page cache only, and
-   * from now on they count as durable.
+   * from now on they count as durable. Then starts to create the next segment, and waits for it if the log has none.
    */
   async #rewriteRecovered(found: Recovered): Promise<void> {
     const { last } = found;
@@ -370,39 +376,46 @@ export class Wal {
     await this.#device.close();
   }
 
+  /** Starts to write the next group of queued appends as one batch, unless a write is in flight or no segment is ready. */
   #writeNext(): void {
     if (this.#inFlight !== null || this.#queue.length === 0) return;
     if (this.#failed || this.#gaveUp) return;
     const { count, size } = this.#queue.group();
-    const opening = 4 + this.#options.metadata.length;
-    const whole = toBlocks(HEADER_SIZE + size + opening);
-    if (whole > this.#segmentBytes) {
-      this.#segmentBytes = 2 ** Math.ceil(Math.log2(whole));
+    // The batch that opens a segment also holds the metadata, after a 4-byte length.
+    const metadataBytes = 4 + this.#options.metadata.length;
+    const openingBatchBytes = toBlocks(HEADER_SIZE + size + metadataBytes);
+    if (openingBatchBytes > this.#segmentBytes) {
+      this.#segmentBytes = 2 ** Math.ceil(Math.log2(openingBatchBytes));
       this.#allocator.growTo(this.#segmentBytes);
     }
     const room = this.#tail === null ? 0 : this.#tail.size - this.#tail.offset;
     if (toBlocks(HEADER_SIZE + size) > room) {
-      const next = this.#allocator.take(whole);
+      const next = this.#allocator.take(openingBatchBytes);
       if (next === null) return this.#awaitSegment();
       this.#tail = { ...next, offset: 0 };
     }
     const tail = assertDefined(this.#tail, "a segment is open");
-    const needed = toBlocks(HEADER_SIZE + size + (tail.offset === 0 ? opening : 0));
-    // The first segments may be too small for the group. Such a segment gets an empty batch, and the group goes to the next.
+    const needed = toBlocks(HEADER_SIZE + size + (tail.offset === 0 ? metadataBytes : 0));
+    // Segments start small and grow, so even an unused one may be too small for the group. Such a segment gets an empty batch,
+    // because recovery allows no unused segment within the log, and the group goes to the next one.
     const fits = needed <= tail.size - tail.offset;
     assert(fits || tail.size < this.#segmentBytes, "an entry fits a whole segment");
     const group = fits ? this.#queue.take(count) : [];
-    this.#reserve(fits ? needed : toBlocks(HEADER_SIZE + opening));
+    this.#reserve(fits ? needed : toBlocks(HEADER_SIZE + metadataBytes));
     this.#send(tail, group);
   }
 
-  /** No segment is ready: `onReady` continues once one is. A log that is being closed does not wait for disk space. */
+  /**
+   * Handles the case that no segment is ready. Normally there is nothing to do, because the allocator's `onReady` calls
+   * `#writeNext` later. A log that is being closed gives up instead if the disk is full.
+   */
   #awaitSegment(): void {
     if (!this.#closing || !this.#allocator.full) return;
     this.#gaveUp = true;
     this.#idle?.resolve();
   }
 
+  /** Makes the encoder's buffer hold at least `size` bytes. Shrinks the buffer again after an unusually large batch. */
   #reserve(size: number): void {
     const { capacity } = this.#encoder;
     const wanted = Math.max(BUFFER_BYTES, 2 ** Math.ceil(Math.log2(size)));
@@ -410,6 +423,7 @@ export class Wal {
     if (size > capacity || excess) this.#encoder.use(this.#device.buffer(wanted));
   }
 
+  /** Encodes the group as one batch, and starts to write it at `tail`. */
   #send(tail: Tail, group: readonly QueuedAppend[]): void {
     const reset = group[0]?.reset ?? null;
     const base = baseOf(group, this.#map.last);
@@ -452,7 +466,8 @@ export class Wal {
   }
 
   /**
-   * Writes the vote file. It is written before the batch, so it is never behind the log, and reveals a log that has lost its end.
+   * Writes the vote file. A new term or vote goes there before it goes into a batch, so the file is never behind the log. The
+   * record also has the next batch's sequence number, by which recovery notices a log that has lost its end.
    */
   async #writeVote(): Promise<void> {
     this.#voteCounter += 1;

@@ -67,13 +67,14 @@ function extensions(
   const isAuthority = uses.includes("authority");
   const extended = uses.flatMap((use) => (use === "authority" ? [] : [oid(EXTENDED_USE[use])]));
   const list = [
+    // In order: basicConstraints, keyUsage, subjectKeyIdentifier, and authorityKeyIdentifier.
     extension("2.5.29.19", true, sequence(...(isAuthority ? [boolean(true)] : []))),
     extension("2.5.29.15", true, keyUsage(isAuthority, extended.length > 0, publicKey)),
     extension("2.5.29.14", false, octetString(keyIdentifier(publicKey))),
     extension("2.5.29.35", false, authorityKeyIdentifier(issuerKey)),
   ];
   if (extended.length > 0) list.push(extension("2.5.29.37", false, sequence(...extended)));
-  // Critical if the subject is empty (RFC 5280 section 4.2.1.6).
+  // The extension subjectAltName must be critical if the subject is empty (RFC 5280 section 4.2.1.6).
   const nameless = subject.length === sequence().length;
   if (names.length > 0) list.push(extension("2.5.29.17", nameless, encodeAlternativeNames(names)));
   return list;
@@ -84,6 +85,7 @@ function keyUsage(isAuthority: boolean, isEndpoint: boolean, publicKey: KeyObjec
   if (isAuthority) bits |= CERTIFICATE_SIGN | LIST_SIGN;
   if (isEndpoint) bits |= DIGITAL_SIGNATURE;
   if (isEndpoint && publicKey.asymmetricKeyType === "rsa") bits |= KEY_ENCIPHERMENT;
+  // DER requires the trailing zero bits to be marked as unused. `bits & -bits` is the lowest bit that is set.
   const unused = bits === 0 ? 0 : 31 - Math.clz32(bits & -bits);
   return bitString(Buffer.from([bits]), unused);
 }

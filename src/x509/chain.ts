@@ -1,10 +1,14 @@
 /**
- * Verifies a chain that OpenSSL has rejected, by the rules of Go's crypto/x509, with which etcd's users have tested their
- * certificates. Go ignores a leaf's key usage and Netscape type, honors anyExtendedKeyUsage, and tries every CA whose name fits.
- * OpenSSL stops at the first CA, and takes a leaf with the subject of its CA for a self-signed one.
+ * Gives a certificate chain that OpenSSL has rejected a second chance, by the rules of Go's crypto/x509. etcd uses those rules,
+ * so certificates that work with etcd should work here too. Go ignores a leaf's key usage and Netscape type, honors
+ * anyExtendedKeyUsage, and tries every CA whose name fits. OpenSSL stops at the first CA, and mistakes a leaf with the subject of
+ * its CA for a self-signed one.
  *
- * Node.js reports only the last of OpenSSL's errors, which may hide others. So no error is ever excused: the whole chain is
- * verified again, and whatever is not checked here, such as name constraints, leaves it rejected.
+ * Node.js reports only the last of OpenSSL's errors, which may hide others. It is therefore not safe to ignore particular errors.
+ * Instead, the whole chain is verified again. A chain stays rejected if it uses anything that is not checked here, such as name
+ * constraints.
+ *
+ * The shown certificates are those that the other end has sent in the handshake.
  */
 import { X509Certificate } from "node:crypto";
 import type { TLSSocket } from "node:tls";
@@ -27,12 +31,13 @@ const EXTENDED_USAGE = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2
 const ANY_EXTENDED_USAGE = "2.5.29.37.0";
 const RSA_BITS_MIN = 2048;
 const CURVES: ReadonlySet<string> = new Set(["prime256v1", "secp384r1", "secp521r1"]);
-/** These two limits bound the work that the other end can cause before it has proved anything. */
+/** The most shown CAs that are considered. This bounds the work that the other end can cause before it is authenticated. */
 const CHAIN_MAX = 16;
+/** The most signatures that are verified for one chain, for the same reason. */
 const SIGNATURES_MAX = 32;
 /**
- * The most memory that `takeShown` may leak for rejected chains. A parsed certificate takes about three times its size plus 4
- * KiB.
+ * Because of a bug in Node.js, reading the shown certificates (`takeShown`) leaks the memory of all but the leaf. This is the
+ * most memory that rejected chains may leak. A parsed certificate takes about three times its size plus 4 KiB.
  */
 const LEAK_BYTES_MAX = 32 * 2 ** 20;
 let leakedBytes = 0;
@@ -104,6 +109,7 @@ function verifyShown(
     const rejection = findPathError(path, role, Date.now());
     first ??= rejection;
     if (rejection !== null) continue;
+    // An accepted chain leaks too, but only rejected chains count toward the limit.
     leakedBytes -= bytes;
     for (const each of path.slice(1, -1)) intermediates.set(each.fingerprint256, each);
     keepChain(socket, leaf, [...path.slice(1), ...shown]);
@@ -125,8 +131,8 @@ function verifyShown(
 
 /**
  * Keeps the chain of a client that OpenSSL has accepted, which Node.js would forget. `getPeerCertificate` then returns all
- * certificates that the client has sent and the CAs above them, since any of them may be revoked. Returns a reason to reject the
- * client, or null.
+ * certificates that the client has sent and the trusted CAs above them, so that each can be checked for revocation. Returns a
+ * reason to reject the client, or null.
  */
 export function keepAccepted(
   socket: TLSSocket,
@@ -138,6 +144,7 @@ export function keepAccepted(
   for (const each of chain) {
     if (hasUnknownCurve(each))
       return `the certificate ${quoted(each.subject)} ${findKeyError(each)}`;
+    // A self-signed certificate has no CA above it. Any other one's CA is appended, and this loop then visits that CA too.
     if (each.checkIssued(each)) continue;
     const issuer = trusted.find(
       (ca) => each.checkIssued(ca) && findTimeError(ca, Date.now()) === null,
@@ -255,7 +262,10 @@ function findUsageError(certificate: X509Certificate, role: Role): string | null
     : `is not for ${role}s: reissue it with ${role}Auth in its extendedKeyUsage`;
 }
 
-/** Checks what depends on the place in the path. The signature of a trusted certificate does not matter. */
+/**
+ * Returns why the certificate cannot be at this place in the path, or null. `depth` is 0 for the leaf. `above` is its issuer, and
+ * is undefined for the trusted certificate at the end of the path, whose own signature does not matter.
+ */
 function findPlaceError(
   certificate: X509Certificate,
   depth: number,
@@ -271,6 +281,7 @@ function findPlaceError(
   if (!isTrusted && !hasStrongSignature)
     return "has a weak or unusual signature, such as SHA-1: reissue it with SHA-256";
   if (depth === 0) return null;
+  // A certificate of version 1 has no extensions, so it cannot say that it is a CA. It counts as one if it is a trusted root.
   const isOldRoot = isTrusted && isVersion1 && certificate.subject === certificate.issuer;
   if (!certificate.ca && !isOldRoot)
     return "may not issue certificates: reissue it with basicConstraints CA:TRUE and keyUsage keyCertSign";

@@ -1,4 +1,7 @@
-/** Reads the restrictions of a certificate that `X509Certificate` does not expose (RFC 5280 section 4). */
+/**
+ * Reads the restrictions of a certificate that `X509Certificate` does not expose (RFC 5280 section 4). chain.ts needs them to
+ * verify a chain by the rules of Go's crypto/x509, which etcd uses.
+ */
 import { contextTag, type DerElement, malformed, oid, readAll, readOne, Tag } from "./der.ts";
 
 export interface Restrictions {
@@ -8,7 +11,10 @@ export interface Restrictions {
   readonly hasStrongSignature: boolean;
   /** How many CAs may be between this one and a leaf. */
   readonly pathLengthMax: number;
-  /** Whether it constrains names or policies, or has a critical extension that is not among `UNDERSTOOD`. */
+  /**
+   * Whether it has restrictions that chain.ts does not check: constraints on names or policies, or a critical extension that is
+   * not among `UNDERSTOOD`.
+   */
   readonly hasOthers: boolean;
   readonly hasExtendedUsage: boolean;
   /** The encoded names, in hexadecimal. */
@@ -53,8 +59,10 @@ const NAME_TAGS: ReadonlySet<number> = new Set(
 export function readRestrictions(der: Uint8Array): Restrictions {
   const [body, algorithm] = partsOf(readOne(der));
   const fields = partsOf(body);
+  // The field with the tag [3] is the list of extensions.
   const list = fields.find(({ tag }) => tag === contextTag(3, true));
   const values = new Map<string, Uint8Array>();
+  // The fields are: version (absent in version 1), serial, algorithm, issuer, validity, subject, and public key.
   const [serial, , issuer, , subject, key] = fields.slice(fields[0]?.tag === Tag.integer ? 0 : 1);
   if (serial === undefined || issuer === undefined || subject === undefined)
     throw malformed("it is not a certificate");
@@ -64,6 +72,7 @@ export function readRestrictions(der: Uint8Array): Restrictions {
     defect = "a key that spells out its curve instead of naming it";
   let hasOthers = false;
   for (const extension of list === undefined ? [] : partsOf(readOne(list.content))) {
+    // An extension consists of its ID, an optional flag `critical`, and its value.
     const [name, second, third] = partsOf(extension);
     if (name === undefined || second === undefined) throw malformed("an extension is cut off");
     const id = hex(name.whole);
@@ -86,6 +95,7 @@ export function readRestrictions(der: Uint8Array): Restrictions {
   };
 }
 
+/** Whether an extension's value has the form that Go requires. Only key usage, alternative names, and `ITEM_TAGS` are checked. */
 function isWellFormed(id: string, value: Uint8Array, isCritical: boolean): boolean {
   const itemTag = ITEM_TAGS.get(id);
   if (id !== KEY_USAGE && id !== ALTERNATIVE_NAMES && itemTag === undefined) return true;

@@ -1,6 +1,6 @@
 /**
- * Unpacks a value that kube-apiserver has compressed (KEP-6264). Such a frame begins with "\0k8s", a byte for the algorithm, and
- * a CRC-32C of all other bytes. A deflated body begins with the size of the object.
+ * Decompresses a value that kube-apiserver has compressed (KEP-6264). Such a value is a frame: "\0k8s", a byte for the algorithm,
+ * a CRC-32C of all other bytes, and the body. A deflated body begins with the size of the uncompressed object, as a varint.
  */
 import { inflateRawSync } from "node:zlib";
 import { crc32c } from "../../base/checksum.ts";
@@ -10,7 +10,7 @@ const ALGORITHM_AT = 4;
 const CHECKSUM_AT = 5;
 const BODY_AT = 9;
 const [STORED, DEFLATED] = [0, 1];
-/** The size has at most this many digits of seven bits, which limits an object to 2 MiB. */
+/** The varint with the size has at most this many bytes. Each holds seven bits, which limits an object to 2 MiB. */
 const SIZE_DIGITS_MAX = 3;
 
 /**
@@ -29,6 +29,7 @@ export function uncompressed(value: Uint8Array): Buffer | null {
 }
 
 function inflated(body: Buffer): Buffer | null {
+  // The last byte of the varint is the first one below 0x80. Without such a byte, `digits` and `size` are 0.
   const digits = body.subarray(0, SIZE_DIGITS_MAX).findIndex((byte) => byte < 0x80) + 1;
   const size = body.subarray(0, digits).reduceRight((sum, byte) => sum * 0x80 + (byte & 0x7f), 0);
   if (size === 0) return null;

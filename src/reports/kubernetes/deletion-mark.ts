@@ -9,6 +9,7 @@ import { fieldsAt } from "./tree.ts";
 const NAME = "deletionTimestamp";
 /** The protobuf field numbers that lead to it: the envelope's object, the object's metadata, and `deletionTimestamp`. */
 const PATH = [2, 1, 9];
+/** Protobuf's wire type for a length-delimited field, such as a nested message. */
 const SIZED = 2;
 const NO_NUMBERS: ReadonlySet<number> = new Set();
 
@@ -27,6 +28,7 @@ export async function isMarkedForDeletion(value: Uint8Array): Promise<boolean> {
   }
 }
 
+/** Whether a protobuf message has the nested field at this path of field numbers. */
 function hasField(message: Uint8Array, [number, ...rest]: readonly number[]): boolean {
   if (number === undefined) return true;
   const reader = openReader(message, 0, message.length);

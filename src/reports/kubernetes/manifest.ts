@@ -12,8 +12,8 @@ const SERVER_METADATA = [
   "managedFields",
 ];
 /**
- * Annotations that describe the object's earlier life. If the last three were kept, a PersistentVolumeClaim would become Lost,
- * and a token would be deleted.
+ * Annotations that describe the original object, and are wrong for a new one. With the `pv.kubernetes.io` annotations, a
+ * PersistentVolumeClaim would become Lost. With the UID of its old service account, a token's Secret would be deleted.
  */
 const SERVER_ANNOTATIONS = [
   "kubectl.kubernetes.io/last-applied-configuration",

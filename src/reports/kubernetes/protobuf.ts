@@ -11,6 +11,7 @@ import { durationText } from "../../base/time-text.ts";
 import { MESSAGES, RELEASE } from "../gen/kubernetes-types.ts";
 import { type Fields, type Tree, fieldsAt, parseJson, textOf } from "./tree.ts";
 
+/** Protobuf's wire types. `SIZED` is length-delimited. A field's tag is its number times 8, plus its wire type. */
 const VARINT = 0;
 const FIXED64 = 1;
 const SIZED = 2;
@@ -19,6 +20,7 @@ const NO_NUMBERS: ReadonlySet<number> = new Set();
 interface Field {
   readonly name: string;
   readonly omitsZero: boolean;
+  /** `[]` for a list, `{}` for a map, and empty for a single value. */
   readonly shape: string;
   readonly type: string;
 }
@@ -39,9 +41,13 @@ const LEAVES: Readonly<Record<string, readonly [string, (fields: Fields) => Tree
 };
 export const LEAF_TYPES: readonly string[] = Object.keys(LEAVES);
 
-/** runtime.Unknown, which follows the four bytes that mark the format. */
+/**
+ * The row for the envelope, Kubernetes' runtime.Unknown, which wraps each object. It follows the four bytes that mark the format.
+ */
 const ENVELOPE = "1  TypeMeta,3 contentEncoding? string,4 contentType? string";
+/** The tag of the envelope's field with the encoded object. `ENVELOPE` omits it, so that it is decoded once its kind is known. */
 const OBJECT_TAG = 2 * 8 + SIZED;
+/** Rows that the generated table `MESSAGES` lacks. */
 const OWN_MESSAGES: Readonly<Record<string, string>> = {
   TypeMeta: "1 apiVersion string,2 kind string",
   // By Kubernetes' conventions, every kind begins like this.
@@ -76,6 +82,7 @@ export function decodeProtobuf(bytes: Uint8Array): DecodedProtobuf {
 }
 
 class Decoder {
+  /** Descriptions of the fields that were skipped because their row does not list them. */
   readonly unknown = new Set<string>();
   readonly #reader = new Reader();
 
@@ -91,6 +98,10 @@ class Decoder {
     return this.fields(row, type.slice(0, type.lastIndexOf(".")), path);
   }
 
+  /**
+   * Decodes the fields that `row` lists, up to the reader's end. `version` is the API version that a leading dot in a type stands
+   * for. `path` names the message's place in the object, for `unknown`. `onOther` must consume each field that the row lacks.
+   */
   fields(
     row: string,
     version: string,
@@ -160,6 +171,7 @@ class Decoder {
   }
 }
 
+/** The cached results of `parseRow`, by API version and then by row. */
 const parsedRows = new Map<string, Map<string, ReadonlyMap<number, Field>>>();
 
 /**
