@@ -1,4 +1,8 @@
-/** All changes of one log entry, which share one main revision. */
+/**
+ * Makes the changes of one log entry, which together are one write. As in etcd, they share one main revision, and the sub
+ * revision numbers them from 0. Each change updates the in-memory index of keys, and adds a record to the buffer that is later
+ * committed to LevelDB.
+ */
 import { assert } from "../base/assert.ts";
 import { type Key, successor } from "../base/bytes.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -18,7 +22,7 @@ import {
 import { writeRevisionKey, REVISION_KEY_BYTES, type Revision } from "./revision.ts";
 import type { Version } from "./version.ts";
 
-/** Result of one slice of a delete. */
+/** The result of one call of `deleteRange`. A long delete is divided into slices, so that it does not block the event loop. */
 export interface DeleteSlice {
   /** The deleted versions in key order, for leases and prev_kvs. */
   readonly deleted: readonly Version[];
@@ -52,7 +56,7 @@ export class WriteTxn {
     return this.#changes;
   }
 
-  /** A position that sees the changes so far, and none of the later ones. */
+  /** The position at which a reader sees the changes so far, and none of the later ones. `SUB_MAX` is the end of a revision. */
   get position(): Position {
     const { length } = this.#changes;
     if (length === 0) return { main: this.#core.revision, sub: SUB_MAX };
@@ -69,7 +73,10 @@ export class WriteTxn {
     return this.#core.index.current(key);
   }
 
-  /** Copies `value`. Returns the previous version, or null if the key was absent. The caller attaches the key to its lease. */
+  /**
+   * Sets the key to a copy of `value`. Returns the previous version, or null if the key was absent. The caller attaches the key
+   * to its lease.
+   */
   put(key: Key, value: Uint8Array, lease: bigint): Version | null {
     assert(!this.#ended, "a write that ended changes nothing");
     const core = this.#core;
@@ -92,7 +99,8 @@ export class WriteTxn {
     core.buffer.finishPut();
     core.index.sizeLast(record.length);
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, record.length - bytesBefore);
-    // A large value goes to a value file and is not cached here, since the page cache already caches those files.
+    // If value files are in use (`separates`), a large value goes to one of them. The index then does not cache the record, since
+    // the page cache already caches those files.
     if (value.length < LARGE_VALUE_BYTES || !core.backend.values.separates)
       core.index.cacheLast(record);
     else core.index.uncacheLast();
@@ -163,6 +171,7 @@ export class WriteTxn {
     return previous;
   }
 
+  /** The size of the key's current record, for the listeners in `sizeTrackers`. Without listeners, the lookup is skipped. */
   #trackedSizeOf(key: Key): number {
     const { sizeTrackers, index } = this.#core;
     return sizeTrackers.length === 0 ? 0 : (index.sizeOf(key) ?? 0);

@@ -22,6 +22,7 @@ export function collectGarbage(): void {
 /** Collects once, and lets the heap grow halfway to its maximum before an allocation has to wait for a collection again. */
 export function postponeCollections(): void {
   collect ??= exposeCollector();
+  // A collection sets the heap size at which the next one is due. V8 caps this huge growth, and 0 restores its default.
   setFlagsFromString("--heap-growing-percent=100000");
   collect();
   setFlagsFromString("--heap-growing-percent=0");

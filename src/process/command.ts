@@ -33,6 +33,7 @@ export function operandsOf({ usage = "" }: Pick<Command, "usage">): {
   readonly required: string[];
   readonly max: number;
 } {
+  // The operands end at the first word that begins with `-` or `[-`, which is a flag.
   const names = usage.replace(/(^| )\[?-.*/, "").match(/\S+/g) ?? [];
   const max = names.at(-1)?.includes("…") === true ? Infinity : names.length;
   return { required: names.filter((name) => !name.startsWith("[")), max };

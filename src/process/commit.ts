@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 /** Defined only in a bundle: see node/build/bundle.ts. */
 declare const BUNDLED_COMMIT: string | undefined;
-/** `git archive` fills this in, as .gitattributes asks. */
+/** `git archive` replaces this placeholder with the commit's hash, as .gitattributes asks. In a checkout, it stays as it is. */
 const ARCHIVED = "$Format:%H$";
 const GIT_MS_MAX = 10_000;
 
@@ -43,6 +43,7 @@ function commitOfSources(): string {
   );
   const head = /^# branch\.oid ([0-9a-f]+)$/m.exec(status)?.[1];
   if (head === undefined) return ARCHIVED.startsWith("$") ? "unknown" : ARCHIVED;
+  // Each line that is not a header (`#`) names a changed or untracked file.
   return /^[^#\n]/m.test(status) ? `${head}-dirty` : head;
 }
 

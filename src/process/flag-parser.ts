@@ -192,6 +192,7 @@ export function readFlags<Table extends FlagTable>(
   for (const [name, flag] of Object.entries(table)) {
     const text = (isSet(name) ? given.get(name) : flag.default) ?? null;
     const get = (): unknown => (text === null ? null : readValue(name, flag, text, dialect));
+    // A getter delays the check until the value is used. It is not enumerable, so copying the values does not run the check.
     const property = flag.checkedOnUse === true ? { get } : { value: get(), enumerable: true };
     Object.defineProperty(values, name, property);
   }

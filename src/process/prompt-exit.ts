@@ -24,9 +24,9 @@ export function ensurePromptExit(): void {
 }
 
 /**
- * Ends the process without waiting for its threads, because a name lookup cannot be canceled and takes many seconds if DNS is
- * down. Node has no `_exit`, so this uses `execve` to run a program that only exits with `code`. Other exits avoid that, because
- * it does not restore the modes of the standard streams. Returns if `execve` is not possible.
+ * Ends the process without waiting for its threads, because a DNS lookup cannot be canceled and takes many seconds if DNS is
+ * down. Node has no `_exit`, so this uses `execve` to run a program that only exits with `code`. `execve` does not restore the
+ * modes of the standard streams, so it is used only during a lookup. Returns if `execve` is not possible.
  */
 function abandonThreads(code: number, unprinted: string): void {
   const { execPath, env, platform } = process;

@@ -1,4 +1,7 @@
-/** Reads from the page cache without waiting for the disk, and tells Linux what to keep there. Node has no functions for that. */
+/**
+ * Reads from the page cache without waiting for the disk, and tells Linux what to keep there. Node has no functions for that, so
+ * this file calls the C library through koffi, an optional package.
+ */
 import { constants as flags, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { type CFunction, type Koffi, loadKoffi } from "../base/koffi.ts";
@@ -28,6 +31,7 @@ interface Library {
   readonly pageBytes: number;
 }
 
+/** Undefined until `load` has run, and null if the functions are not available. */
 let library: Library | null | undefined;
 
 /**
@@ -76,6 +80,7 @@ export function uncachedParts(fd: number, size: number): { from: number; end: nu
   munmap(address, size);
   const parts: { from: number; end: number }[] = [];
   for (let page = 0; isKnown && page < pages.length; page++) {
+    // `mincore` sets the lowest bit for each page that is cached.
     if (((pages[page] as number) & 1) === 1) continue;
     const [last, from] = [parts.at(-1), page * pageBytes];
     if (last?.end === from) last.end += pageBytes;

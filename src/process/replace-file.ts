@@ -66,6 +66,7 @@ export function writeDraftNow(path: string, text: string): void {
   }
 }
 
+/** Replaces the file with the draft that `writeDraftNow` has written. This is the other half of `replaceFileNow`. */
 export function adoptDraftNow(path: string): void {
   renameSync(draftOf(path), path);
   syncDirectoryNow(dirname(path));

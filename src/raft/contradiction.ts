@@ -28,6 +28,8 @@ export function findContradiction(core: Core, message: Message): Contradiction |
       return contradictsCommitted(core, message) ? "otherHistory" : null;
     case "heartbeat":
       if (leads) return "impossible";
+      // A heartbeat commits only entries that this member has acknowledged. A suspended member already knows that it has lost
+      // entries, so that is not reported again.
       return message.commit > log.last && !isSuspended(core, core.id) ? "lostEntries" : null;
     case "snapshot": {
       const { index, term, membership } = message.mark;
@@ -37,6 +39,7 @@ export function findContradiction(core: Core, message: Message): Contradiction |
     case "appendReply":
       return leads && Math.max(message.index, message.hintIndex) > log.last ? "impossible" : null;
     case "heartbeatReply":
+      // The reply echoes the number of a batch of reads, which this leader must have sent.
       return leads && message.context > role.lastReadContext ? "impossible" : null;
     default:
       return null;
@@ -57,6 +60,8 @@ function isContiguous({ entries, previousIndex, previousTerm, term }: AppendMess
 /** Whether the message disagrees with the log about the last of its entries that is committed here. */
 function contradictsCommitted(core: Core, message: AppendMessage): boolean {
   const { entries, previousIndex, previousTerm } = message;
+  // The number of the message's entries that are committed here. If it is 0, the entry before them is compared instead. If it is
+  // negative, not even that entry is committed.
   const count = Math.min(entries.length, core.log.committed - previousIndex);
   if (count < 0) return false;
   const last = count === 0 ? undefined : entries[count - 1];

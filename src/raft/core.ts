@@ -59,7 +59,10 @@ export type Proposal = Pick<Entry, "kind" | "data">;
 export interface FollowerRole {
   readonly kind: "follower";
   readonly leader: MemberId;
-  /** The state of the connections to the leader, since the leader's last message: see `failover.ts`. */
+  /**
+   * The state of the connections to the leader: "disconnected" once all are closed, and "dead" once several attempts to connect
+   * were refused (`failover.ts`). Each message of the leader resets it to "connected".
+   */
   contact: "connected" | "disconnected" | "dead";
   /** Reads of this turn, not yet sent to the leader. */
   newReads: number[];
@@ -123,7 +126,10 @@ export interface LeaderRole {
   transferElapsed: number;
   /** Index of the last entry that may change the membership. At most one such entry is not applied. */
   pendingMembershipIndex: Index;
-  /** Index of an entry of this term that was appended after every suspension that this member knows of (`suspension.ts`). */
+  /**
+   * Index of an entry of this term that was appended after the latest known suspension (see `Core.suspended`). A suspended member
+   * can be reinstated once every voter has this entry.
+   */
   suspensionIndex: Index;
   /** Data bytes of this term's entries that are not yet handed out as committed. */
   uncommittedBytes: number;
@@ -131,6 +137,7 @@ export interface LeaderRole {
   newReads: PendingRead[];
   /** Batches that wait for a quorum, by ascending context. */
   readBatches: ReadBatch[];
+  /** The context of the newest batch of this term; 0 before the first one. */
   lastReadContext: number;
 }
 
@@ -159,7 +166,10 @@ export class Core {
    * members has applied the removal.
    */
   removed: boolean;
-  /** Members that have forgotten votes or entries, possibly this one: see `suspension.ts`. */
+  /**
+   * The members that have forgotten votes or entries, because they run on an empty or older disk. This member may be one of them.
+   * They count toward a quorum only if all voters agree (`suspension.ts`).
+   */
   readonly suspended: Set<MemberId> = new Set();
   /** Ticks since start. */
   ticks = 0;
@@ -173,6 +183,7 @@ export class Core {
    */
   nextReadRequest: number;
 
+  // These four queues become the fields of the same names in the next Ready.
   send: Message[] = [];
   sendAfterSync: Message[] = [];
   reads: ReadState[] = [];

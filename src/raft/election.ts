@@ -1,4 +1,10 @@
-/** Elections. Only this file changes a member's role. */
+/**
+ * Runs elections. Only this file changes a member's role.
+ *
+ * Two cases go beyond the Raft paper. A member that has applied its own removal (`core.removed`) may still be elected, because
+ * the others may need its log. It then transfers leadership. A suspended member has forgotten votes or entries, so its vote
+ * counts only if all voters agree.
+ */
 import { assert } from "../base/assert.ts";
 import type { CandidateRole, Core, LeaderRole, StepOutcome } from "./core.ts";
 import { makeFollower } from "./core.ts";
@@ -33,7 +39,10 @@ export function becomeFollower(core: Core, term: Term, leader: MemberId): void {
   core.resetElapsed();
 }
 
-/** Called when the election timeout passed or a campaign was requested. `transfer`: the leader itself requested it. */
+/**
+ * Begins a campaign, because the election timeout passed or a campaign was requested. `transfer` means that the leader itself
+ * requested it.
+ */
 export function campaign(core: Core, transfer: boolean): StepOutcome {
   if (core.role.kind === "leader") return "done";
   const obstacle = obstacleToCampaign(core);
@@ -89,23 +98,26 @@ export function onVote(core: Core, message: VoteMessage): void {
 }
 
 /**
- * Whether this member gives up its early campaign (see `campaignEarly`) for a candidate to which it has granted a pre-vote. Two
- * winners of the pre-vote would split the vote. If the requests of two members cross, the member with the newer log goes on, or
- * with equal logs the one with the lower id.
+ * Whether this member gives up its early campaign (see `campaignEarly`) for a candidate to which it has granted a pre-vote.
+ * Otherwise both could win the pre-vote, and would then split the vote.
  */
 function givesWay({ id, log, role }: Core, { from, lastIndex, lastTerm }: VoteMessage): boolean {
+  // A follower that considers its leader dead is about to campaign early.
   if (role.kind === "follower") return role.contact === "dead";
   if (role.kind !== "preCandidate" || !role.isEarly) return false;
+  // The requests of the two members have crossed. The member with the newer log goes on, or with equal logs the one with the
+  // lower id. The candidate has got the pre-vote, so its log is newer if it differs.
   return from < id || lastIndex !== log.last || lastTerm !== log.lastTerm;
 }
 
 export function onVoteReply(core: Core, role: CandidateRole, message: VoteReply): void {
   const pre = role.kind === "preCandidate";
+  // Ignores a vote during a pre-vote, and the reverse.
   if (pre !== (message.kind === "preVoteReply")) return;
   // A pre-vote that was granted for an earlier campaign names an earlier term.
   if (pre && !message.rejected && message.term !== core.term + 1) return;
   if (!role.votes.has(message.from)) role.votes.set(message.from, !message.rejected);
-  count(core, role, false);
+  countVotes(core, role, false);
 }
 
 /** Clears the vote if the term is new. */
@@ -133,7 +145,7 @@ export function resendPreVotes(core: Core): void {
 function startPreVote(core: Core, isEarly: boolean): void {
   const role = becomeCandidate(core, "preCandidate", isEarly);
   const term = (core.term + 1) as Term;
-  if (count(core, role, false)) return;
+  if (countVotes(core, role, false)) return;
   requestVotes(core, role, { kind: "preVote", term, transfer: false });
 }
 
@@ -141,7 +153,7 @@ function startVote(core: Core, transfer: boolean): void {
   enterTerm(core, (core.term + 1) as Term);
   const role = becomeCandidate(core, "candidate", false);
   core.vote = core.id;
-  if (count(core, role, transfer)) return;
+  if (countVotes(core, role, transfer)) return;
   requestVotes(core, role, { kind: "vote", term: core.term, transfer });
 }
 
@@ -175,11 +187,12 @@ function requestVotes(
 }
 
 /** Counts the votes and acts on the result. Returns whether the election is decided. */
-function count(core: Core, role: CandidateRole, transfer: boolean): boolean {
+function countVotes(core: Core, role: CandidateRole, transfer: boolean): boolean {
   const { voters } = core.membership;
   const supporters = voters.filter((id) => role.votes.get(id) === true);
   const rejected = voters.filter((id) => role.votes.get(id) === false).length;
   const result = voteResult(voters.length, supporters.length, rejected);
+  // A majority that needs a suspended member is not enough, so the candidate waits for more votes.
   if (result === "pending" || (result === "won" && !elects(core, supporters))) return false;
   if (result === "lost") becomeFollower(core, core.term, NO_MEMBER);
   else if (role.kind === "preCandidate") startVote(core, transfer);
@@ -195,6 +208,7 @@ function becomeLeader(core: Core): void {
   const leader: LeaderRole = {
     kind: "leader",
     termStart,
+    // The vote was synced before any vote request was sent. Only a sole voter wins without such a request.
     voteDurable: core.removed || membership.voters.length > 1,
     progress: new Map(),
     others: [],
@@ -219,7 +233,10 @@ function becomeLeader(core: Core): void {
   if (core.removed) transferToBest(core, leader);
 }
 
-/** Marks `id` as suspended: its disk may lack whatever it has acknowledged. Called for each new suspension. */
+/**
+ * Marks `id` as suspended: its disk may lack whatever it has acknowledged. Called for each new suspension. A leader forgets that
+ * member's progress, and appends an empty entry, which every voter must have before the suspension can end.
+ */
 export function suspend(core: Core, id: MemberId): void {
   core.suspended.add(id);
   const { role, log } = core;

@@ -14,9 +14,13 @@ import type { MemberId } from "./types.ts";
  */
 const REFUSALS_LEAST = 4;
 
-/** Called when no connection to or from `peer` is left, and again after each attempt to connect. */
+/**
+ * Called when no connection to or from `peer` is left, and again after each attempt to connect. If `peer` is the leader, this
+ * member gives up its reads, and campaigns once enough attempts were refused.
+ */
 export function onDisconnected(core: Core, peer: MemberId, refusals: number): void {
   const { role } = core;
+  // Members that did not yet consider the leader dead have ignored the pre-vote request, so it is repeated.
   if (role.kind === "preCandidate" && role.isEarly) resendPreVotes(core);
   if (role.kind !== "follower" || role.leader !== peer) return;
   loseReads(core); // their replies cannot arrive

@@ -48,11 +48,13 @@ export function onAppend(core: Core, message: AppendMessage): void {
 }
 
 export function onHeartbeat(core: Core, message: HeartbeatMessage): void {
-  // A leader that does not know of this member's suspension yet relies on what the member acknowledged from an earlier disk. So a
-  // suspended member accepts the commit index only if its own entry there is from the leader's term.
+  // A suspended member runs on an empty or older disk, and may lack entries that it has acknowledged. A leader that does not know
+  // that yet still relies on them. So a suspended member accepts the commit index only if its own entry at that index is from the
+  // leader's term.
   if (!isSuspended(core, core.id) || core.log.matches(message.commit, core.term))
     core.log.commitTo(message.commit);
-  // All heartbeats of a turn get one reply, with the highest context, since the network may reorder them.
+  // The reply echoes the heartbeat's context, which confirms the leader's reads up to that number. All heartbeats since the last
+  // Ready get one reply. It has the highest context, since the network may reorder heartbeats.
   const repeated = core.heartbeatFrom === message.from;
   core.heartbeatContext = repeated
     ? Math.max(core.heartbeatContext, message.context)

@@ -1,4 +1,9 @@
-/** How a leader reacts to inputs. The handlers only record what is due. The messages are built together, for the next Ready. */
+/**
+ * Handles the inputs of a leader. The handlers only record what is due. The messages are built together, for the next Ready.
+ *
+ * A leader that has applied its own removal (`core.removed`) accepts no proposals, but keeps leading until it has transferred
+ * leadership.
+ */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Core, LeaderRole, Proposal, StepOutcome } from "./core.ts";
 import { becomeFollower, trackMembers } from "./election.ts";
@@ -38,7 +43,8 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
     progress.hasReplied = false;
   }
   core.dirty = true;
-  // The target ignores the request to campaign until it has applied the removal, so the request is repeated.
+  // The target of a removed leader's transfer ignores the request to campaign until it has applied that removal. So the request
+  // is repeated with each heartbeat.
   if (core.removed) checkTransfer(core, leader);
 }
 
@@ -62,6 +68,7 @@ function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
 
 /** Whether a quorum was heard from since the last call. */
 function hasQuorum(core: Core, leader: LeaderRole): boolean {
+  // The leader and each active follower have the value 1, and the other followers have 0.
   const reached = quorumReached(core, leader, 1, ({ recentlyActive }) => Number(recentlyActive));
   for (const progress of leader.others) progress.recentlyActive = false;
   return reached > 0;
@@ -109,8 +116,9 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
   progress.hasReplied = true;
   core.dirty = true;
   if (message.rejected) {
-    // The hint is the greatest index at which the follower's term is not above that of our probe. If our term there is higher,
-    // the logs can agree only in an earlier term of ours. So each side skips whole terms, with at most one probe for each term.
+    // The hint is the follower's last entry whose term is not above the term that the rejected append expected. If the leader's
+    // term at that index is higher, the logs can agree only in an earlier term. So each side skips whole terms, and each term
+    // needs at most one probe.
     const { hintIndex, hintTerm } = message;
     const guess = hintTerm === NO_TERM ? hintIndex : log.findConflict(hintIndex, hintTerm).index;
     if (!progress.maybeBackOff(message.index, guess)) return;
@@ -123,7 +131,8 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
   if (!progress.maybeMatch(message.index) && !isProbed) return;
   if (progress.state === "probe") progress.becomeReplicate();
   else if (progress.state === "replicate") progress.inflights.release(message.index);
-  // Whichever snapshot the follower installed: entries can follow as soon as our log continues where its log ends.
+  // The state is "snapshot". Whichever snapshot the follower has installed, entries can follow as soon as the leader's log
+  // continues where the follower's log ends.
   else if (progress.match + 1 >= log.first) progress.becomeReplicate();
   if (!progress.isLearner) maybeCommit(core, leader);
   if (message.from === leader.transferTarget) checkTransfer(core, leader);
@@ -170,6 +179,7 @@ export function onSnapshotEnded(leader: LeaderRole, peer: MemberId): void {
   progress.waiting = true;
 }
 
+/** Adapts the leader to a membership change that was just applied. */
 export function onMembership(core: Core, leader: LeaderRole): void {
   trackMembers(core, leader);
   if (!isVoter(core.membership, leader.transferTarget)) abortTransfer(core, leader);

@@ -5,6 +5,11 @@
  *     first - 1 <= applied <= handedOut <= committed <= last
  *                             handedOut <= persisted <= written <= last
  *
+ * The log writes and applies nothing itself. It hands out that work in a Ready, and the caller reports when it is done:
+ *
+ * - Entries up to `written` were handed out to be written, and those up to `persisted` were reported as durable.
+ * - Entries up to `handedOut` were handed out to be applied, and those up to `applied` were reported as applied.
+ *
  * `committed` may run ahead of `persisted`: the others can be a quorum without this member's disk.
  */
 import { assert, assertDefined, verify } from "../base/assert.ts";
@@ -24,6 +29,7 @@ export class Log {
   readonly #storage: RaftStorage;
   readonly #cachedBytesMax: number;
   readonly #tail: LogTail;
+  /** The sizes of the batches that are handed out and not yet applied. Only their bytes are limited, not their number. */
   readonly #applying: Inflights = new Inflights(Number.MAX_SAFE_INTEGER, APPLYING_BYTES_MAX);
   #lastTerm: Term;
   #committed: Index;
@@ -48,15 +54,15 @@ export class Log {
    * With the barrier, B and C wait for A. Then only C is written.
    */
   #barrier: EntryId | null = null;
-  /** A snapshot that replaces the log, not yet handed out. Invariant: #origin is then not null. */
+  /** A snapshot that replaces the log, until it is handed out to be installed. Invariant: #origin is then not null. */
   #snapshot: SnapshotMark | null = null;
-  /** Last entry of the snapshot that replaced the log; null once the storage was reset to it. */
+  /** The last entry of that snapshot, until the storage was reset to it. Meanwhile, the storage still has the old log. */
   #origin: EntryId | null = null;
   /** Index of the newest accepted snapshot. This member must not campaign until it is installed. */
   #snapshotIndex: Index = NO_INDEX;
   /** Ascending indexes of unapplied entries that change the membership. Seldom more than one. */
   readonly #changes: Index[] = [];
-  /** Last index at start. The entries up to here were not searched, so any unapplied one of them may be a membership change. */
+  /** Last index at start. `#changes` does not cover the entries up to here, so any of them may be a membership change. */
   readonly #unsearchedLast: Index;
   /** The committed entry that the storage is loading, if any. */
   #awaited: Index = NO_INDEX;
@@ -235,11 +241,15 @@ export class Log {
     this.#origin = { index: mark.index, term: mark.term };
   }
 
-  /** Called when a batch that ends in (index, term) is durable. */
+  /**
+   * Advances `persisted`, because a batch that ends in (index, term) is durable. Ignores a report about entries that were
+   * replaced since, except that the report for which `#barrier` waits clears the barrier.
+   */
   persistedTo(index: Index, term: Term): void {
     const barrier = this.#barrier;
     if (barrier !== null && index === barrier.index && term === barrier.term) {
       this.#barrier = null;
+      // A snapshot has replaced the whole batch.
       if (this.#snapshot !== null) return;
       // The part of that batch that is still in the log is durable: `#written` was cut back to it.
       this.#persisted = this.#written;
@@ -300,6 +310,7 @@ export class Log {
   /** Whether `takeCommitted` has something to hand out. */
   hasCommitted(): boolean {
     if (this.#snapshot !== null || this.#applying.full) return false;
+    // The storage is still loading the next entry.
     if (this.#awaited > this.#handedOut) return false;
     return this.#handedOut < this.#committed && this.#handedOut < this.#persisted;
   }

@@ -126,6 +126,7 @@ export class Progress {
       return true;
     }
     if (this.next - 1 !== rejected) return false;
+    // The next probe tests `hint`, but an index below `rejected` in any case, and never one below `match`.
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1) as Index;
     this.#forgetCommit();
     this.waiting = false;
@@ -133,7 +134,10 @@ export class Progress {
     return true;
   }
 
-  /** Whether sending `commit` could advance the follower's commit index. */
+  /**
+   * Whether sending `commit` could advance the follower's commit index. A follower commits only entries that it was sent, which
+   * end at `next - 1`.
+   */
   wantsCommit(commit: Index): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
@@ -146,6 +150,7 @@ export class Progress {
     this.inflights.clear();
   }
 
+  /** Lowers `sentCommit` after `next` has moved back, so that the commit index is sent again with the repeated entries. */
   #forgetCommit(): void {
     this.sentCommit = Math.min(this.sentCommit, this.next - 1) as Index;
   }

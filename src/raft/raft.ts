@@ -1,7 +1,9 @@
 /**
- * The Raft core: inputs in, `Ready` out. It uses no clock, disk or network, and no randomness but the `Random` it was given. The
- * caller (a) passes inputs in the order in which they happen, any number a turn, (b) takes one `Ready` a turn and carries it out,
- * (c) reports what became durable and what was applied.
+ * The interface of the Raft core, which turns inputs into a `Ready`: the work that the caller must do. The core uses no clock,
+ * disk, or network, and no randomness but the `Random` it was given.
+ *
+ * The caller works in turns. In each turn, it passes any number of inputs in the order in which they happened, takes one `Ready`,
+ * and carries it out. Further inputs report what became durable and what was applied.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { onVoteReply, onVote, becomeFollower, campaign, suspend } from "./election.ts";
@@ -54,14 +56,17 @@ export type { PeerStatus, RaftStatus } from "./status.ts";
 
 export type Input =
   | { readonly kind: "tick" }
-  /** A message that is known not to contradict this member's history. Pass any other message to `receive`. */
+  /**
+   * A message that is known to fit this member's history. A message from the network may not fit, if either member runs on
+   * another disk than before. Pass such a message to `receive`, which reports the contradiction.
+   */
   | { readonly kind: "message"; readonly message: Message }
   | { readonly kind: "propose"; readonly entries: readonly Proposal[] }
   /** A linearizable read; its number comes back once, in `reads` or `readsLost`, unless the outcome is "noLeader". */
   | { readonly kind: "read"; readonly request: number }
   | { readonly kind: "transfer"; readonly target: MemberId }
   | { readonly kind: "campaign" }
-  /** See `Persisted`. */
+  /** The batch that ends in this entry is durable. See `Persisted` in `ready.ts`. */
   | { readonly kind: "persisted"; readonly index: Index; readonly term: Term }
   /** All entries up to `index` are applied. A snapshot counts as applied once it is installed. */
   | { readonly kind: "applied"; readonly index: Index }
@@ -74,7 +79,10 @@ export type Input =
       readonly index: Index;
       readonly membership: Membership;
     }
-  /** A member was suspended or reinstated: see `suspension.ts`. Must precede the member's messages to which it applies. */
+  /**
+   * A member was suspended, because it has forgotten votes or entries, or was reinstated (see `suspension.ts`). This input must
+   * precede the member's messages to which it applies.
+   */
   | { readonly kind: "suspension"; readonly member: MemberId; readonly isSuspended: boolean }
   | { readonly kind: "unreachable"; readonly peer: MemberId }
   /** No connection to or from `peer` is left, and the last `refusals` attempts found that nothing listens at its address. */
@@ -130,8 +138,8 @@ export class Raft {
         return "done";
       case "applied":
         core.log.appliedTo(input.index);
-        // Only a leader needs applied entries again, for its followers. Dropping entries early is cheapest for the garbage
-        // collector.
+        // Drops applied entries from memory, except that a leader keeps those that a follower still lacks. Dropping entries early
+        // is cheapest for the garbage collector.
         core.log.trim(0, role.kind === "leader" ? leastMatch(role) : Infinity);
         return "done";
       case "membershipApplied":
@@ -191,6 +199,7 @@ export class Raft {
     else if (role.kind === "follower") flushFollower(core, role);
     this.#answerHeartbeat();
     core.dirty = false;
+    // While replaced entries are still being written, new entries and the messages that wait for a sync are held back.
     const held = log.isBlocked;
     const { append, snapshot } = held ? NOTHING_UNWRITTEN : log.takeUnwritten();
     const committed = log.takeCommitted();
@@ -241,6 +250,7 @@ export class Raft {
     return this.#core.log.term(index);
   }
 
+  /** The index that a suspended member must apply to be reinstated; null unless this member leads and every voter has it. */
   reinstatementOf(member: MemberId): Index | null {
     return reinstatementOf(this.#core, member);
   }
@@ -293,11 +303,12 @@ export class Raft {
         // A member that hears a live leader ignores other candidates (thesis, section 4.2.3), unless the leader requested the
         // election.
         if (!message.transfer && this.#hearsLeader()) {
-          // A pre-vote names the term after its sender's. If the sender's term is newer than ours, the leader is being replaced.
-          // What we still hear from the leader may be only old messages that were queued on a slow link.
-          const begun = (message.term - 1) as Term;
-          if (message.kind === "vote" || begun === core.term) return false;
-          becomeFollower(core, begun, NO_MEMBER);
+          // A pre-vote request names the term after its sender's. If the sender's own term is newer than ours, the leader is
+          // being replaced, and what we still hear from it may be old messages that were queued on a slow link. So this member
+          // stops following the leader, and answers the request.
+          const senderTerm = (message.term - 1) as Term;
+          if (message.kind === "vote" || senderTerm === core.term) return false;
+          becomeFollower(core, senderTerm, NO_MEMBER);
         }
         if (message.kind === "vote") becomeFollower(core, message.term, NO_MEMBER);
         return true;
@@ -412,7 +423,7 @@ export class Raft {
     }
   }
 
-  /** Called for each message of the current leader. */
+  /** Restarts the election timeout for a message of the current leader, and follows that leader if this member does not yet. */
   #onLeaderMessage(from: MemberId): void {
     const core = this.#core;
     const { role } = core;

@@ -6,6 +6,9 @@
  *
  * A follower's request for a read index proves as much as its echo would: it was sent after the read arrived, and in the leader's
  * term. So with three voters, the leader answers that request without asking another member.
+ *
+ * Two kinds of numbers are named `request`. The caller numbers each read. A follower also numbers each request that it sends to
+ * the leader, which stands for all its reads between two Readys.
  */
 import type {
   RequestedReads,
@@ -80,14 +83,15 @@ export function repeatReadRequests(core: Core): void {
 }
 
 /**
- * Forms the batch of a turn. A new leader first commits an entry of its own term: until then its commit index may be lower than
- * what was already read elsewhere.
+ * Forms a batch of the new reads. A new leader first commits an entry of its own term: until then its commit index may be lower
+ * than what was already read elsewhere.
  */
 export function batchReads(core: Core, leader: LeaderRole): void {
   if (leader.newReads.length === 0 || core.log.committed < leader.termStart) return;
   const index = core.log.committed;
   const reads: PendingRead[] = [];
   for (const one of leader.newReads) {
+    // The read needs no heartbeats if the leader and the member that asked are a quorum. Each of them has the value 1.
     const hasQuorum = quorumReached(core, leader, 1, ({ id }) => Number(id === one.from)) > 0;
     if (hasQuorum) confirm(core, one, index);
     else reads.push(one);

@@ -6,7 +6,7 @@ import { quorumReached } from "./suspension.ts";
 import type { Entry, Index } from "./types.ts";
 import { plus } from "./types.ts";
 
-/** The entries read last. Followers that need the same entries share the array. */
+/** The entries that were read last, or none while `from` is 0. Followers that need the same entries share the array. */
 interface Slice {
   from: Index;
   entries: readonly Entry[];
@@ -36,20 +36,21 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
   const previousIndex = plus(progress.next, -1);
   assert(progress.next <= log.last + 1, "nothing is sent beyond the log");
   const previousTerm = log.term(previousIndex);
-  // While the window is full, only an empty append is sent: the reply shows whether the messages in flight were lost.
-  // A repeated probe is empty too. A follower with a stalled disk answers every heartbeat, and each answer repeats the probe.
-  const wanted = progress.next <= log.last && !progress.inflights.full && !progress.hasProbed;
-  const found = previousTerm !== null && (!wanted || fill(core, slice, progress.next));
-  if (!found) {
+  // In two cases, the append is empty although the follower lacks entries. If the window of unacknowledged appends is full, the
+  // reply shows whether those were lost. A repeated probe is empty because a follower with a stalled disk answers every
+  // heartbeat, and each answer repeats the probe.
+  const wantsEntries = progress.next <= log.last && !progress.inflights.full && !progress.hasProbed;
+  const isInLog = previousTerm !== null && (!wantsEntries || fill(core, slice, progress.next));
+  if (!isInLog) {
     sendSnapshot(core, progress);
     return false;
   }
-  if (wanted && slice.entries.length === 0) {
+  if (wantsEntries && slice.entries.length === 0) {
     flushWhenLoaded(core);
     return false;
   }
-  // An empty append usually needs no reply, since entries in flight are acknowledged anyway. If that acknowledgement is lost, the
-  // next heartbeat reply makes an append due.
+  // An empty append is usually `quiet`: the follower does not acknowledge it, since it acknowledges the entries in flight anyway.
+  // If that acknowledgement is lost, the next heartbeat reply sets `appendDue`, and that append asks for a reply.
   const needsReply =
     progress.match < previousIndex && (progress.appendDue || progress.inflights.full);
   core.send.push({
@@ -59,17 +60,18 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
     term,
     previousIndex,
     previousTerm: assertDefined(previousTerm, "found"),
-    entries: wanted ? slice.entries : [],
+    entries: wantsEntries ? slice.entries : [],
     commit: log.committed,
-    quiet: !wanted && progress.state === "replicate" && !needsReply,
+    quiet: !wantsEntries && progress.state === "replicate" && !needsReply,
   });
-  if (wanted) progress.sent(slice.entries.length, slice.bytes);
+  if (wantsEntries) progress.sent(slice.entries.length, slice.bytes);
   else progress.sent(0, 0);
   progress.sentCommit = log.committed;
   progress.sentTick = core.ticks;
   return true;
 }
 
+/** Makes sure that another Ready follows when the storage has loaded the entries from disk, so that they are sent then. */
 function flushWhenLoaded(core: Core): void {
   core.log.onLoaded ??= () => (core.dirty = true);
 }

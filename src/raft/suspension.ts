@@ -27,24 +27,25 @@ export function quorumReached(
   own: number,
   valueOf: (progress: Progress) => number,
 ): number {
+  // The values for the majority, in which a suspended voter counts as 0.
   const counted: number[] = [];
-  let least = Infinity;
+  let reachedByAll = Infinity;
   for (const progress of leader.others) {
     if (progress.isLearner) continue;
     const value = valueOf(progress);
-    least = Math.min(least, value);
+    reachedByAll = Math.min(reachedByAll, value);
     counted.push(isSuspended(core, progress.id) ? 0 : value);
   }
   if (isVoter(core.membership, core.id)) {
-    least = Math.min(least, own);
+    reachedByAll = Math.min(reachedByAll, own);
     counted.push(isSuspended(core, core.id) ? 0 : own);
   }
-  return counted.length === 0 ? 0 : Math.max(least, majorityReached(counted));
+  return counted.length === 0 ? 0 : Math.max(reachedByAll, majorityReached(counted));
 }
 
 /**
- * Returns the index of the entry that a suspended member must apply before it votes again. Returns null unless this member leads,
- * has appended that entry after the suspension, and knows that every voter has it.
+ * Returns the index of the entry that a suspended member must apply to be reinstated, which ends its suspension. Returns null
+ * unless this member leads, has appended that entry after the suspension, and knows that every voter has it.
  */
 export function reinstatementOf(core: Core, id: MemberId): Index | null {
   const { role, log } = core;

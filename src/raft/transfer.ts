@@ -1,4 +1,7 @@
-/** Leadership transfer (Ongaro's thesis, section 3.10). */
+/**
+ * Leadership transfer (Ongaro's thesis, section 3.10). A leader that has applied its own removal (`core.removed`) starts
+ * transfers by itself, until one succeeds.
+ */
 import { assertDefined } from "../base/assert.ts";
 import type { Core, LeaderRole, StepOutcome } from "./core.ts";
 import { isVoter } from "./membership.ts";
@@ -17,6 +20,7 @@ export function transfer(core: Core, target: MemberId): StepOutcome {
   }
   if (role.kind !== "leader") return "noLeader";
   if (!isVoter(core.membership, target)) return "notVoter";
+  // A suspended member has forgotten votes or entries, so it is no target. But a removed leader may have no other choice.
   if (!core.removed && isSuspended(core, target)) return "notVoter";
   if (target === core.id || role.transferTarget === target) return "done";
   role.transferTarget = target;

@@ -53,8 +53,11 @@ export function isForeign(archive: KeyArchive | undefined, { clusterId }: Stored
 }
 
 /**
- * Merges the archive's changes into the stored ones, and reads only the stretches that may add something. The last of the `count`
- * changes serves only for a comparison, so no stretch is read just for its time and author.
+ * Merges the archive's changes into the stored ones. It goes through the stretches from the newest to the oldest, and reads only
+ * those that may add something. `gaps` gets a sentence for each part of the history that could not be read.
+ *
+ * The oldest of the `count` changes is needed only to compare the next change with it. So no stretch is read just for the time
+ * and author of that change.
  */
 export async function withArchived(
   stored: StoredChanges,
@@ -67,11 +70,14 @@ export async function withArchived(
   const gaps: string[] = [];
   let known: Changes = start;
   let wanted = newestWanted(known, before - 1);
+  // The search ends when no revision is left, or when `count` changes are known and none of them is older than `wanted`.
   const isDone = (): boolean =>
     wanted < FIRST_WRITE || (known.changes[count - 1]?.kv.modRevision ?? 0) >= wanted;
   for await (const stretch of archive.stretches(archive.clusterId ?? stored.clusterId)) {
     const { snapshotRevision, lastRevision, endUnixMs, isFirst } = stretch;
     if (isDone()) break;
+    // The stretch's log has only revisions after its snapshot, so it does not help here. But if no log leads up to the snapshot,
+    // the snapshot itself may have changes that are missing.
     if (snapshotRevision >= wanted && !(isFirst && wanted < known.completeFrom)) continue;
     if (endUnixMs < archive.sinceUnixMs) {
       gaps.push(`The archive before ${timeText(endUnixMs)} was not read: see --since.`);
@@ -87,6 +93,7 @@ export async function withArchived(
         "The archive has other data at the same revisions than the store, so it is left out.";
       return { ...start, gaps: [gap] };
     }
+    // Between the end of this stretch and the known changes, there may be revisions that neither source has.
     const missingTo = Math.min(known.completeFrom, before) - 1;
     if (known !== none && lastRevision < missingTo)
       gaps.push(
@@ -98,7 +105,10 @@ export async function withArchived(
   return { ...known, gaps };
 }
 
-/** The newest revision up to `last` about which the archive may tell more. */
+/**
+ * The newest revision up to `last` about which the archive may tell more: a change there lacks its time or author, or changes may
+ * be missing there.
+ */
 function newestWanted({ changes, completeFrom }: Changes, last: number): number {
   const lacking = changes.find((change) => change.kv.modRevision <= last && !isComplete(change));
   return Math.max(lacking?.kv.modRevision ?? 0, Math.min(last, completeFrom - 1));

@@ -1,4 +1,8 @@
-/** Gives each event its sentence and its severity. Kinds and causes from a newer release are shown by their names. */
+/**
+ * Gives each event that a member has recorded its sentence and its severity. Kinds and causes from a newer release are shown by
+ * their names. One event may cover an episode that lasts `durationMs`, with the `count` of its occurrences, their `totalMs`, and
+ * the longest as `worstMs`. src/api/event-kinds.ts lists the fields of each kind.
+ */
 import { API_ERRORS, isServerError } from "../api/api-errors.ts";
 import type { EventCauses, EventKind } from "../api/event-kinds.ts";
 import { isClusterFault } from "../api/lease-ends.ts";
@@ -8,7 +12,7 @@ import type { EventSeverity, ShownEvent } from "./events-report.ts";
 
 type Facts = Omit<ShownEvent, "severity" | "text">;
 
-interface Reading {
+interface Description {
   readonly text: (event: Facts) => string;
   /** `electionMs` is the member's election timeout: a longer delay can cost the cluster its leader. */
   readonly severity: (event: Facts, electionMs: number) => EventSeverity;
@@ -40,7 +44,7 @@ function byDelay(ms: number, electionMs: number): EventSeverity {
   return ms >= electionMs / 2 ? "warning" : "info";
 }
 
-const READINGS: { readonly [Kind in EventKind]: Reading } = {
+const DESCRIPTIONS: { readonly [Kind in EventKind]: Description } = {
   start: {
     text: (event) => {
       const { version, lastSeenUnixMs, unixMs } = event;
@@ -194,16 +198,16 @@ const READINGS: { readonly [Kind in EventKind]: Reading } = {
     text: ({ cause }) => `Replaced its data with a peer's snapshot, because it was ${cause}`,
     severity: ({ cause }) => (cause === "behind" ? "info" : "warning"),
   },
-  damageFound: { text: lasting, severity: () => "problem" },
-  invalidTlsFiles: { text: lasting, severity: warning },
-  backlog: { text: lasting, severity: warning },
-  stuckClient: { text: lasting, severity: warning },
+  damageFound: { text: ownStandingText, severity: () => "problem" },
+  invalidTlsFiles: { text: ownStandingText, severity: warning },
+  backlog: { text: ownStandingText, severity: warning },
+  stuckClient: { text: ownStandingText, severity: warning },
   following: {
-    text: lasting,
+    text: ownStandingText,
     severity: ({ cause }) => (cause === "behind" ? "warning" : "problem"),
   },
   secondWriter: {
-    text: lasting,
+    text: ownStandingText,
     severity: ({ cause }) => (cause === "writes" ? "problem" : "warning"),
   },
   leaseEnded: {
@@ -220,11 +224,11 @@ export function eventText(event: Facts): string {
   const name = cause === "" ? kind : `${kind} (${cause})`;
   if (event.isSummary)
     return `${count} more events of the kind ${name}${within(event)} were too many to record one by one.`;
-  return `${readingOf(kind)?.text(event) ?? name}.`;
+  return `${descriptionOf(kind)?.text(event) ?? name}.`;
 }
 
 export function severityOf(event: Facts, electionMs: number): EventSeverity {
-  return readingOf(event.kind)?.severity(event, electionMs) ?? "info";
+  return descriptionOf(event.kind)?.severity(event, electionMs) ?? "info";
 }
 
 /** Returns the words that complete "… took 2 s, mostly". */
@@ -241,8 +245,8 @@ export function errorText(cause: string): string {
 }
 
 /**
- * Returns the text for an event that is a lasting state. `subject` names the member, or the cluster if the state is the
- * cluster's.
+ * Returns the text for an event that is a lasting ("standing") state, such as a backlog. `subject` names the member, or the
+ * cluster if the state is the cluster's.
  */
 export function standingText(subject: string, event: Facts, isOngoing: boolean): string {
   const time = `${isOngoing ? "has lasted" : "lasted"} ${span(event.durationMs)}`;
@@ -304,14 +308,15 @@ function stateText(event: Facts, isOngoing: boolean): string {
   }
 }
 
-function lasting(event: Facts): string {
+function ownStandingText(event: Facts): string {
   return standingText(isOfCluster(event) ? "This cluster" : "This member", event, event.isOngoing);
 }
 
-function readingOf(kind: string): Reading | undefined {
-  return Object.hasOwn(READINGS, kind) ? READINGS[kind as EventKind] : undefined;
+function descriptionOf(kind: string): Description | undefined {
+  return Object.hasOwn(DESCRIPTIONS, kind) ? DESCRIPTIONS[kind as EventKind] : undefined;
 }
 
+/** Returns the text for the cause of the event, or the name of the cause if it is unknown. */
 function byCause<Kind extends EventKind>(
   { cause }: Facts,
   texts: Readonly<Record<EventCauses[Kind], string>>,

@@ -16,6 +16,7 @@ import type { EventsOptions, EventsReport, ShownEvent, ShownVitals } from "./eve
 import { askEach, type ReachedMember, type Survey, surveyMembers } from "./members.ts";
 import { idText, printable } from "./report.ts";
 
+/** A member whose clock is behind by more than this is asked for its events a second time. */
 const BEHIND_MS_MAX = 1_000;
 
 type NameOf = (id: bigint) => string;
@@ -42,9 +43,10 @@ export async function readEvents(
     const [{ clock, response } = {}] = result.answers;
     // A member filters by its own clock. If that clock is behind, the member has left out events, so it is asked again.
     const behindMs = clock && response?.vitals ? clock.askedUnixMs - response.vitals.unixMs : 0;
-    const isCut = sinceUnixMs > 0 && behindMs > BEHIND_MS_MAX;
-    return isCut ? await ask(one, sinceUnixMs - behindMs) : result;
+    const mayLackEvents = sinceUnixMs > 0 && behindMs > BEHIND_MS_MAX;
+    return mayLackEvents ? await ask(one, sinceUnixMs - behindMs) : result;
   };
+  // The first call sends no request. It only produces the gaps, which are sentences about the members that were not reached.
   const results = await Promise.all([ask({ reached: [], unreached }, 0), ...reached.map(askOne)]);
   const answers = results.flatMap((result) => result.answers);
   const gaps = results.flatMap((result) => result.gaps);
@@ -53,6 +55,7 @@ export async function readEvents(
   const events = answers
     .flatMap(({ member, response }) => shownEvents(member, response, nameOf))
     .toSorted((a, b) => a.unixMs - b.unixMs);
+  // A limit of 0 keeps all events.
   const newest = events.slice(-limit);
   return {
     events: newest,

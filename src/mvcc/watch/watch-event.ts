@@ -1,5 +1,7 @@
 /**
- * The encoded mvccpb.Event of a change. It is encoded once, regardless of the number of watchers.
+ * The encoded mvccpb.Event of a change. An event has two forms: plain, and with the key's previous record (prev_kv). Each form
+ * is encoded once, regardless of the number of watchers. A record is an encoded KeyValue. If a record is still in a value file,
+ * the event only reserves its space, and `EventMemory` reads the record into that space before the event is delivered.
  *
  * ```
  * 08 01 if a delete | 12 len KeyValue | 1A len previous KeyValue
@@ -22,13 +24,14 @@ export class WatchEvent {
   #withPrevious: Uint8Array | null = null;
   /** The key's previous record (prev_kv). Null until it was looked up; undefined if there is none. */
   #previous: EventRecord | undefined | null = null;
-  /** Whether `withPreviousNow` has found that the previous record must be loaded. */
+  /** Whether `withPreviousNow` has started a lookup of the previous record that waits for the disk. It starts only one. */
   #isOnDisk = false;
 
   constructor(change: Change<EventRecord>) {
     this.change = change;
   }
 
+  /** Whether the lookup of the previous record has finished, even if it found none. */
   get hasPrevious(): boolean {
     return this.#previous !== null;
   }
@@ -59,8 +62,8 @@ export class WatchEvent {
   }
 
   /**
-   * Returns the event with prev_kv for a change that was just written. Returns null if the previous record is neither in memory
-   * nor readable by `EventMemory.readNow`.
+   * Returns the event with prev_kv for a change that was just written. Returns null if the lookup of the previous record has to
+   * wait for the disk, or if that record is in a value file and `memory` has no room to read it in this turn of the event loop.
    */
   withPreviousNow(history: History, memory: EventMemory): Uint8Array | null {
     if (this.#withPrevious !== null) return this.#withPrevious;
@@ -88,6 +91,7 @@ const reader = new RecordReader();
 
 /** The revision of an encoded event. */
 export function revisionOfEvent(event: Uint8Array): number {
+  // Skips the type of a delete (two bytes) and the tag of the KeyValue. The loop then reads the KeyValue's length, a varint.
   let at = event[0] === TAG_TYPE ? 3 : 1;
   let size = 0;
   for (let scale = 1, byte = 0x80; byte >= 0x80; scale *= 0x80) {

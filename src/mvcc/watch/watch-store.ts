@@ -6,6 +6,10 @@
  * so that it misses and repeats nothing. A synced watcher becomes unsynced if its stream has too much unsent data or an event
  * has to wait for the disk. It then reads its undelivered events from the history, so no queue grows beyond the limit of a
  * stream.
+ *
+ * The events of a synced watcher are pending until the end of the turn, when `flush` delivers them in one response. A key or
+ * range with very many watchers is a crowd. A crowd rests after each delivery, and its events stay pending meanwhile. Its clients
+ * then get fewer and larger responses, which cost them less time.
  */
 import { assert } from "../../base/assert.ts";
 import type { Random } from "../../base/ports.ts";
@@ -31,6 +35,7 @@ export const STREAM_BYTES_MAX: number = 1024 * 1024;
 /** Size of the unsent data of a connection at which the limit of each stream is `BUSY_STREAM_BYTES_MAX`. */
 const CONNECTION_BYTES = 8 * 1024 * 1024;
 const BUSY_STREAM_BYTES_MAX = 64 * 1024;
+/** The interval between progress notifications is longer by a random share of up to this much. */
 const NOTIFY_JITTER = 0.1;
 /**
  * The most progress notifications per tick, which take about 10 ms. The others wait, since a stream can have a hundred thousand
@@ -38,7 +43,7 @@ const NOTIFY_JITTER = 0.1;
  */
 const NOTIFIED_PER_TICK = 5_000;
 const NO_EVENTS: readonly Uint8Array[] = [];
-/** A key or range with at least this many watchers is a crowd. A crowd rests between two deliveries. */
+/** A key or range with at least this many watchers is a crowd. */
 const CROWD_WATCHERS = 1_000;
 /** How long a crowd rests for each response that was delivered. A client on two cores needs about this long to handle one. */
 const REST_MS_PER_RESPONSE = 0.005;
@@ -91,9 +96,10 @@ export class WatchStore {
   /** Crowds with pending events. Their watchers are not in `#dirty`. */
   readonly #crowds = new Set<WatcherSet>();
   /** A timer will deliver the events of crowds that rest. */
-  #wakes = false;
+  #hasWakeTimer = false;
   /** Watchers that become unsynced at the end of the current write. */
   readonly #fallingBehind: Watcher[] = [];
+  /** The sets of watchers that match one change. `onChanges` reuses this array. */
   readonly #sets: WatcherSet[] = [];
   /** For each stream whose progress notifications are due, the watchers that have not been notified yet. */
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
@@ -116,7 +122,7 @@ export class WatchStore {
       responseBytesMax: (watcher) => this.#bytesMaxOf(watcher.stream),
       deliver: (watcher, events) => this.#deliverEvents(watcher, events),
       onCompacted: (watcher) => this.#compacted(watcher),
-      onSynced: (watcher) => this.#join(watcher),
+      onSynced: (watcher) => this.#becomeSynced(watcher),
       onFatal: options.onFatal,
     });
   }
@@ -143,10 +149,7 @@ export class WatchStore {
     return synced ? 0 : Math.max(0, this.#revision + 1 - minRevision);
   }
 
-  /**
-   * Returns the watcher that starts furthest beyond the next revision, and by how many revisions. Returns null if no watcher
-   * does.
-   */
+  /** Returns the watcher that starts furthest beyond the next revision, and by how many revisions; null if none does. */
   furthestAhead(): { readonly watcher: Watcher; readonly revisions: number } | null {
     if (this.#furthest?.closed) {
       this.#furthest = null;
@@ -168,7 +171,7 @@ export class WatchStore {
     return this.#eventsDelivered;
   }
 
-  /** Whether `flush` has to read records, for which replies should not wait. */
+  /** Whether `flush` has to read records from value files. The caller then sends its replies first, so that they do not wait. */
   get hasUnreadRecords(): boolean {
     return this.#memory.hasUnread;
   }
@@ -180,7 +183,7 @@ export class WatchStore {
   backlog(): WatchBacklog {
     let pendingEvents = 0;
     let queuedBytes = 0;
-    let least = this.#revision + 1;
+    let oldestNeeded = this.#revision + 1;
     const behind = this.slowWatcherCount > 0;
     for (const dirty of this.#dirtyLists())
       for (const watcher of dirty) pendingEvents += watcher.pending?.length ?? 0;
@@ -188,10 +191,10 @@ export class WatchStore {
       queuedBytes += stream.sink.queuedBytes;
       if (!behind) continue;
       for (const watcher of stream.watchers.values()) {
-        if (!watcher.synced) least = Math.min(least, watcher.minRevision);
+        if (!watcher.synced) oldestNeeded = Math.min(oldestNeeded, watcher.minRevision);
       }
     }
-    return { pendingEvents, queuedBytes, revisions: this.#revision + 1 - least };
+    return { pendingEvents, queuedBytes, revisions: this.#revision + 1 - oldestNeeded };
   }
 
   open(sink: WatchSink): WatchStream {
@@ -229,8 +232,9 @@ export class WatchStore {
   }
 
   /**
-   * Delivers all pending events, and returns the requests with which `adopt` continues the watchers on another member. The caller
-   * then closes the stream.
+   * Begins to move a stream to another member, without the client noticing. Delivers all pending events, and returns for each
+   * watcher a request that starts at its first undelivered revision. The caller passes the requests to `adopt` on the other
+   * member, and closes this stream.
    */
   handOver(stream: WatchStream): WatchRequest[] {
     this.#flushAll();
@@ -244,8 +248,9 @@ export class WatchStore {
     stream.nextId = nextId;
     for (const request of requests) {
       const watcher = new Watcher(stream, request.watchId, request);
-      // The start revision comes from `handOver`, not from the client. The client has received everything before that revision.
+      // The start revision comes from `handOver`. The client does not know it, so it is unknown where the client would resume.
       watcher.resumeRevision = 0;
+      // The client has received everything before the start revision, so progress may be reported one revision earlier.
       watcher.progressRevision--;
       this.#add(watcher);
     }
@@ -257,7 +262,7 @@ export class WatchStore {
     this.#watchers++;
     this.#noteStart(watcher);
     if (watcher.progressNotify) stream.notifiedCount++;
-    if (startRevision === 0 || startRevision > this.#revision) this.#join(watcher);
+    if (startRevision === 0 || startRevision > this.#revision) this.#becomeSynced(watcher);
     else this.#catchUp.add(watcher);
   }
 
@@ -273,24 +278,27 @@ export class WatchStore {
 
   /** Answers a WatchProgressRequest with one response for the stream if all its watchers are up to date, else not at all. */
   requestProgress(stream: WatchStream): void {
-    // Events are flushed only if this stream has some. Quiet watches ask all the time, which must not cut a crowd's rest short.
+    // Events are flushed only if this stream has some. Clients of idle watchers request progress all the time, which must not cut
+    // a crowd's rest short.
     for (const { pending } of stream.watchers.values()) if (pending !== null) this.#flushAll();
     if (stream.watchers.size === 0 || this.#isOverLimit(stream)) return;
-    for (const watcher of stream.watchers.values()) if (!this.#hasAll(watcher)) return;
+    for (const watcher of stream.watchers.values()) if (!this.#isUpToDate(watcher)) return;
     this.#deliver(stream, "progress", ALL_WATCHERS, NO_EVENTS);
   }
 
   /**
-   * Returns whether a client could resume all watchers of the stream on another member. If so, sends the progress notifications
-   * that the client needs for that. With `notifiesAll`, watchers that have not asked for notifications get one too.
+   * Called before this member ends a stream so that the client reopens it on another member. Returns whether the client could
+   * resume all its watchers there. If so, sends the progress notifications that tell the client where to resume. With
+   * `notifiesAll`, watchers that have not asked for notifications get one too.
    */
   prepareToResume(stream: WatchStream, compactRevision: number, notifiesAll = false): boolean {
     this.#flushAll();
     const watchers = [...stream.watchers.values()];
     const isNotified = (watcher: Watcher): boolean =>
       (notifiesAll || watcher.progressNotify) &&
-      this.#hasAll(watcher) &&
+      this.#isUpToDate(watcher) &&
       !this.#isOverLimit(stream);
+    // Without a notification, the client resumes at `resumeRevision`, which must be known (not 0) and not compacted.
     const canResume = (watcher: Watcher): boolean =>
       isNotified(watcher) || watcher.resumeRevision >= Math.max(1, compactRevision);
     if (!watchers.every(canResume)) return false;
@@ -327,6 +335,7 @@ export class WatchStore {
     if (this.#crowds.size === 0) this.#memory.reset();
   }
 
+  /** Delivers the events of the crowds whose rest is over, and sets a timer for the next rest that ends. */
   #deliverRested(): void {
     const now = this.#options.scheduler.now();
     let next = Infinity;
@@ -334,7 +343,7 @@ export class WatchStore {
       if (set.restsUntilMs <= now) this.#deliverCrowd(set, now);
       else next = Math.min(next, set.restsUntilMs);
     }
-    if (next < Infinity && !this.#wakes) this.#wakeAfter(next - now);
+    if (next < Infinity && !this.#hasWakeTimer) this.#wakeAfter(next - now);
   }
 
   /** Sends progress notifications that are due. Called about every 100 ms with the monotonic time. */
@@ -363,9 +372,10 @@ export class WatchStore {
     }
   }
 
+  /** Sends a progress notification if the watcher has had no events for a whole interval, and begins the next interval. */
   #notify(watcher: Watcher): void {
     const { stream, idle, id } = watcher;
-    if (idle && this.#hasAll(watcher) && !this.#isOverLimit(stream))
+    if (idle && this.#isUpToDate(watcher) && !this.#isOverLimit(stream))
       this.#deliver(stream, "progress", id, NO_EVENTS);
     watcher.idle = true;
   }
@@ -396,8 +406,8 @@ export class WatchStore {
   }
 
   /**
-   * Like `flush`, but also delivers the events of resting crowds, because a response without events must not overtake them
-   * (watch-4).
+   * Like `flush`, but also delivers the events of resting crowds. A response without events promises that the client has
+   * everything up to its revision, so it must not overtake pending events.
    */
   #flushAll(): void {
     this.#readPending();
@@ -430,7 +440,7 @@ export class WatchStore {
     for (const watcher of dirty) {
       const { pending } = watcher;
       if (pending === null) continue;
-      if (this.#isOverLimit(watcher.stream) || this.#isTooMuch(watcher, pending)) {
+      if (this.#isOverLimit(watcher.stream) || this.#exceedsBusyLimit(watcher, pending)) {
         this.#fallBehind(watcher, watcher.pendingFrom);
         continue;
       }
@@ -442,9 +452,9 @@ export class WatchStore {
   }
 
   #wakeAfter(restMs: number): void {
-    this.#wakes = true;
+    this.#hasWakeTimer = true;
     const wake = (): void => {
-      this.#wakes = false;
+      this.#hasWakeTimer = false;
       this.flush();
     };
     this.#options.scheduler.sleep(restMs).then(wake).catch(this.#options.onFatal);
@@ -455,10 +465,15 @@ export class WatchStore {
     stream.nextNotifyMs = nowMs + progressIntervalMs * (1 + NOTIFY_JITTER * random.next());
   }
 
-  #hasAll(watcher: Watcher): boolean {
+  /** Whether the watcher may get a progress notification: it is synced, and does not wait for a future revision. */
+  #isUpToDate(watcher: Watcher): boolean {
     return watcher.synced && watcher.progressRevision <= this.#revision;
   }
 
+  /**
+   * Adds the event to the pending events of the watchers in the set. A watcher that cannot take it now is marked to become
+   * unsynced, because its stream is blocked or its prev_kv has to wait for the disk.
+   */
   #feed(set: WatcherSet, event: WatchEvent): void {
     const { main, tombstone } = event.change;
     const { watchers } = set;
@@ -496,7 +511,7 @@ export class WatchStore {
     this.#catchUp.add(watcher);
   }
 
-  #join(watcher: Watcher): void {
+  #becomeSynced(watcher: Watcher): void {
     watcher.minRevision = Math.max(watcher.minRevision, this.#revision + 1);
     watcher.synced = true;
     this.#synced.add(watcher);
@@ -525,13 +540,14 @@ export class WatchStore {
   }
 
   /**
-   * Whether the stream has reached its limit. If so, its watchers continue when half of its data is sent. If the connection has
-   * backpressure from streams that the client does not read, a stream without unsent data still gets one response at a time,
-   * because the client does read that stream.
+   * Returns whether the unsent data of the stream has reached its limit. If so, blocks the stream until less than half of the
+   * limit is left. Its watchers then continue from the history.
    */
   #isOverLimit(stream: WatchStream): boolean {
     if (stream.blocked) return true;
     const { sink } = stream;
+    // A connection has backpressure if the client does not read some of its streams. The limit is then one byte, so that a stream
+    // that the client does read still gets one response at a time.
     const bytesMax = sink.hasBackpressure ? 1 : this.#bytesMaxOf(stream);
     if (sink.queuedBytes < bytesMax) return false;
     stream.blocked = true;
@@ -546,7 +562,7 @@ export class WatchStore {
    * Whether a turn's events exceed the stream's limit on a busy connection. They are then read again from the history, in smaller
    * parts.
    */
-  #isTooMuch({ stream }: Watcher, events: readonly Uint8Array[]): boolean {
+  #exceedsBusyLimit({ stream }: Watcher, events: readonly Uint8Array[]): boolean {
     if (events.length === 1 || stream.sink.connectionQueuedBytes < CONNECTION_BYTES) return false;
     let bytes = 0;
     for (const event of events) bytes += event.length;

@@ -1,4 +1,8 @@
-/** Watchers, the streams to which they belong, and their responses. */
+/**
+ * Declares watchers, the streams to which they belong, and their responses. A synced watcher gets its events from the write path,
+ * and they are pending until the end of that turn of the event loop. An unsynced watcher is behind, and reads its events from the
+ * history.
+ */
 import type { Key } from "../../base/bytes.ts";
 
 /**
@@ -98,9 +102,12 @@ export class Watcher {
   pendingFrom = 0;
   /** Whether the watcher becomes unsynced at the end of this write, and gets no further events until then. */
   fallsBehind = false;
-  /** A client that resumes the watcher begins at this revision or later, and gets no event twice. 0 if that is not certain. */
+  /**
+   * If the stream ends, the client creates the watcher again, at a revision that it derives from what it has received. That
+   * revision is at least this one, and the client gets no event twice. 0 if that is not certain.
+   */
   resumeRevision: number;
-  /** The watcher gets progress notifications from this revision on. */
+  /** The watcher gets no progress notification until the store has reached this revision. */
   progressRevision: number;
   /** Whether the watcher has had no events since the last progress notification was due. */
   idle = false;
@@ -123,6 +130,7 @@ export class Watcher {
     this.fragment = request.fragment;
   }
 
+  /** Returns a request that creates the same watcher with another start revision. */
   requestFrom(startRevision: number): WatchRequest {
     const { id: watchId, key, progressNotify, prevKv, noPut, noDelete, fragment } = this;
     const rangeEnd = (this.end ?? "\0") as Key;
@@ -149,8 +157,9 @@ export class WatchStream {
   closed = false;
   /** Unsynced watchers that wait until the stream is no longer blocked. */
   readonly parked: Set<Watcher> = new Set();
-  /** Number of watchers with progress notifications, and the monotonic time of the next ones. */
+  /** Number of watchers that have asked for progress notifications. */
   notifiedCount = 0;
+  /** The monotonic time at which the next progress notifications are due; infinite until the first ones are scheduled. */
   nextNotifyMs: number = Infinity;
   /** Where `pickId` continues. */
   nextId = 0;

@@ -8,8 +8,8 @@ import { type Fault, joined, now, periodOf, runsOf, sum } from "./fault.ts";
 import { clientText, counted, list } from "./words.ts";
 
 /**
- * A client counts as failing only if it keeps failing. A healthy client fails in bursts and then recovers, as when its token
- * expires or a compaction ends its watches.
+ * A client counts as failing only after this many `calls` have failed over `forMs`, with at most `pauseMsMax` between failures. A
+ * healthy client fails in bursts and then recovers, as when its token expires or a compaction ends its watches.
  */
 const KEEPS_FAILING = { calls: 5, forMs: 20_000, pauseMsMax: 60_000 };
 const LONG_LOCK_WAIT_MS = 30_000;
@@ -23,8 +23,8 @@ export function lockFaults(evidence: Evidence): Fault[] {
 }
 
 /**
- * Returns a fault for each series of failed calls of a client. A series that does not last has no severity, and the summary lists
- * only the latest of those.
+ * Returns a fault for each run of calls that one client made to one method, and that failed with the same error. A run that is
+ * too short has no severity, so it is no finding. The summary at the end of the report only mentions the latest such runs.
  */
 export function clientFaults(evidence: Evidence): Fault[] {
   const failures = evidence.events

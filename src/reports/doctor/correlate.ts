@@ -1,4 +1,10 @@
-/** Attaches what clients have suffered, such as elections, failed calls, and ended leases, to the fault that explains it best. */
+/**
+ * Attaches effects to the fault that explains them best. An effect is an election or a harm, and a harm is an event about failed
+ * calls, slow calls, or an ended lease. An effect that no fault explains becomes a fault of its own.
+ *
+ * A minor fault has no severity, and is reported only if it explains something. An undated fault was seen just now, and its start
+ * is unknown.
+ */
 import { isServerError } from "../../api/api-errors.ts";
 import { isClusterFault } from "../../api/lease-ends.ts";
 import { span } from "../../base/time-text.ts";
@@ -35,11 +41,13 @@ export interface Incident extends Fault {
   readonly harms: ShownEvent[];
 }
 
-/** Events are sampled once a second, and clocks differ. */
+/** Two periods count as overlapping despite a gap this long, because events are sampled once a second, and clocks differ. */
 const SLACK_MS = 1_500;
-/** A call fails by its timeout, some seconds after the fault. */
+/** A call fails only at its timeout, which may be this long after the fault. */
 const TIMEOUT_MS = 8_000;
+/** The thresholds of `isWidespread`. */
 const SLOW_CALLS = { count: 20, ms: 8_000, share: 0.1 };
+/** The causes of an election in which the leader was lost, rather than asked to transfer leadership. */
 const LEADER_LOSSES: ReadonlySet<string> = new Set([
   "leaderGone",
   "leaderSilent",
@@ -47,7 +55,7 @@ const LEADER_LOSSES: ReadonlySet<string> = new Set([
   "deposed",
   "impaired",
 ]);
-/** Members notice a silent peer after four or five seconds. */
+/** An undated fault is assumed to have begun this much earlier. Members notice a silent peer after four or five seconds. */
 const NOTICE_MS = 6_000;
 
 const ABSENT: readonly FaultKind[] = ["down", "crashed", "restarted", "paused", "partition"];
@@ -69,12 +77,13 @@ const SUSPECTS: readonly FaultKind[] = [
   "unreachable",
   "election",
 ];
-/** Errors that only these faults cause. */
+/** The errors that only certain kinds of faults can cause, with those kinds. */
 const CAUSES_OF_ERRORS: ReadonlyMap<string, readonly FaultKind[]> = new Map([
   ["noSpace", ["diskFull", "prefixLimit", "quota"]],
   ["corrupt", ["frozen", "differs"]],
 ]);
 
+/** Returns an incident for each fault, and for each effect that no fault explains. Elections are attached first, then harms. */
 export function correlate(evidence: Evidence, faults: readonly Fault[]): Incident[] {
   const incidents = faults.toSorted((a, b) => rankOf(a) - rankOf(b)).map(incidentOf);
   const add = (fault: Fault): Incident => {
@@ -86,10 +95,11 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
   const near = indexByTime([...incidents], (incident) => incident);
   for (const election of electionsOf(evidence)) {
     const lost = lostQuorum(election, near(election), evidence);
-    const causes = lost === null ? near(election).filter((one) => explains(one, election)) : [];
+    const causes =
+      lost === null ? near(election).filter((one) => explainsElection(one, election)) : [];
     // A fault that had ended just before the election is the second choice. It counts at all only because clocks differ.
     const found = causes.find((one) => one.untilMs >= election.fromMs) ?? causes[0];
-    (found ?? add(lost ?? unexplained(election))).elections.push(election);
+    (found ?? add(lost ?? unexplainedElection(election))).elections.push(election);
   }
   // Faults that have caused an election are the first suspects for other effects.
   const suspects = incidents
@@ -107,8 +117,9 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
       explainsHarm(one, event, waited, leader),
     );
     if (found !== undefined) found.harms.push(event);
+    // A few slow calls without a cause are not worth an incident.
     else if (event.kind !== "slowCalls" || isWidespread(event))
-      add(byItself(event, period)).harms.push(event);
+      add(unexplainedHarm(event, period)).harms.push(event);
   }
   return incidents;
 }
@@ -118,7 +129,10 @@ function isMinor({ severity }: Fault): boolean {
   return severity === null;
 }
 
-/** Ranks a fault; the most likely cause has the lowest rank. A member that was cut off ranks before its broken links. */
+/**
+ * Ranks a fault by its place in `SUSPECTS`; the most likely cause has the lowest rank. A partition that names a member ranks
+ * before one that names only links. Minor faults rank after all others, except for restarts.
+ */
 function rankOf(fault: Fault): number {
   const { kind, member } = fault;
   const rank = SUSPECTS.indexOf(kind) + (kind === "partition" && member === null ? 0.5 : 0);
@@ -145,6 +159,7 @@ function incidentOf(fault: Fault): Incident {
   return { ...fault, elections: [], harms: [] };
 }
 
+/** Whether the incident can explain harms. A minor one can only if it caused an election, or is a heavy caller or a restart. */
 function mayHarm(incident: Incident): boolean {
   const { kind, elections } = incident;
   return (
@@ -167,8 +182,10 @@ function electionsOf({ events, members }: Evidence): Election[] {
   const records = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
   return [...Map.groupBy(records, ({ term }) => term).values()].flatMap((views) => {
     const winner = views.find(({ member, peer }) => member === peer);
+    // A transfer of leadership was requested, unless the leader gave up because it was impaired.
     if (winner?.cause === "transfer" && !views.some(({ cause }) => cause === "impaired")) return [];
     const losses = views.filter(({ cause }) => LEADER_LOSSES.has(cause));
+    // If the winner has recorded no loss of the leader, the record with the shortest time without a leader is used.
     const view =
       losses.find((one) => one === winner) ?? losses.toSorted((a, b) => a.totalMs - b.totalMs)[0];
     if (view === undefined) return [];
@@ -180,12 +197,13 @@ function electionsOf({ events, members }: Evidence): Election[] {
   });
 }
 
-function explains(fault: Fault, election: Election): boolean {
+function explainsElection(fault: Fault, election: Election): boolean {
   if (!SUSPECTS.includes(fault.kind) || fault.kind === "noQuorum") return false;
   const isWholeNetwork = fault.kind === "slowNetwork" && fault.member === null;
   if (!isWholeNetwork && !involves(fault, election.former)) return false;
   // A `fromMs` of 0 marks a member that had not started yet, and so has not led.
   if (fault.fromMs === 0 || fault.kind === "election") return false;
+  // If the leader's process was gone, only a fault that ends a process explains the election.
   const isEnd = fault.kind === "down" || fault.kind === "crashed" || fault.kind === "restarted";
   if (election.cause === "leaderGone" && !isEnd) return false;
   // A busy machine has short waits all the time. So a minor fault counts only if one wait took half an election timeout.
@@ -201,6 +219,7 @@ function lostQuorum(
   evidence: Evidence,
 ): Fault | null {
   const { voters, needed } = quorumOf(evidence);
+  // A voter counts as away if it was absent during any part of the middle half of the time without a leader.
   const middleMs = election.untilMs - election.leaderlessMs / 2;
   const middle = { fromMs: middleMs, untilMs: middleMs, isOngoing: false };
   const away = voters.filter((name) =>
@@ -222,17 +241,18 @@ function lostQuorum(
 }
 
 /**
- * Returns the period in which a fault kept its member from voting. A paused member votes between its pauses, so only the longest
- * pause counts. The whole period counts if the shorter pauses together can have delayed the election by a timeout.
+ * Returns the period in which a fault kept its member from voting. One fault may stand for a series of pauses, between which the
+ * member votes. So only the longest pause counts, unless the other pauses together can have delayed the election by an election
+ * timeout.
  */
 function absenceOf(fault: Fault, { leaderlessMs, timeoutMs }: Election): Period {
-  // If the clock was set during the episode, the longest pause can appear outside of it.
+  // If the clock was set during the series, the longest pause can appear to lie outside of it.
   if (fault.pauses === undefined || !overlaps(fault.pauses.longest, fault, 0)) return fault;
   const { longest, othersMs } = fault.pauses;
   return Math.min(othersMs, leaderlessMs) < timeoutMs ? longest : fault;
 }
 
-function unexplained({ former, cause: loss, untilMs, leaderlessMs }: Election): Fault {
+function unexplainedElection({ former, cause: loss, untilMs, leaderlessMs }: Election): Fault {
   const how = loss === "leaderGone" ? "closed its connections" : "lost contact with its followers";
   const cause =
     loss === "impaired"
@@ -289,11 +309,12 @@ function affectsClients(fault: Fault, event: ShownEvent, leader: string | undefi
   const isFollower = leader !== undefined && leader !== event.member;
   if (isFollower && fault.ends?.includes(leader) && involves(fault, event.member)) return true;
   if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENT.includes(kind);
-  // A follower that is away harms only its own clients.
+  // The fault is elsewhere. It affects these clients if it slows the cluster down, as a slow or paused member can. A follower
+  // that is away harms only its own clients.
   return !isMinor(fault) && kind !== "unreachable" && (kind === "paused" || !ABSENT.includes(kind));
 }
 
-function byItself(event: ShownEvent, period: Period): Fault {
+function unexplainedHarm(event: ShownEvent, period: Period): Fault {
   const { member, cause: why, count, durationMs } = event;
   if (event.kind === "leaseEnded") {
     const slow = why === "serverSlow" ? "the cluster was too slow" : "their member was lost";

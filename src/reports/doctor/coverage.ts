@@ -1,4 +1,7 @@
-/** Summarizes which subjects were checked and found in order, and which could not be checked on every member. */
+/**
+ * Summarizes which subjects, such as "disk speed", were checked without a finding, and which could not be checked on every
+ * member.
+ */
 import { span } from "../../base/time-text.ts";
 import type { Unchecked } from "../doctor-report.ts";
 import type { Evidence, MemberEvidence } from "./evidence.ts";
@@ -23,14 +26,17 @@ type Reason = keyof typeof REASONS;
 
 interface Subject {
   readonly name: string;
-  /** A finding of one of these kinds means that the subject is not in order. */
+  /** A finding of one of these kinds means that something is wrong with the subject. */
   readonly kinds: readonly FaultKind[];
   /** Why the subject cannot be checked on a member that has answered; null if it can. */
   readonly obstacle: (member: MemberEvidence, evidence: Evidence) => Reason | null;
+  /** Whether the cluster has this subject at all; true if absent. */
   readonly applies?: (members: readonly MemberEvidence[]) => boolean;
 }
 
+/** A member reports its vitals (figures about its present state) with its events, so one without vitals has no events either. */
 const needsEvents: Subject["obstacle"] = ({ vitals }) => (vitals === null ? "noEvents" : null);
+/** Earlier releases report vitals without `limits`, and record fewer kinds of events. */
 const needsThisRelease: Subject["obstacle"] = (member, evidence) =>
   needsEvents(member, evidence) ?? (member.vitals?.limits === null ? "older" : null);
 
@@ -90,6 +96,7 @@ const SUBJECTS: readonly Subject[] = [
     name: "replication between clusters",
     kinds: ["following", "secondWriter", "frozen"],
     obstacle: needsThisRelease,
+    // An earlier release (no `limits`) does not tell whether there is another cluster.
     applies: (members) =>
       members.some(({ vitals }) => vitals?.hasOtherCluster === true || vitals?.limits === null),
   },

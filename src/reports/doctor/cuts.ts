@@ -1,12 +1,17 @@
 /**
- * Turns the members' records of unreachable peers into cuts. At any moment, the working links divide the members into groups. A
- * member that is alone in its group is cut off. The other links that are down form one more cut, which names no member. If no
- * link works at all, the cut names no member either.
+ * Turns the members' records of unreachable peers into cuts, which are network partitions. Each record is a spell, as one member
+ * saw it. The spells of a link are first joined into outages, and the outages of all links are then combined into cuts.
+ *
+ * At any moment, the working links divide the members into groups. A member that is alone in its group is cut off. The other
+ * links that are down form one more cut, which names no member. If no link works at all, the cut names no member either.
  */
 import { assertDefined } from "../../base/assert.ts";
 import { joined, type Period, runsOf } from "./fault.ts";
 
-/** A long condition is recorded in several episodes. Each begins at the member's next check, so this gap is no interruption. */
+/**
+ * A member records a long outage as several spells, and begins each one at its next check. So a gap of this length between two
+ * spells is no interruption.
+ */
 export const EPISODE_GAP_MS = 2_000;
 
 /** A period in which `observer` had trouble with `peer`. */
@@ -16,7 +21,9 @@ export interface Spell extends Period {
   readonly cause: string;
   /** Why the link or the certificate was rejected, if that is known. */
   readonly reason?: string;
+  /** The time of a round trip, if the trouble is a slow link. */
   readonly tripMs: number;
+  /** The trouble was seen just now, and its start is unknown. */
   readonly isUndated?: boolean;
 }
 
@@ -29,7 +36,7 @@ export interface Cut extends DatedPeriod {
   readonly member: string | null;
   /** Whether the links that still worked left the members in several groups. */
   readonly isSplit: boolean;
-  /** All records of the outages of the cut's links. These outages may have begun before the cut, and may have outlasted it. */
+  /** All spells of the outages of the cut's links. These outages may have begun before the cut, and may have outlasted it. */
   readonly spells: readonly Spell[];
 }
 
@@ -45,6 +52,10 @@ interface OpenCut extends Pick<Cut, "member" | "isSplit" | "fromMs"> {
   readonly outages: readonly Outage[];
 }
 
+/**
+ * Visits each moment at which an outage begins or ends, and compares the cuts of that moment with those that were open before. A
+ * cut that is no longer there has ended. Ongoing outages end at Infinity, so the last step closes all cuts.
+ */
 export function cutsOf(spells: readonly Spell[], members: readonly string[]): Cut[] {
   const outages = outagesOf(spells);
   const beginning = Map.groupBy(outages, ({ fromMs }) => fromMs);
@@ -62,7 +73,7 @@ export function cutsOf(spells: readonly Spell[], members: readonly string[]): Cu
     }
     open = next;
   }
-  // A link that is only known to be down now may have worked at any earlier time.
+  // A link that is only known to be down now may have worked at any earlier time. So an undated cut that has ended is dropped.
   return cuts.filter(({ isUndated, isOngoing }) => isOngoing || !isUndated);
 }
 
@@ -76,6 +87,7 @@ function cutsAt(
     !down.some(({ ends }) => ends.includes(one) && ends.includes(other));
   const groupOf = (member: string): Set<string> => {
     const group = new Set([member]);
+    // Iterating a Set also visits the elements that are added meanwhile, so this follows paths of any length.
     for (const one of group) for (const other of members) if (works(one, other)) group.add(other);
     return group;
   };
@@ -89,11 +101,13 @@ function cutsAt(
   const outages = down.filter(({ ends }) => !ends.some((end) => cutOff.includes(end)));
   const [first] = outages.flatMap(({ ends }) => ends);
   if (first === undefined) return cuts;
+  // The members that are not cut off are split if one group does not contain them all.
   const isSplit = groupOf(first).size + cutOff.length < members.length;
   const links = outages.map(({ ends }) => ends.join()).toSorted();
   return cuts.set(`links ${isSplit} ${links.join()}`, { member: null, isSplit, fromMs, outages });
 }
 
+/** Ends a cut at `atMs`, and replaces an infinite start or end with a real time and `isUndated` or `isOngoing`. */
 function closed({ outages, ...cut }: OpenCut, atMs: number): Cut {
   const spells = outages.flatMap((outage) => outage.spells);
   const [isUndated, isOngoing] = [cut.fromMs === -Infinity, atMs === Infinity];

@@ -91,6 +91,7 @@ async function measure(directory: string, signal: AbortSignal): Promise<DiskFigu
   };
 }
 
+/** Writes `bytes` repeatedly, and returns the duration of each write. The position wraps around to 0 at `fileBytes`. */
 async function timeWrites(
   file: FileHandle,
   bytes: Buffer,
@@ -143,6 +144,7 @@ export function judgeDisk(disk: DiskFigures): Finding[] {
     const more = "Use a larger disk, or lower --quota-backend-bytes (docs/disk-space.md).";
     add({ severity: "warning", kind: "diskFull", cause: free, effect, remedy: more });
   }
+  // The measurements that caused no finding are listed in one last finding, with the severity "ok".
   const fine = [latency, rate, free].filter((text) =>
     findings.every(({ cause }) => cause !== text),
   );

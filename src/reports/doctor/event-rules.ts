@@ -1,6 +1,10 @@
 /**
- * Finds faults in the events that a member has recorded about itself. One event may cover an episode: repeated waits of one kind,
- * with their count, their total, and the longest.
+ * Finds faults in the events that a member has recorded about itself. Each kind of event has a rule of the same name. One event
+ * may cover an episode: repeated waits of one kind, with their count, their total, and the longest (`worstMs`).
+ *
+ * A fault whose severity is null is reported only if it explains something, such as an election. It can explain an election only
+ * if its `worstMs` is long or absent, so `worstMs: 0` rules that out. If several faults are merged into one finding, the fault
+ * with the highest `weight` describes it.
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
@@ -18,8 +22,11 @@ const WAITS_MS = 3_000;
 const WAITS_SHARE = 0.4;
 /** Commits of the store run in the background, so only a much longer wait counts for them. */
 const LONG_COMMIT_MS = 10_000;
+/** The fewest pauses in an episode that can count as ongoing. */
 const REPEATED_PAUSES = 3;
+/** Throttling is reported from this share of the scheduler's periods on. */
 const THROTTLED_PERCENT = 50;
+/** A client is a heavy caller from this share of a member's load on. */
 const HEAVY_PERCENT = 50;
 const CLOCK_JUMP_MS = 5_000;
 const REJECTED_CONNECTIONS = 100;
@@ -74,8 +81,10 @@ function during(evidence: Indexed, member: string, kind: string, period: Period)
     );
 }
 
+/** Returns a fault for the time in which the member was down before this start. `ending` says how its previous run ended. */
 function start(event: ShownEvent, evidence: Indexed): Found {
   const { member, unixMs, lastSeenUnixMs, cause: ending } = event;
+  // Before its first start, the member was away all the time. `fromMs: 0` stands for that.
   if (ending === "first")
     return {
       kind: "restarted",
@@ -92,6 +101,8 @@ function start(event: ShownEvent, evidence: Indexed): Found {
   const noticed = runsOf(absences, LONG_WAIT_MS)
     .map(joined)
     .find((absence) => absence.fromMs < unixMs && absence.untilMs >= unixMs - LONG_WAIT_MS);
+  // The member went down at its last sign of life or when its peers lost it, whichever is later. If neither time is known (0),
+  // the time of the start stands in.
   const fromMs = Math.min(unixMs, Math.max(noticed?.fromMs ?? 0, lastSeenUnixMs) || unixMs);
   const back = `and started again ${noticed === undefined ? "at most " : ""}${span(unixMs - fromMs)} later`;
   const times = { fromMs, weight: unixMs - fromMs };
@@ -211,7 +222,7 @@ function memoryPressure(event: ShownEvent): Found {
   return { kind: "memory", severity: severityOfWaits(event), cause };
 }
 
-/** A busy client is no fault by itself. So this one has no severity, and is reported only if calls suffer. */
+/** A busy client is no problem by itself. So its fault has no severity, and is reported only if other calls suffer. */
 function heavyCaller(event: ShownEvent): Found | null {
   if (event.percent < HEAVY_PERCENT) return null;
   return {
@@ -238,6 +249,7 @@ function diskSpace(event: ShownEvent, evidence: Evidence): Found | null {
     return isOngoing ? { kind: "diskFull", severity: "warning", cause } : null;
   }
   const cause = `The disk of ${member} ${isOngoing ? "is full" : `was full for ${span(durationMs)}`}.`;
+  // The weight is above 0, so that this fault is preferred to the one that the member's present state shows.
   return { kind: "diskFull", severity: "problem", cause, weight: 1 + durationMs };
 }
 
@@ -270,6 +282,7 @@ function alarmCleared(event: ShownEvent, { events }: Evidence): Found | null {
   );
   const fromMs = raised?.unixMs ?? unixMs;
   const lasted = raised === undefined ? "" : ` for ${span(unixMs - fromMs)}`;
+  // The negative weight lets any other fault of the same kind describe the finding.
   const fault = { fromMs, member: peer || null, severity: "problem", weight: -1 } as const;
   const cause = `The alarm ${type.toUpperCase()} was raised${lasted}, and has been disarmed.`;
   return { ...fault, kind: type === "nospace" ? "quota" : "differs", cause };
@@ -305,7 +318,8 @@ function lockedOut(event: ShownEvent, evidence: Indexed): Found | null {
 function rejectedConnections(event: ShownEvent, evidence: Indexed): Found | null {
   const { member, cause: why, count, durationMs } = event;
   if (why === "clientTls" && event.reason !== "") return lockedOut(event, evidence);
-  // Port scanners and TCP health checks fail a few handshakes at every server.
+  // Port scanners and TCP health checks fail a few handshakes at every server. So failed handshakes count only if there are many,
+  // and at least one a second.
   if (why !== "limit" && count < Math.max(REJECTED_CONNECTIONS, durationMs / 1000)) return null;
   const reason =
     why === "limit"

@@ -1,6 +1,7 @@
 /**
- * Declares the evidence that the rules judge. It is plain JSON without stored keys or values, and its times use the caller's
- * clock. Vitals are the figures that a member reports about its present state.
+ * Declares the evidence that the rules of `doctor` judge. It is plain JSON without stored keys or values. Its times use the clock
+ * of the caller, which is the machine that runs `doctor`. Vitals are the figures that a Quorate member reports about its present
+ * state. etcd and older releases have no vitals, so their metrics are read instead.
  */
 import type { ShownEvent, ShownVitals } from "../events-report.ts";
 
@@ -55,7 +56,10 @@ export interface Status {
   readonly version: string;
   readonly hasLeader: boolean;
   readonly isLeader: boolean;
-  /** Why the member serves no data, if it has said so. */
+  /**
+   * Why the member serves no data, if it has said so. It is "suspended" if its disk is empty or an older copy, and "keptOut" if
+   * it has another history than the majority.
+   */
   readonly sidelined?: "suspended" | "keptOut";
   readonly appliedIndex: number;
   readonly storeBytes: number;

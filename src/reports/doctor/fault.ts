@@ -1,4 +1,7 @@
-/** Declares a fault, which is a possible cause. The rules find faults, and `judge.ts` attaches their effects to them. */
+/**
+ * Declares a fault, which is a possible cause of trouble. The rules of `doctor` find faults, `correlate.ts` attaches effects such
+ * as elections to them, and `judge.ts` merges repeated faults into the findings of the report.
+ */
 import type { FindingKind } from "../doctor-report.ts";
 import type { ShownEvent } from "../events-report.ts";
 import type { Evidence } from "./evidence.ts";
@@ -28,7 +31,7 @@ export interface Fault extends Period {
   readonly remedy?: string;
   /** If a fault is repeated, the repetition with the highest weight is described. */
   readonly weight?: number;
-  /** For a series of waits: the duration of the longest one. */
+  /** For a series of waits: the duration of the longest one. 0 if the fault has no single wait that could cause an election. */
   readonly worstMs?: number;
   /** For a series of pauses: the longest one, and the total duration of the others, whose times are not recorded. */
   readonly pauses?: { readonly longest: Period; readonly othersMs: number };
@@ -36,14 +39,17 @@ export interface Fault extends Period {
   readonly isUndated?: boolean;
   /** Whether another fault probably causes this one. If absent, the kind decides. */
   readonly isSymptom?: boolean;
-  /** A second kind whose subject must not be reported as in order, such as "certificate" if certificates have cut a link. */
+  /**
+   * A second kind of fault that the report must not list under "Nothing found". For example, a partition that was caused by
+   * certificates has "certificate" here.
+   */
   readonly related?: FaultKind;
 }
 
 /** A member keeps an event open for a while in case it goes on. One that has not grown for this long counts as over. */
 const QUIET_MS = 5_000;
 
-/** The period of a fault that the members' present state shows. */
+/** The period of a fault that the members' present state shows, and that has lasted `forMs`. Without `forMs`, it is undated. */
 export function now({ unixMs }: Evidence, forMs: number | null = null): Period & Partial<Fault> {
   const fromMs = unixMs - (forMs ?? 0);
   return { fromMs, untilMs: unixMs, isOngoing: true, isUndated: forMs === null };

@@ -1,4 +1,8 @@
-/** Gathers the evidence from each member separately, so that `doctor` needs no quorum. */
+/**
+ * Gathers the evidence from each member separately, so that `doctor` needs no quorum. A Quorate member reports its events and its
+ * vitals, which are figures about its present state. etcd and older releases have neither, so their metrics are read instead.
+ * Whatever cannot be read becomes a gap: a sentence in the report that says what is missing and why.
+ */
 import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
 import { span } from "../../base/time-text.ts";
@@ -56,7 +60,7 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   );
   const from = { sinceUnixMs: Math.max(0, sinceUnixMs - CAUSES_BEFORE_MS) };
   const record = await readEvents(client, from, survey);
-  const gaps = [...record.gaps, ...lateRecords(record, sinceUnixMs)];
+  const gaps = [...record.gaps, ...gapsOfShortRecords(record, sinceUnixMs)];
   const reached = survey.reached.map(async (member): Promise<MemberEvidence> => {
     const { label: name, isLearner, refusingUrls = [] } = member;
     const vitals = record.vitals.find(({ memberId }) => memberId === idText(member.id)) ?? null;
@@ -86,7 +90,7 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   });
   const members = [...(await Promise.all(reached)), ...(await Promise.all(unreached))];
   const unixMs = Date.now();
-  const writers = await readCounted(client, survey, record.vitals);
+  const writers = await readWritersIfCounted(client, survey, record.vitals);
   const lockWaitMs = await longestLockWaitMs(client, survey, record.vitals, gaps);
   const compared = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
@@ -100,10 +104,10 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
 }
 
 /**
- * Returns the report on writers from the members that count writes, or null if none does. The other members already have a gap in
- * the report.
+ * Returns the report on the clients that write most, or null if no member counts writes. Only releases whose vitals have `limits`
+ * count them. The other members are not asked, and already have a gap in the report.
  */
-async function readCounted(
+async function readWritersIfCounted(
   client: Client,
   survey: Survey,
   vitals: readonly ShownVitals[],
@@ -121,8 +125,8 @@ function growthOf({ fullInMs, limits, gaps }: WritersReport): Growth {
 }
 
 /**
- * Gathers the evidence from `/metrics`, which needs no user. With authentication, every call needs a user, and checking a
- * password needs a quorum.
+ * Gathers the evidence from `/metrics` if no member has returned the member list. That happens without a quorum if authentication
+ * is on, because every call then needs a user, and checking a password needs a quorum. `/metrics` needs no user.
  */
 async function gatherWithoutLogin(
   client: Client,
@@ -163,7 +167,8 @@ async function gatherWithoutLogin(
   };
 }
 
-function lateRecords({ events, vitals }: EventsReport, sinceUnixMs: number): string[] {
+/** Returns a gap for each member whose events do not reach back to `sinceUnixMs`, unless they include its first start. */
+function gapsOfShortRecords({ events, vitals }: EventsReport, sinceUnixMs: number): string[] {
   const firsts = events.filter(({ kind, cause }) => kind === "start" && cause === "first");
   return vitals
     .filter(({ oldestUnixMs }) => oldestUnixMs > sinceUnixMs)
@@ -201,7 +206,7 @@ function readingsFrom(vitals: ShownVitals): Readings {
     return { peer: name, isConnected, stateMs, roundTripMs };
   });
   const { certificates, disk } = vitals;
-  // An earlier release has only the mean of the last seconds.
+  // An earlier release, whose vitals have no `limits`, reports no median, but only the mean of the last seconds.
   const usualWrite =
     vitals.limits === null
       ? { ms: disk.writeMeanMicros / 1000, samples: disk.writes }
@@ -225,9 +230,12 @@ export function byCallersClock(
 ): ShownEvent[] {
   const corrected = vitals.flatMap((own) => {
     const clock = clockOf(own);
+    // An offset within the error of the measurement is ignored.
     let aheadMs = Math.abs(clock.aheadMs) > clock.errorMs + 1 ? Math.round(clock.aheadMs) : 0;
     const recorded = events.filter(({ memberId }) => memberId === own.memberId);
+    // A time of 0 means that the event does not use the field.
     const shifted = (unixMs: number): number => (unixMs === 0 ? 0 : unixMs - aheadMs);
+    // The events are visited from the newest to the oldest, so that each jump changes the offset of the events before it.
     return recorded
       .toSorted((a, b) => b.sequence - a.sequence)
       .map((event) => {

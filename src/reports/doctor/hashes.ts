@@ -35,8 +35,9 @@ export async function compareHashes(
   if (depth === "usual" && largest > HASHED_BYTES_MAX)
     return { hashes: null, uncompared: `reading ${size(largest)} on each member needs --full` };
 
-  const left = new Map(voters.map((member) => [member.name, obstacleOf(member)]));
-  const fit = reached.filter(({ label }) => left.get(label) === null);
+  // For each voter, the reason why it is not compared, or null.
+  const whyLeftOut = new Map(voters.map((member) => [member.name, obstacleOf(member)]));
+  const fit = reached.filter(({ label }) => whyLeftOut.get(label) === null);
   const asked = fit.length < 2 ? [] : fit;
   const revision = Math.min(...asked.map(({ status }) => status.header?.revision ?? 0));
   const answers = await Promise.all(
@@ -45,15 +46,16 @@ export async function compareHashes(
       try {
         return [{ name, ...(await client.maintenance.hashKv(options)) }];
       } catch (thrown) {
-        left.set(name, `returned no hash: ${whyUntold(thrown)}`);
+        whyLeftOut.set(name, `returned no hash: ${whyUntold(thrown)}`);
         return [];
       }
     }),
   );
+  // Hashes can be compared only at the same compact revision, so only the largest group of such members is compared.
   const groups = Map.groupBy(answers.flat(), ({ compactRevision }) => compactRevision);
   const [alike = [], ...others] = [...groups.values()].toSorted((a, b) => b.length - a.length);
-  for (const { name } of others.flat()) left.set(name, "compacted during the comparison");
-  const reasons = [...Map.groupBy(left, ([, why]) => why)].flatMap(([why, all]) =>
+  for (const { name } of others.flat()) whyLeftOut.set(name, "compacted during the comparison");
+  const reasons = [...Map.groupBy(whyLeftOut, ([, why]) => why)].flatMap(([why, all]) =>
     why === null ? [] : `${list(all.map(([name]) => name))} ${why}`,
   );
   const compared = alike.map(({ name, hash }) => ({ name, hash }));

@@ -1,4 +1,7 @@
-/** Adds the members' own judgment that they are impaired. The other rules usually know more about the cause. */
+/**
+ * Adds the members' own judgment that they are impaired, which means much slower than their peers. The other rules usually know
+ * more about the cause. So if they have found a fault that explains the impairment, that fault only gets a text about the effect.
+ */
 import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
 import { MEMBER_STATES, toMemberState } from "../../api/member-states.ts";
 import type { Evidence } from "./evidence.ts";
@@ -12,7 +15,10 @@ const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> 
   leaderLink: ["slowNetwork", "partition", "behind"],
 };
 
-/** Returns the text about the effect of an impaired member's state. Members of 0.2.0 report no state, and steer their clients. */
+/**
+ * Returns the text about the effect of an impairment. Depending on its state, an impaired member forwards calls to its peers, or
+ * sends its clients there. Members of release 0.2.0 report no state and always do the latter, as in the state "slow".
+ */
 function effectOf(state: string): string {
   const { calls } = MEMBER_STATES[toMemberState(state) ?? "slow"];
   const clients = calls === "forward" ? "forwards calls" : "sends clients";
@@ -33,6 +39,7 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
         kinds.includes(fault.kind),
     );
     const known = causes.find((fault) => fault.member === member) ?? causes[0];
+    // The text follows the cause. A fault of links has no member that "It" could refer to, so the member is named.
     const effect = `${known?.member === null ? member : "It"} ${effectOf(vitals.state)}`;
     if (known !== undefined) all[all.indexOf(known)] = { ...known, effect: known.effect ?? effect };
     else {

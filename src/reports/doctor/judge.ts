@@ -1,4 +1,10 @@
-/** Turns evidence into findings. It is pure: the same evidence gives the same findings. */
+/**
+ * Turns evidence into findings. It is pure: the same evidence gives the same findings.
+ *
+ * First, the rules find faults. `correlate` then turns each fault into an incident, by attaching the elections and the harms
+ * (failed calls, slow calls, and ended leases) that the fault explains. Finally, a run of similar incidents becomes one finding.
+ * An incident whose severity is null is too small for a finding. The last finding is a summary of what was checked.
+ */
 import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
 import type { Diagnosis, Finding } from "../doctor-report.ts";
@@ -17,19 +23,17 @@ import { standingFaults } from "./standing-rules.ts";
 import { stateFaults } from "./state-rules.ts";
 import { counted, list } from "./words.ts";
 
-/** Repetitions of a fault with shorter pauses between them are one finding. */
+/** Repetitions of a fault are one run, and so one finding, if at most this much time lies between them. */
 const REPETITION_MS = 600_000;
 /** The most findings of one kind about the same member or links. */
 const FINDINGS_MAX = 5;
 /** Fewer failed calls are ignored. A few calls fail at every restart, and for clients with short timeouts. */
 const FAILED_CALLS = 20;
-/**
- * A heavy caller is to blame if at least this many calls were slow, and at least `SLOW_CALLS_SHARE` of the number of its own
- * calls.
- */
+/** A heavy caller (a client that causes much of the load) is to blame only if at least this many calls were slow. */
 const SLOW_CALLS = 20;
+/** The slow calls must also be this share of the number of the heavy caller's own calls, which is the `weight` of its fault. */
 const SLOW_CALLS_SHARE = 0.1;
-/** The summary lists faults of these kinds as evidence if too few calls failed for a finding. */
+/** If too few calls failed for a finding, the summary still mentions the latest faults of these kinds. */
 const FAILURES: readonly FaultKind[] = ["failedCalls", "failingClient"];
 const GRAVITY = { problem: 2, warning: 1, ok: 0 };
 
@@ -74,6 +78,7 @@ export function judge(evidence: Evidence): Diagnosis {
   const gaps: string[] = [];
   const groups = Map.groupBy(incidents, (one) => `${one.kind} ${one.subject ?? subjectOf(one)}`);
   for (const alike of groups.values()) {
+    // The runs are reversed, so that the newest are kept among equally urgent ones.
     const merged = runsOf(alike, REPETITION_MS).map(rankedOf).toReversed().toSorted(byUrgency);
     ranked.push(...merged.slice(0, FINDINGS_MAX));
     const [first] = alike;
@@ -105,6 +110,7 @@ function byUrgency(a: Ranked, b: Ranked): number {
   );
 }
 
+/** Returns a negative depth for `ROOTS`, 0 for other causes, and a positive one for symptoms, each in the order of its list. */
 function depthOf({ kind, isSymptom = SYMPTOMS.includes(kind) }: Incident): number {
   if (isSymptom) return 1 + Math.max(0, SYMPTOMS.indexOf(kind));
   return ROOTS.includes(kind) ? ROOTS.indexOf(kind) - ROOTS.length : 0;
@@ -125,6 +131,7 @@ function severityOf(incident: Incident): Incident["severity"] {
   if (countOf(incident, "leaseEnded") > 0) return "problem";
   // A clean restart was intended, so it matters only if it caused an election and failed calls.
   if (kind === "restarted") return hasFailed && elections.length > 0 ? "warning" : null;
+  // The kind "election" is an election without a known cause. It is a problem only if calls failed too.
   if (elections.length > 0 && (kind !== "election" || hasFailed)) return "problem";
   if (hasFailed) return severity === null ? "warning" : "problem";
   const slowCalls = kind === "heavyCaller" ? countOf(incident, "slowCalls") : 0;
@@ -137,18 +144,18 @@ function severityOf(incident: Incident): Incident["severity"] {
 /** Returns the finding for a run of incidents. The gravest incident describes the run, and ongoing incidents take precedence. */
 function rankedOf(run: readonly Incident[]): Ranked {
   const gravityOf = ({ severity }: Incident): number => GRAVITY[severity ?? "ok"];
-  const [gravest] = run.toSorted(
+  const [first] = run.toSorted(
     (a, b) =>
       Number(b.isOngoing) - Number(a.isOngoing) ||
       gravityOf(b) - gravityOf(a) ||
       (b.weight ?? 0) - (a.weight ?? 0),
   );
-  const told = assertDefined(gravest, "a run is not empty");
-  return { finding: findingOf(run, told), depth: told.isOngoing ? depthOf(told) : 0 };
+  const gravest = assertDefined(first, "a run is not empty");
+  return { finding: findingOf(run, gravest), depth: gravest.isOngoing ? depthOf(gravest) : 0 };
 }
 
-function findingOf(run: readonly Incident[], told: Incident): Finding {
-  const { kind, member } = told;
+function findingOf(run: readonly Incident[], gravest: Incident): Finding {
+  const { kind, member } = gravest;
   const dated = run.filter(({ isUndated }) => isUndated !== true);
   const occasions = dated.length === 0 ? [] : runsOf(dated, 1_000);
   const { fromMs, untilMs, isOngoing } = joined(run);
@@ -160,17 +167,18 @@ function findingOf(run: readonly Incident[], told: Incident): Finding {
     member,
     unixMs: dated.length === 0 ? null : Math.round(joined(dated).fromMs),
     isOngoing,
-    cause: occasions.length > 1 ? told.cause.replace(/$/m, ` ${again}`) : told.cause,
-    effect: effectOf(run, told.effect ?? effect, isOngoing),
-    remedy: told.remedy ?? remedy,
+    // A cause may have several lines, and the sentence goes at the end of the first.
+    cause: occasions.length > 1 ? gravest.cause.replace(/$/m, ` ${again}`) : gravest.cause,
+    effect: effectOf(run, gravest.effect ?? effect, isOngoing),
+    remedy: gravest.remedy ?? remedy,
   };
 }
 
 /**
- * Returns the text about the observed effects. The `usual` effect is added only while the fault lasts, or if nothing was
- * observed.
+ * Returns the text about the observed effects. `defaultEffect` says what such a fault can do. It is added only while the fault
+ * lasts, or if nothing was observed.
  */
-function effectOf(run: readonly Incident[], usual: string, isOngoing: boolean): string {
+function effectOf(run: readonly Incident[], defaultEffect: string, isOngoing: boolean): string {
   const all = { harms: run.flatMap(({ harms }) => harms) };
   // A finding about calls already has their number in its cause.
   const others = (calls: FaultKind): number => (run[0]?.kind === calls ? 0 : countOf(all, calls));
@@ -188,7 +196,7 @@ function effectOf(run: readonly Incident[], usual: string, isOngoing: boolean): 
       ? []
       : [`Meanwhile, ${new Intl.ListFormat("en-US").format(suffered)}.`]),
   ];
-  return [...(isOngoing || observed.length === 0 ? [usual] : []), ...observed].join(" ");
+  return [...(isOngoing || observed.length === 0 ? [defaultEffect] : []), ...observed].join(" ");
 }
 
 function electionText(elections: readonly Election[]): string[] {
@@ -217,6 +225,7 @@ function nobodyAnswers(evidence: Evidence): Finding {
   };
 }
 
+/** Returns the finding with the severity "ok", whose `cause` says what was checked. */
 export function inOrder(cause: string): Finding {
   const undated = { member: null, unixMs: null, isOngoing: true };
   return { severity: "ok", kind: "checked", ...undated, cause, effect: "", remedy: "" };

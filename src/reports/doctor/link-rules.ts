@@ -1,6 +1,11 @@
 /**
- * Finds faults of the network. A member sees only that a peer is slow or silent, not whose fault that is. So these rules leave
- * out the links that a fault at either end explains. A cut is reported with every cause that the members have recorded.
+ * Finds faults of the network: cuts, in which links between members are down, and slow links. A member sees only that a peer is
+ * slow or silent, not whose fault that is. So these rules leave out the links that a fault at either end explains. A cut is
+ * reported with every cause that the members have recorded.
+ *
+ * The rules work on spells. A spell is a period in which one member, the observer, had trouble with one peer. It comes from an
+ * episode, which is an event that the observer has recorded for a lasting condition. Or it comes from the present state of the
+ * link, and is then undated: its start is unknown.
  */
 import { span } from "../../base/time-text.ts";
 import type { ShownEvent } from "../events-report.ts";
@@ -11,7 +16,7 @@ import { type Fault, now, overlaps, type Period, periodOf, runsOf } from "./faul
 import { indexByTime, type Near } from "./time-index.ts";
 import { counted, list } from "./words.ts";
 
-/** A shorter cut is not worth a finding. */
+/** A shorter cut is not worth a finding. This is also the tolerance with which the times of a spell and a fault are compared. */
 const CUT_MS = 2_000;
 /** Members connect again within a second, on a busy machine a little later. */
 const RECONNECT_MS = 5_000;
@@ -20,11 +25,12 @@ const SLOW_TRIP_MS = 20;
 /** The threshold for the mean round trip of an episode, which load does raise. */
 const SLOW_EPISODE = { meanMs: 150, trips: 5 };
 /**
- * If all links are slow but faster than this, the members are probably in distant sites on purpose. The alert has the same limit.
+ * If all links are slow but faster than this, the members are probably in distant sites on purpose. The Prometheus alert has the
+ * same threshold.
  */
 const DISTANT_TRIP_MS = 150;
 
-/** By the cause of the event `peerUnreachable`. */
+/** The description and the remedy for each cause of the event `peerUnreachable`. */
 export const LINK_CAUSES = {
   silent: { what: "no answer", remedy: ADVICE.partition[1] },
   gone: { what: "the connection was refused or closed", remedy: ADVICE.partition[1] },
@@ -43,7 +49,7 @@ export const LINK_CAUSES = {
     remedy: "Check the host names in the peer URLs, and their DNS records.",
   },
 } as const;
-/** The texts for a link whose event has a reason, and any cause other than "rejecting". */
+/** The texts for a rejected certificate. An event means that if it has a `reason`, and its cause is not "rejecting". */
 const CERTIFICATE = {
   what: "the peer's certificate was rejected",
   remedy:
@@ -79,6 +85,10 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
 const BUSY: ReadonlySet<string> = new Set(["paused", "stalled", "throttled", "heavyCaller"]);
 const ENDED: ReadonlySet<string> = new Set(["down", "crashed", "restarted"]);
 
+/**
+ * Whether a fault of a member at either end explains why the link was down. The process must have ended, or have stood still for
+ * at least `CUT_MS`.
+ */
 function explainsCut(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
   if (!ENDED.has(fault.kind) && (fault.worstMs ?? 0) < CUT_MS) return false;
@@ -89,9 +99,11 @@ function explainsCut(fault: Fault, spell: Spell): boolean {
   return spell.fromMs >= fault.fromMs - CUT_MS && spell.untilMs <= fault.untilMs + RECONNECT_MS;
 }
 
+/** Whether a member at either end was busy for about half of the spell or more, which explains the slow round trips. */
 function explainsDelay(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
-  // Short stalls raise the mean of an episode, but not the fastest round trip.
+  // A fault without a severity counts only if it is a stall, and only for an episode. Short stalls raise the mean of an episode,
+  // but not the fastest round trip, on which an undated spell is based.
   const isEnough =
     fault.severity !== null || (fault.kind === "stalled" && spell.isUndated !== true);
   if (!BUSY.has(fault.kind) || !isEnough) return false;
@@ -110,7 +122,7 @@ function recorded(evidence: Evidence, kind: string): (Spell & { readonly count: 
 }
 
 function cutSpells(evidence: Evidence): Spell[] {
-  // Only members without vitals are needed here. The others have recorded their lost links as events.
+  // etcd and older releases have no vitals and record no events, so the present state of their links is used instead.
   const present = evidence.members.flatMap(({ name: observer, readings, vitals }) =>
     (vitals === null ? (readings?.links ?? []) : [])
       .filter(({ isConnected }) => !isConnected)
@@ -155,6 +167,7 @@ function partition(cut: Cut, tlsFailures: Near<ShownEvent & Period>, evidence: E
   const severity = period.isUndated || lastedMs >= CUT_MS ? grave : null;
   const fault = { ...period, severity, weight: lastedMs } as const;
 
+  // A peer that records no events and was unreachable for a while may have been restarted. It is reported as having been down.
   const peer = unrecordedPeer(spells, evidence);
   if (peer !== null && !period.isOngoing) {
     const cause = `${list(spells.map(({ observer }) => observer))} could not reach ${peer}${lasted}. It has no record of why.`;
@@ -223,8 +236,8 @@ function endsOf(spells: readonly Spell[]): string[] {
 }
 
 /**
- * Returns the peer that all spells of the run are about, if that peer keeps no record that could tell a restart from a cut.
- * Returns null otherwise.
+ * Returns the peer that all spells are about, if that peer records no events that could tell a restart from a cut. Returns null
+ * otherwise.
  */
 function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | null {
   const found = members.find(
@@ -233,11 +246,16 @@ function unrecordedPeer(run: readonly Spell[], { members }: Evidence): string | 
   return found?.name ?? null;
 }
 
+/**
+ * Returns one fault for slow links at about the same time. It blames a member only if several links are slow, and all of them end
+ * at that member.
+ */
 function slowNetwork(run: readonly Spell[], evidence: Evidence): Fault {
   // Links that have recovered say nothing about which member is to blame for the links that are still slow.
   const lasting = run.filter(({ isOngoing }) => isOngoing);
   const spells = lasting.length > 0 ? lasting : run;
   const ends = endsOf(spells);
+  // The members that are an end of every slow link: two for a single link, one if the links meet there, or else none.
   const common = ends.filter((end) => spells.every((spell) => endsOf([spell]).includes(end)));
   const tripMs = Math.max(...spells.map((spell) => spell.tripMs));
   const period = datedPeriod(run);

@@ -14,8 +14,9 @@ import type { Link, Readings, Status } from "./evidence.ts";
 const TIMEOUT_MS = 3_000;
 /** etcd's metrics stay below 1 MiB even with `--metrics=extensive`. */
 const TEXT_BYTES_MAX = 16 * 1024 * 1024;
-/** Minimum sample sizes. Below them, the slow samples during startup dominate the quantile. */
+/** The fewest WAL writes for a 99th percentile. With fewer, the slow writes during startup dominate it. */
 const TAIL_WRITES_MIN = 200;
+/** The fewest round trips for a median, for the same reason. */
 const TRIPS_MIN = 30;
 
 export interface Scrape {
@@ -150,7 +151,10 @@ export function readingsOf(scraped: Scrape, names: ReadonlyMap<string, string>):
   };
 }
 
-/** The lower bound of the bucket that contains the quantile; null with fewer than `countMin` observations. */
+/**
+ * Returns the lower bound of the bucket that contains the quantile; null with fewer than `countMin` observations. The buckets are
+ * cumulative, so the last one has the number of all observations.
+ */
 function quantileMs(buckets: readonly Sample[], quantile: number, countMin: number): number | null {
   const count = buckets.at(-1)?.value ?? 0;
   const below = buckets.findLast(({ value }) => value < quantile * count);

@@ -1,6 +1,6 @@
 /**
- * Adds the details that may contain keys to current findings, such as a prefix and the client that writes there. Those details
- * are not part of the evidence, because people share the evidence. Most are read only if a finding needs them.
+ * Adds details to the ongoing findings, such as a prefix and the client that writes there. These details may contain keys, so
+ * they are not part of the evidence, which people share. Most are read only if a finding needs them.
  */
 import { Follow } from "../../api/gen/methods.ts";
 import { size } from "../../base/columns.ts";
@@ -18,7 +18,8 @@ import { counted } from "./words.ts";
 
 const TIMEOUT_MS = 20_000;
 /**
- * A count up to this age is reused. Counting takes a member half a second for a million keys, and the console asks repeatedly.
+ * A member may reuse its count of what fills the store up to this age. Counting takes half a second for a million keys, and the
+ * console asks repeatedly.
  */
 const USAGE_AGE_MS = 60_000;
 
@@ -37,11 +38,12 @@ interface Reader {
   readonly read: (sources: Sources, signal: AbortSignal) => Promise<string[]> | string[];
 }
 
-/** The largest writer is ranked by bytes, which fill the store. The busiest is also ranked by deletes and small writes. */
+/** Names the client that writes the most bytes, which fill the store. */
 const LARGEST_WRITER: Reader = {
   what: "which client writes most",
   read: ({ writers }) => writerText(writers?.writers[0]),
 };
+/** Names the client whose writes cause the most load, for which deletes and small writes count too. */
 const BUSIEST_WRITER: Reader = {
   ...LARGEST_WRITER,
   read: ({ writers }) => writerText(busiestWriters(writers?.writers ?? [])[0]),
@@ -73,6 +75,7 @@ export async function withParticulars(diagnosis: Diagnosis, sources: Sources): P
   };
   const current = diagnosis.findings.filter(({ isOngoing }) => isOngoing);
   const findings = diagnosis.findings.map(async (finding) => {
+    // Only the first ongoing finding of each kind gets the details.
     const isFirst = current.find(({ kind }) => kind === finding.kind) === finding;
     const sentences = await Promise.all(
       (isFirst ? (READERS[finding.kind] ?? []) : []).map(attempt),
@@ -88,6 +91,7 @@ async function largestPart(
 ): Promise<string[]> {
   // In a store that is still far from full, the largest part need not be the one that grows.
   if (membersNearQuota(evidence).length === 0) return [];
+  // Members without vitals (etcd and older releases) cannot count their own keys, so this client would have to read them all.
   const mustScan = evidence.members.some(
     ({ status, vitals }) => status !== null && vitals === null,
   );

@@ -6,10 +6,13 @@ import { NEAR_FULL_MS } from "../usage-report.ts";
 import type { Evidence, LimitUse, MemberEvidence } from "./evidence.ts";
 import { type Fault, now, sinceRaised } from "./fault.ts";
 
+/** A member is near its quota from this share on. */
 const QUOTA_SHARE = 0.8;
+/** Growth is a problem if it reaches the quota within this time. It is a warning within `NEAR_FULL_MS`, which is longer. */
 const FULL_PROBLEM_MS = 900_000;
-/** `LIMIT_SHARE` and `FRAGMENTED_BYTES_MIN` equal the thresholds of the alerts. */
+/** A prefix is near its size limit from this share on. The Prometheus alert has the same threshold. */
 const LIMIT_SHARE = 0.9;
+/** Unused space is reported only if more than this is in use. The Prometheus alert has the same threshold. */
 const FRAGMENTED_BYTES_MIN = 100 * 1024 * 1024;
 
 export function spaceFaults(evidence: Evidence): Fault[] {
@@ -36,6 +39,7 @@ export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[
 /** Reports a quota that is reached or near. All members have the same data, so this is at most one finding. */
 function quota(evidence: Evidence): Fault[] {
   const alarm = evidence.alarms.find(({ type }) => type === "nospace");
+  // The time until the quota is reached. It is infinite if the store does not grow steadily, or if the alarm is already raised.
   const fullInMs = (alarm === undefined ? evidence.growth?.fullInMs : null) ?? Infinity;
   const isGrowing = fullInMs <= NEAR_FULL_MS;
   const [near] = membersNearQuota(evidence);

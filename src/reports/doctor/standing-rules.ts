@@ -1,6 +1,6 @@
 /**
- * Finds faults in the lasting states that a member records: trouble with following another cluster, backlogs (work that piles
- * up), stuck clients, invalid TLS files, and damage.
+ * Finds faults in the lasting ("standing") states that a member records as events: trouble with following another cluster,
+ * backlogs (work that piles up), stuck clients, invalid TLS files, and damage.
  */
 import type { EventCauses, EventKind } from "../../api/event-kinds.ts";
 import { isOfCluster, standingText } from "../event-text.ts";
@@ -20,6 +20,7 @@ type Verdict = Pick<Fault, "kind" | "severity" | "effect" | "remedy">;
 
 const RECREATE = "recreate this cluster from a new snapshot of it (docs/standby.md)";
 const CHECK_AND_RECREATE = `If the followed cluster has lost data, promote this one or save its snapshot. Otherwise, ${RECREATE}.`;
+/** The leader cannot find out whether the cluster at --follow-endpoints accepts writes too. */
 const UNCONFIRMED: Verdict = {
   kind: "secondWriter",
   severity: "warning",
@@ -42,6 +43,7 @@ const INVALID_FILES: Verdict = {
   remedy: "Correct the file that its log names. The member loads it without a restart.",
 };
 
+/** The fault for each kind of event, by the cause of the event. The kind `damageFound` has only the empty cause. */
 const VERDICTS: { readonly [Kind in EventKind]?: Readonly<Record<EventCauses[Kind], Verdict>> } = {
   following: {
     unreadable: { kind: "following", severity: "problem" },
@@ -111,12 +113,15 @@ export function standingFaults(evidence: Evidence): Fault[] {
     const period = periodOf(event, evidence);
     const isReported = event.durationMs >= (period.isOngoing ? LASTING_MS : MEMORABLE_MS);
     const severity = isReported ? verdict.severity : null;
+    // Faults with different subjects are not merged, so each cause of a stuck client gets its own finding.
     const own = verdict === STUCK ? { subject: `${event.member} ${event.cause}` } : {};
-    return [{ ...period, ...verdict, ...subjectOf(event, period.isOngoing), ...own, severity }];
+    return [
+      { ...period, ...verdict, ...memberAndCauseOf(event, period.isOngoing), ...own, severity },
+    ];
   });
 }
 
-function subjectOf(event: ShownEvent, isOngoing: boolean): Pick<Fault, "member" | "cause"> {
+function memberAndCauseOf(event: ShownEvent, isOngoing: boolean): Pick<Fault, "member" | "cause"> {
   const member = isOfCluster(event) ? null : event.member;
   return { member, cause: `${standingText(member ?? "This cluster", event, isOngoing)}.` };
 }

@@ -1,4 +1,10 @@
-/** Faults that the members' present state shows. */
+/**
+ * Finds the faults that the members' present state shows. A member's `vitals` are the figures that it reports about that state.
+ * They are null for etcd and older releases, whose `readings` come from their metrics instead.
+ *
+ * `now` gives a fault a period that ends at the present. If several faults are merged into one finding, the fault with the
+ * highest `weight` describes it. "The alert" is the Prometheus alert for the same condition.
+ */
 import { MEMBER_STATES, type MemberState } from "../../api/member-states.ts";
 import { span } from "../../base/time-text.ts";
 import { NEVER_STARTED, OTHER_ANSWERS, OTHER_CLUSTER } from "../members.ts";
@@ -9,19 +15,23 @@ import { type Fault, now, quorumOf, sinceRaised } from "./fault.ts";
 import { LINK_CAUSES } from "./link-rules.ts";
 import { clientText, counted, list } from "./words.ts";
 
+/** Two clocks agree if they differ by at most this much, plus the errors of their measurements. */
 const CLOCK_MS = 1_000;
-/**
- * The alert has the same threshold. Certificates that last only a day are common, so expiry is a problem only in the last hour.
- */
+/** A certificate that expires within this time is a warning. The alert has the same threshold. */
 const CERTIFICATE_WARNING_MS = 7 * 86_400_000;
+/** Certificates that last only a day are common, so expiry is a problem only in the last hour. */
 const CERTIFICATE_PROBLEM_MS = 3_600_000;
-/** More than a busy cluster commits between the answers of two members. */
+/**
+ * A member is behind if another one has applied this many more entries. The members answer at slightly different times, and this
+ * is more than a busy cluster commits in between.
+ */
 const BEHIND_ENTRIES = 20_000;
 /**
- * The alert has the same threshold. It can be lower than `BEHIND_ENTRIES`, because the leader counts these entries at one moment.
+ * A member is also behind if it has not acknowledged this many entries. This can be lower than `BEHIND_ENTRIES`, because the
+ * leader counts these entries at one moment. The alert has the same threshold.
  */
 const UNACKNOWLEDGED_ENTRIES = 5_000;
-/** The fewest writes from which the usual write time is judged. A start makes a few writes, which may be slow on any disk. */
+/** The fewest WAL writes whose median is judged. A start makes a few writes, which may be slow on any disk. */
 export const WRITES_MIN = 12;
 /** The share of the limits on connections and open files at which a member is crowded. The alert has the same threshold. */
 const CROWDED_SHARE = 0.8;
@@ -56,6 +66,10 @@ export function stateFaults(evidence: Evidence): Fault[] {
   ];
 }
 
+/**
+ * Explains why a member does not answer. `silence` is the reason that the attempt to reach it gave. The peers tell the rest:
+ * `links` are their links to the member, and `seen` is their latest ongoing event about not reaching it.
+ */
 function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidence): Fault[] {
   if (silence === null) return [];
   const links = evidence.members.flatMap(
@@ -179,12 +193,14 @@ function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): F
   const hangingMs = vitals?.disk.hangingMs ?? 0;
   if (hangingMs >= HANGING_WRITE_MS) {
     const cause = `A write to the disk of ${name} has hung for ${span(hangingMs)}.`;
+    // A write that hangs now is described rather than any other slow write.
     const fault = { ...now(evidence, hangingMs), member: name, weight: Number.MAX_VALUE, cause };
     faults.push({ ...fault, kind: "slowDisk", severity: "problem" });
   }
   const writeMs = readings?.totals?.walWriteMs ?? 0;
   const { ms = 0, samples = 0 } = readings?.usualWrite ?? {};
   if (samples >= WRITES_MIN && ms > WRITE_WARNING_MS) {
+    // Metrics give only a lower bound of the median.
     const takes = vitals === null ? `over ${span(ms)}` : span(ms);
     const cause = `A write to the disk of ${name} usually takes ${takes}. It should take at most ${WRITE_WARNING_MS} ms.`;
     const severity = ms > WRITE_PROBLEM_MS ? "problem" : "warning";
@@ -219,6 +235,7 @@ function stuck({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
 }
 
 function behind({ name, status, vitals: own }: MemberEvidence, evidence: Evidence): Fault[] {
+  // A sidelined member (see `sidelined`) may have another history, so the others are not compared with it.
   const serving = evidence.members.filter((member) => member.status?.sidelined === undefined);
   const newest = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
   // A member without a leader is behind for that reason.
@@ -237,6 +254,7 @@ function behind({ name, status, vitals: own }: MemberEvidence, evidence: Evidenc
   return [{ ...now(evidence), kind: "behind", member: name, severity: "warning", cause }];
 }
 
+/** Reports a member that runs but serves no data, because its disk has lost data or has another history than the majority. */
 function sidelined({ name, status }: MemberEvidence, evidence: Evidence): Fault[] {
   if (status?.sidelined === undefined) return [];
   const effect = "It serves no data, and the cluster tolerates one failure less.";
@@ -285,6 +303,7 @@ function leakedWatchers({ name, vitals }: MemberEvidence, evidence: Evidence): F
   return [{ ...now(evidence), ...fault, cause, effect, remedy }];
 }
 
+/** Reports the alarm CORRUPT, which also marks a frozen cluster, and members whose hashes differ. */
 function differences(evidence: Evidence): Fault[] {
   const alarms = evidence.alarms.flatMap(({ type, member }): Fault[] => {
     if (type === "nospace") return [];

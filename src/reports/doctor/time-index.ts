@@ -6,7 +6,9 @@ export type Near<Item> = (period: Period) => readonly Item[];
 
 /** More than any rule allows between a cause and its effect. */
 const NEAR_MS = 30_000;
+/** The index divides time into slots of this length, and lists an item in each slot that its period touches. */
 const SLOT_MS = 60_000;
+/** An item that touches more slots is returned by every search, and a search that touches more returns all items. */
 const SLOTS_MAX = 30;
 
 /** Builds the index. Three members can have recorded 30,000 events, which are too many to compare in pairs. */
