@@ -1,6 +1,9 @@
 /**
- * Lists the reasons why a member can be much slower than its peers. The names appear in metrics and vitals, and the texts in
- * messages.
+ * Lists the reasons why a member can be impaired, which means much slower than its peers. The names appear in metrics and in the
+ * vitals that a member reports about itself. The texts appear in messages.
+ *
+ * An impaired member forwards a call to a peer, or rejects the call so that the client tries another member. The rest of this
+ * file has the constants that members and clients share for that.
  */
 export const IMPAIRMENTS = {
   process: "its process is paused or lacks CPU time",
@@ -16,8 +19,8 @@ export function describeImpairment(impairment: Impairment): string {
 }
 
 /**
- * An impaired member's answer to a call that it has not executed. etcd's Go client repeats a write only after this error
- * (`isSafeRetryMutableRPC`).
+ * The error text with which an impaired member rejects a call that it has not executed. The text is chosen for etcd's Go client,
+ * which repeats a write only after this error (`isSafeRetryMutableRPC`).
  */
 export const REDIRECTED = "there is no connection available";
 
@@ -31,8 +34,9 @@ export const HEALTH_KEYS: ReadonlySet<string> = new Set(["health", CANARY_KEY]);
 export const REDIRECT_HEADER = "quorate-redirect";
 
 /**
- * With "now", the client is connected to another member, so the call may be rejected. With "later", the client knows another
- * member, but is not connected to it. With both, the member may end a watch or a stream of renewals, which the client then opens
- * again. With "never", the application has named this member, so the call is not even forwarded.
+ * The values of `REDIRECT_HEADER`. With "now", the client is connected to another member, so the call may be rejected. With
+ * "later", the client knows another member, but is not connected to it. With either value, the member may end a watch or a stream
+ * of lease renewals, which the client then opens again. With "never", the application has asked for this very member, so the call
+ * is not even forwarded.
  */
 export type RedirectConsent = "now" | "later" | "never";

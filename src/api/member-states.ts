@@ -1,9 +1,13 @@
 /**
- * The states of a running member, and what each state means for clients, readiness, the quorum, and leadership. The router,
- * membership changes, metrics, `doctor`, and the operator all read this table. `node/member/state-keeper.ts` finds the state.
+ * The states of a running member, and what each state means for clients, readiness, the quorum, and leadership. The routing of
+ * calls, membership changes, metrics, the `doctor` command, and the operator all read this table. `node/member/state-keeper.ts`
+ * decides which state a member is in.
  */
 
-/** What a member does with calls and streams that any member could answer. It always handles calls about itself. */
+/**
+ * What a member does with calls and streams that any member could answer, such as reads and writes of keys. Each text completes
+ * the sentence "The member …". A member always handles the calls about itself, such as health checks.
+ */
 export const CALL_HANDLINGS = {
   serve: "serves them",
   hold: "holds them until its state changes",
@@ -31,9 +35,13 @@ export interface StateTraits {
 
 const READY = { isReady: true, votes: true, counts: true, mayLead: true } as const;
 const UNREADY = { isReady: false, votes: true, counts: true, mayLead: false } as const;
+/** The traits of a member that the quorum cannot rely on. */
 const ABSENT = { isReady: false, votes: false, counts: false, mayLead: false } as const;
 
-/** The names appear in `/boot`, in metrics, and in the reports between members, so they must not change. */
+/**
+ * The names appear in the response of the HTTP route `/boot`, in metrics, and in the reports between members, so they must not
+ * change.
+ */
 export const MEMBER_STATES = {
   serving: { means: "is healthy", calls: "serve", ...READY },
   distant: {

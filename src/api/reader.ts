@@ -22,6 +22,7 @@ const U32 = 0x1_0000_0000;
 const words = new Uint32Array(2);
 const signed = new BigInt64Array(words.buffer);
 const unsigned = new BigUint64Array(words.buffer);
+/** The positions of the two halves in `words`, which depend on the machine's byte order. */
 const LOW = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? 0 : 1;
 const HIGH = 1 - LOW;
 
@@ -69,7 +70,8 @@ export class Reader {
   tag(): number {
     const { at } = this;
     const first = this.buffer[at] as number;
-    // The caller's loop has checked that `at < end`.
+    // The caller's loop has checked that `at < end`. The fast path takes a tag of one byte, unless its field number is the
+    // invalid 0.
     if (first < 0x80 && first > 7) {
       this.at = at + 1;
       return first;
@@ -168,6 +170,7 @@ export class Reader {
     if (known.has(tag >>> 3)) {
       throw new DecodeError(`proto: wrong wireType = ${tag & 7} for field ${tag >>> 3}`);
     }
+    // A group is an obsolete kind of nested message, which lies between a start tag and an end tag. It is skipped as a whole.
     let groups = 0;
     let type = tag & 7;
     for (;;) {
@@ -179,7 +182,7 @@ export class Reader {
     }
   }
 
-  /** Skips one value. Returns by how much the number of open groups changes. */
+  /** Skips one value of this wire type. Returns 1 for the start of a group, -1 for the end of a group, and 0 for other types. */
   #skipValue(type: number): number {
     switch (type) {
       case 0:
@@ -211,6 +214,7 @@ export class Reader {
   /** Reads a length, and throws if the message has fewer bytes left. */
   #size(): number {
     const { at, end } = this;
+    // At the end of the message, 0x80 selects the slow path, which throws.
     const first = at < end ? (this.buffer[at] as number) : 0x80;
     if (first < 0x80) {
       this.at = at + 1;
@@ -225,6 +229,7 @@ export class Reader {
     return size;
   }
 
+  /** Reads a varint into `#low` and `#high`. */
   #varint(): void {
     const { at, buffer } = this;
     if (at < this.end) {
@@ -254,6 +259,7 @@ export class Reader {
         high = bits >>> 4;
       } else high |= bits << (shift - 32);
       if (byte < 0x80) {
+        // The tenth byte holds only the 64th bit. Anything more is an overflow.
         if (shift === 63 && byte > 1) break;
         this.at = at;
         this.#low = low;

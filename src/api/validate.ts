@@ -88,6 +88,7 @@ function checkOps(ops: readonly RequestOp[], nestedMax: number): ApiError | null
 }
 
 function checkOp({ request }: RequestOp, nestedMax: number): ApiError | null {
+  // etcd returns this error for an empty operation.
   if (request === null) return API_ERRORS.keyNotFound;
   switch (request.kind) {
     case "requestRange":

@@ -11,19 +11,21 @@ const INITIAL_BYTES = 64 * 1024;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** Up to this length a loop is faster than a call into C++. */
 const SHORT_BYTES = 24;
-/** After `gather`, fields of at least this length are not copied. */
+/** After a call of `gather`, fields of at least this length are kept apart: they are not copied into the buffer. */
 const APART_BYTES_MIN = 16 * 1024;
 
-/** Bytes that were not copied into the buffer. */
+/** The bytes of a field that is kept apart. */
 interface Apart {
   readonly bytes: Uint8Array;
-  /** The number of bytes in the buffer that follow these bytes in the message. */
+  /** The number of bytes that had been written to the buffer before these. In the message, they follow these bytes. */
   readonly before: number;
 }
 
 const U32 = 0x1_0000_0000;
+/** Scratch memory that splits a bigint into two halves of 32 bits. */
 const words = new Uint32Array(2);
 const signed = new BigInt64Array(words.buffer);
+/** The positions of the two halves in `words`, which depend on the machine's byte order. */
 const LOW = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? 0 : 1;
 const HIGH = 1 - LOW;
 
@@ -50,8 +52,8 @@ export class Writer {
   }
 
   /**
-   * Stops copying long fields until the next `reset`, so the caller must not change their bytes. If `isWhole` is false at the
-   * end, call `finishParts` instead of `finish`.
+   * Keeps long fields apart until the next `reset`. The writer refers to their bytes instead of copying them, so the caller must
+   * not change those bytes. If `isWhole` is false at the end, call `finishParts` instead of `finish`.
    */
   gather(): void {
     this.#apartBytesMin = APART_BYTES_MIN;

@@ -19,7 +19,7 @@ export interface ArchivedEntry {
   readonly data: Uint8Array;
 }
 
-/** What a segment adds to the entries before it. */
+/** What a segment adds to the chain. Segments may overlap, because several archivers may write the same log. */
 export interface Continuation {
   readonly entries: readonly ArchivedEntry[];
   readonly marks: readonly Mark[];
@@ -39,8 +39,8 @@ export class SegmentChain {
   }
 
   /**
-   * Returns the segment's new entries, with their marks and the marks of the entry before them. Throws "corruption" if the
-   * segment belongs to another log, and "outOfRange" if entries are missing before it.
+   * Returns the entries of the segment that the chain does not have yet, and the marks from the chain's previous end on. Throws
+   * "corruption" if the segment belongs to another log, and "outOfRange" if entries are missing before it.
    */
   add(segment: Segment): Continuation {
     const { head, entries, marks } = segment;
@@ -55,6 +55,8 @@ export class SegmentChain {
         "outOfRange",
         `the entries ${index + 1} to ${head.previous.index} are missing`,
       );
+    // The chain already has the first `known` entries of the segment. If `known` exceeds their number, the segment ends before
+    // the chain's last entry, and there is nothing to compare.
     const known = index - head.previous.index;
     const added = entries.slice(known);
     if (known <= entries.length) {
@@ -67,7 +69,10 @@ export class SegmentChain {
     };
   }
 
-  /** Throws unless the chain's last entry matches `same`, the entry with the same index in a new segment. */
+  /**
+   * Throws unless the chain's last entry matches `same`, the entry with the same index in a new segment. A term of 0 and
+   * `UNKNOWN_HASH` stand for unknown values, and match anything.
+   */
   #check(same: LogPosition): void {
     const { index, term, hash } = this.#position;
     const isSame =

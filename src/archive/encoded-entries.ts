@@ -1,12 +1,13 @@
 /**
- * Encodes the entries of a segment as they arrive, into memory that the next segment reuses. An archiver handles thousands of
- * entries a second, and would otherwise spend most of its time on garbage collection.
+ * Encodes the entries of a segment, a file of an archived log, as they arrive. The next segment reuses the memory. An archiver
+ * handles thousands of entries a second, and would otherwise spend most of its time on garbage collection.
  */
 import type { LogMark, LogRecord } from "../api/gen/log.ts";
 
 /** u64 term | u32 length, and the data follow. */
 export const ENTRY_HEAD_BYTES = 12;
 
+/** u64 index | u64 revision | u64 time. A mark says that this entry was the cluster's last one at this time. */
 export const MARK_BYTES = 24;
 
 const FIRST_BYTES = 16 * 1024;

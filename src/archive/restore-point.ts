@@ -1,6 +1,9 @@
 /**
- * Decides whether a restore can reach its target, and at which entry it ends. The decision is made while the log after a snapshot
- * is read, part by part. It relies on marks, each of which says that an entry was the cluster's last one at a certain time.
+ * Decides whether a restore can reach its target, and at which entry it ends. A restore applies the archived log on top of a
+ * snapshot. The caller reads that log one segment (file) at a time, and adds each segment to a `RestorePoint`.
+ *
+ * Entries have no timestamps. The decision relies on marks, each of which says that an entry was the cluster's last one at a
+ * certain time. The time of a mark can be unknown, for example because a member was down or a clock was wrong.
  */
 import { MARK_DELAY_MS_MAX } from "../api/log-marks.ts";
 import { timeText } from "../base/time-text.ts";
@@ -30,10 +33,11 @@ export type Shortfall =
 
 export class RestorePoint {
   readonly #target: RestoreTarget;
+  /** The index of the last entry that was added. */
   #reached: number;
   /** The highest revision that the store can have after the last entry: each entry adds at most one. */
   #revisionMax: number;
-  #last: Mark | null = null;
+  #lastMark: Mark | null = null;
   /** The last mark that is not after the target. */
   #before: Mark | null = null;
   /** The first mark after the target. */
@@ -50,28 +54,30 @@ export class RestorePoint {
     this.#revisionMax = revision;
   }
 
-  /** Adds the next part of the log. */
+  /** Adds the next segment of the log. */
   add({ entries, marks }: Continuation): void {
     this.#reached += entries.length;
     this.#revisionMax += entries.length;
     for (const mark of marks) {
+      // A mark has the exact revision, so only the entries after the mark are still estimated.
       this.#revisionMax = mark.revision + this.#reached - mark.index;
       if (this.#after !== null) this.#next ??= mark.index > this.#after.index ? mark : null;
       else if (this.#lacksTime(mark)) this.#untimed = mark;
       else if (this.#isAfter(mark)) this.#after = mark;
       else [this.#before, this.#untimed] = [mark, null];
-      this.#last = mark;
+      this.#lastMark = mark;
     }
   }
 
-  /** Whether the log has passed the target, so that the restore applies no entry of a later part. */
+  /** Whether the log has passed the target, so that the restore applies no entry of a later segment. */
   get isPassed(): boolean {
     return this.#after !== null;
   }
 
   /**
-   * Whether later parts can no longer change `shortfall`. Once `isPassed` is true, a part that is damaged or missing does not
-   * prevent the restore.
+   * Whether later segments can no longer change `shortfall`. If the target time lies in a pause, that takes one more mark than
+   * `isPassed` does, because `#next` can show that the pause was not real. Once `isPassed` is true, a segment that is damaged or
+   * missing does not prevent the restore.
    */
   get isSettled(): boolean {
     return this.isPassed && (!this.#hasPause || this.#next !== null);
@@ -93,26 +99,26 @@ export class RestorePoint {
   }
 
   /**
-   * Returns why the target cannot be restored, or null if it can. `hasGap` says that the log continues after the parts that were
-   * added, but with entries missing in between.
+   * Returns why the target cannot be restored, or null if it can. `hasGap` says that the log continues after the segments that
+   * were added, but with entries missing in between.
    */
   shortfall(hasGap: boolean): Shortfall | null {
     const target = this.#target;
-    if (target.kind === "time") return this.#shortOf(target.unixMs);
+    if (target.kind === "time") return this.#shortfallAtTime(target.unixMs);
     const isReached =
       target.kind === "end" ? !hasGap : this.isPassed || target.revision <= this.#revisionMax;
     return isReached ? null : { kind: "afterEnd" };
   }
 
-  #shortOf(unixMs: number): Shortfall | null {
+  #shortfallAtTime(unixMs: number): Shortfall | null {
     const [from, to] = [this.#before, this.#after];
     if (from === null) return { kind: to === null ? "afterEnd" : "beforeSnapshot" };
     if (from.unixMs === unixMs) return null;
-    // Entries without a time matter only if they changed the revision. Those of an election or a restart change no key.
+    // Entries without a time matter only if they changed the revision. The entries of an election or a restart change no key.
     if ((this.#untimed?.revision ?? 0) > from.revision) return { kind: "untimed", from, to };
     if (to === null) return { kind: "afterEnd" };
-    // If a later entry has the same time as `to`, its real time was earlier, and was raised to keep the marks in order. So the
-    // clock may have been ahead at `to`, and the pause before `to` may never have happened.
+    // When a clock goes back, the archiver raises the time of a mark to that of the mark before it. So if the next mark has the
+    // same time as `to`, the clock may have been ahead at `to`, and the pause before `to` may never have happened.
     const wasAhead = this.#hasPause && this.#next?.unixMs === to.unixMs;
     return wasAhead ? { kind: "untimed", from, to: null } : null;
   }
@@ -129,7 +135,9 @@ export class RestorePoint {
    */
   #lacksTime({ index, unixMs, isUntimed }: Mark): boolean {
     if (this.#target.kind !== "time") return false;
-    return isUntimed === true || (this.#last?.unixMs === unixMs && this.#last.index < index);
+    return (
+      isUntimed === true || (this.#lastMark?.unixMs === unixMs && this.#lastMark.index < index)
+    );
   }
 
   #isAfter({ revision, unixMs }: Mark): boolean {

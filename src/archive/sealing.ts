@@ -1,6 +1,7 @@
 /**
- * Encrypts files before they leave the machine. Each file has a random key of its own, which one of the administrator's keys
- * encrypts. The format may change only by adding a version. All integers are big-endian.
+ * Seals (encrypts) files before they leave the machine, and opens (decrypts) them. Each file has a random key of its own, which
+ * is encrypted with one of the keys in the administrator's key file. The format may change only by adding a version. All integers
+ * are big-endian.
  *
  *     0 u32 magic       "QSEA"
  *     4 u32 version     1

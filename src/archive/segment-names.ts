@@ -44,6 +44,7 @@ export function pathAfter<Range extends IndexRange>(
 ): Range[] {
   const path: Range[] = [];
   let reached = index;
+  // `path` covers the entries up to `reached`. Of the ranges that continue it without a gap, `best` reaches farthest.
   let best: Range | null = null;
   for (const range of ranges.toSorted((a, b) => a.first - b.first)) {
     if (range.first > reached + 1 && best !== null) {

@@ -1,6 +1,7 @@
 /**
- * Encodes and decodes segments. A segment is an archived part of the committed log, with marks that record when the cluster had
- * reached an entry. The format may change only by adding a version. All integers are big-endian.
+ * Encodes and decodes segments. A segment is a file with consecutive entries of the committed log, which an archiver writes.
+ * It also has marks, which record when the cluster had reached an entry. Error messages call a segment a "part" of a log, and a
+ * mark a "timestamp". The format may change only by adding a version. All integers are big-endian.
  *
  *     0 u32 magic       "QLOG"
  *     4 u32 version     1
@@ -20,8 +21,9 @@
  *
  * A mark whose time is unknown (`Mark.isUntimed`) is written three times in a row. Older readers treat that as one ordinary mark.
  *
- * The hash of an entry is the SHA-256 of its index, its term, and its data. The hashes link the segments wherever the log was
- * cut, so several archivers may write the same log. Term and hash are zero if the archiver did not know the entry.
+ * Several archivers may write the same log, and each may end its segments at different entries. The hash of an entry is the
+ * SHA-256 of its index, its term, and its data, so it does not depend on the segment. A reader can therefore check that any two
+ * segments belong to the same log where they meet. Term and hash are zero if the archiver did not know the entry.
  */
 import { createHash, hash } from "node:crypto";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
@@ -78,8 +80,8 @@ export const UNKNOWN_HASH: Buffer = Buffer.alloc(HASH_BYTES);
 const MAGIC = 0x514c4f47;
 const VERSION = 1;
 /**
- * How often a mark without a time is written. Two copies would be ambiguous, because earlier releases may write the same mark
- * twice in a tail, the segment without entries that follows the log.
+ * How many times a mark without a time is written. Two copies would be ambiguous, because earlier releases may write the same
+ * mark twice in a tail. A tail is a segment without entries, which records until when the log had no further entry.
  */
 const UNTIMED_COPIES = 3;
 const POSITION_BYTES = 16 + HASH_BYTES;
@@ -253,6 +255,7 @@ function checkOrder(
   }
 }
 
+/** Decodes the marks. Identical marks in a row become one, which is untimed if there are at least `UNTIMED_COPIES` of them. */
 function readMarks(bytes: Buffer): Mark[] {
   const marks: Mark[] = [];
   for (let at = 0; at < bytes.length;) {

@@ -45,6 +45,7 @@ const ENABLED_KEY = Buffer.from("authEnabled");
 const REVISION_KEY = Buffer.from("authRevision");
 /** The revision before the first change. */
 const FIRST_REVISION = 1;
+/** Reading and writing all keys, which is the permission that clients see for the role root. */
 const EVERYTHING: Permission = {
   permType: 2,
   key: Buffer.alloc(0),
@@ -222,7 +223,10 @@ export class Auth {
     this.tokens.clear();
   }
 
-  /** Copies the tokens from the state that this one replaces, except for users whose password has changed. */
+  /**
+   * Copies the tokens of `before`, except those of users whose password has changed. A member calls this when it replaces its
+   * store with a snapshot, which contains no tokens.
+   */
   inheritTokens(before: Auth): void {
     if (!this.#enabled) return;
     this.tokens.inherit(before.tokens, (name) =>
@@ -230,6 +234,7 @@ export class Auth {
     );
   }
 
+  /** Increases and stores the revision. Returns null, which callers return to say that there was no error. */
   #recordChange(): null {
     this.#revision++;
     const bytes = Buffer.alloc(8);

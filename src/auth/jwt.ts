@@ -134,12 +134,14 @@ export class JwtTokens {
     return body;
   }
 
+  /** Returns the body of the token, or null unless the token has the configured method and a valid signature. */
   #bodyOf(token: string): Body | null {
     const parts = token.split(".");
     const [header, body, signature] = parts;
     if (header === undefined || body === undefined || signature === undefined) return null;
     if (parts.length !== 3 || fromPart(header)?.["alg"] !== this.#name) return null;
     const bytes = Buffer.from(signature, "base64url");
+    // Node's decoder skips invalid characters. Without this check, many different texts would pass as the same signature.
     if (bytes.toString("base64url") !== signature) return null;
     if (!this.#hasValidSignature(Buffer.from(`${header}.${body}`), bytes)) return null;
     return fromPart(body);

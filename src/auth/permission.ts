@@ -40,7 +40,10 @@ export function isValidRange(key: Uint8Array, rangeEnd: Uint8Array): boolean {
   return end === null || from < end;
 }
 
-/** An immutable set of intervals. Invariant: they are sorted, and each ends before the next begins. */
+/**
+ * An immutable set of intervals. Invariant: they are sorted, and each ends before the next begins. In the methods, `reach` is the
+ * end of an interval of the set, which is null if the interval has no end.
+ */
 export class Coverage {
   readonly #from: Key[] = [];
   readonly #end: (Key | null)[] = [];
@@ -77,6 +80,7 @@ export class Coverage {
       .filter((part) => part.end === null || part.from < part.end);
   }
 
+  /** Adds an interval that begins at or after all earlier ones. If it touches or overlaps the last one, the two are merged. */
   #append(from: Key, end: Key | null): void {
     const last = this.#end.length - 1;
     const reach = this.#end[last];

@@ -45,6 +45,7 @@ export class RoleRecord {
     let at = this.#nameSize;
     for (let index = 0; index < from; index++) at += this.#sizes[index] ?? 0;
     const removed = this.#sizes.splice(from, end - from, ...added.map(({ length }) => length));
+    // The bytes after the replaced permissions move from the offset `rest` to the offset `restTo`.
     const rest = at + sum(removed);
     const restTo = at + sum(added.map(({ length }) => length));
     this.#reserve(this.#size + restTo - rest);

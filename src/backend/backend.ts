@@ -2,8 +2,14 @@
  * The interface of the ordered key-value store below the replicated state. `open-store.ts` opens one on disk, and
  * `test/support/memory-backend.ts` is one in memory; `test/unit/src/backend/contract.ts` tests both.
  *
- * A record's value is its payload followed by a CRC, and a row is a record's key with its value. In store format 2, large records
- * are kept in value files, and LevelDB holds only a short summary of each.
+ * The store holds records, which are grouped into buckets, such as keys, leases, and users. A record's value is its payload
+ * followed by a CRC, and a row is a record's key with its value. The bucket `keys` has a record for each revision, which is
+ * identified by `main` and `sub` as in etcd.
+ *
+ * There are two store formats. In format 1, LevelDB holds all records whole. In format 2, large records are kept in value files,
+ * and LevelDB holds only a short summary of each. A conversion moves the stored records from one format to the other.
+ *
+ * Here, to commit means to write a batch to the store, and has nothing to do with Raft. Only a flush makes a batch durable.
  */
 
 import type { Bucket } from "./buckets.ts";
@@ -81,13 +87,14 @@ export interface Backend extends Store<BackendView> {
   readonly values: Values;
   /**
    * Frees the space of deleted records in value files where that is worth it, and converts records as `values.separates` says.
-   * `pause` is awaited before each step. During a conversion back to format 1, `pause` must wait until all earlier views are
-   * closed. A file that cannot be read is skipped for a while, and its error is thrown after the other files are done.
+   * `pause` is awaited before each step. During a conversion back to format 1, `pause` must wait until the views that were opened
+   * before it are closed. A file that cannot be read is skipped for a while, and its error is thrown after the other files are
+   * done.
    */
   tidy(pause?: () => Promise<void>): Promise<void>;
 }
 
-/** The engine below a `Backend`, which knows nothing of value files. */
+/** The storage engine below a `Backend`, which is LevelDB. It knows nothing of value files. */
 export interface Records extends Store<RecordsView> {
   /** Whether the engine may flush on its own, before the next call of `flush`, if it gets this batch. */
   mayFlushAfter(operations: readonly BackendOperation[]): boolean;
@@ -112,7 +119,7 @@ interface Store<View> {
    * those with `getImmutable`.
    */
   getFields(keys: PackedKeys, tag: number): Promise<readonly PackedFields[]>;
-  /** Returns a snapshot of everything committed so far. The caller must close it. */
+  /** Returns a view of everything committed so far, which later commits do not change. The caller must close it. */
   view(): View;
   /**
    * Writes a batch atomically, without syncing it. A crash may lose the newest batches, but if a batch survives, all earlier ones
@@ -159,7 +166,8 @@ export interface IterateOptions {
    * without `reverse`. Until the iterator is closed, no record that it has yet to return may be deleted. A record that is
    * converted meanwhile appears either whole or as a summary.
    *
-   * The view then stops being a snapshot. So all its further reads need this option, and no record may be added to their ranges.
+   * From then on, the view is no longer isolated from later commits. So all its further reads need this option, and no record may
+   * be added to their ranges.
    */
   readonly fromTables?: boolean;
   /** With `fromTables`: the range has too few records to be worth opening the tables. */

@@ -13,8 +13,9 @@ const OPERATIONS_MAX = 2_000;
 const LARGE_OPERATIONS = 256;
 
 /**
- * Holds operations in their order; the last one for a record wins. Records of the bucket `keys` are indexed only when one of them
- * is looked up. That is rare, because `src/mvcc` keeps uncommitted changes in memory itself.
+ * Holds operations in their order; the last one for a record wins. Reads find a record through `#overlay`, a map from each record
+ * key to its last value. Records of the bucket `keys` are added to that map only when one of them is looked up. That is rare,
+ * because `src/mvcc` keeps uncommitted changes in memory itself.
  */
 export class PendingBatch {
   readonly operations: BackendOperation[] = [];
@@ -25,7 +26,7 @@ export class PendingBatch {
   term = 0;
   /** The number of the last seal in the batch. A seal marks the end of a log entry's changes (see `BackendBuffer.seal`). */
   seal = 0;
-  /** The payload of the state record, which is added when the batch is closed. */
+  /** The payload of the state record, which has the applied index (`state.ts`). It is added when the batch is closed. */
   state: Uint8Array | null = null;
   readonly #overlay = new Map<string, Uint8Array | null>();
   /** Operations before this position are in `#overlay`, whatever their bucket. */
@@ -39,7 +40,7 @@ export class PendingBatch {
     return this.operations.length >= LARGE_OPERATIONS;
   }
 
-  /** Called at the end of a log entry. */
+  /** Records that the batch now has all changes of the log entry `appliedIndex`. */
   complete(appliedIndex: number, term: number, seal: number): void {
     this.appliedIndex = appliedIndex;
     this.term = term;

@@ -1,9 +1,15 @@
 /**
- * The write buffer above the store. Entries are applied to it synchronously. It commits one batch at a time while the next one
- * fills, and reads see uncommitted writes. Each batch contains all changes of a log entry or none (backend-1 in DESIGN.md).
+ * The write buffer above the store. Log entries are applied to it synchronously, and reads see the buffered writes. A write goes
+ * through these stages:
  *
- * After each entry the caller seals the buffer, which allows everything written so far to be committed. The buffer also keeps the
- * totals of each bucket: the number, size, and digest of its records.
+ * 1. It is added to the batch that is filling.
+ * 2. It is sealed: the caller calls `seal` after each log entry, which allows everything written so far to be committed.
+ * 3. Its batch is closed, when the batch is full or its commit is due. A new batch begins to fill.
+ * 4. It is committed, which here means written to the store, and has nothing to do with Raft. One batch is committed at a time.
+ * 5. It is flushed, and from then on survives a power failure.
+ *
+ * Each batch contains all changes of a log entry or none (backend-1 in DESIGN.md). The buffer also keeps the totals of each
+ * bucket: the number, size, and digest of its records. A bucket is all records of one kind, such as keys or leases.
  */
 import { assert, assertDefined, verify } from "../base/assert.ts";
 import { toKey } from "../base/bytes.ts";
@@ -35,7 +41,7 @@ import {
 } from "./state.ts";
 import type { Summary } from "./values/summary.ts";
 
-/** A snapshot of the store at the end of a log entry. `view` must be closed. */
+/** A view of the store at the end of a log entry. `view` must be closed. */
 export interface SealedView extends StoreState {
   readonly view: BackendView;
 }
@@ -66,11 +72,12 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   /** Whether `#filling` holds a change after the last seal. */
   #unsealed = false;
   #committing = false;
-  /** Numbers of the last seal, and of the last one that is committed. They are equal if nothing waits for a commit. */
+  /** The number of the last seal. Seals are counted from 1. */
   #sealed = 0;
+  /** The number of the last seal that is committed. It equals `#sealed` if nothing waits for a commit. */
   #committedSeal = 0;
   readonly #runSoon: RunSoon;
-  #launchScheduled = false;
+  #isCommitScheduled = false;
   #fatal: unknown = null;
   /** Size of the writes that are not committed yet. */
   #pendingBytes = 0;
@@ -82,14 +89,18 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   /** Invariant: #durableIndex <= #committedIndex <= #appliedIndex. */
   #committedIndex: number;
   #durableIndex: number;
-  /** The payload of the state record in the store, so that a view need not read it. */
+  /**
+   * The payload of the store's state record, which has the applied index and the totals. Kept so that a view need not read it.
+   */
   #committedState: Uint8Array;
   readonly #policy = new FlushPolicy();
   /** The flush in progress. */
   #flushing: Promise<void> | null = null;
   readonly #committedListeners: ((index: number) => void)[] = [];
   readonly #fatalListeners: ((error: unknown) => void)[] = [];
+  /** The callers of `drain` that are waiting. */
   readonly #drains = new SealQueue<void>();
+  /** The callers of `sealedView` that are waiting. */
   readonly #viewers = new SealQueue<SealedView>();
 
   /**
@@ -212,6 +223,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
       () => bucket !== Bucket.keys || (this.#stored(recordKey) ?? null) === null,
       "a revision is put once",
     );
+    // In the other buckets, a put may replace a record, which must then leave the totals.
     if (bucket !== Bucket.keys) {
       const old = this.#counted(recordKey);
       if (old !== undefined) totals.apply(-1, keyHash, old.crc, old.size);
@@ -279,7 +291,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     this.#term = term;
     this.#unsealed = false;
     this.#filling.complete(appliedIndex, term, ++this.#sealed);
-    if (this.#filling.isFull) this.#close();
+    if (this.#filling.isFull) this.#closeBatch();
     this.#schedule();
   }
 
@@ -287,7 +299,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   async drain(): Promise<void> {
     if (this.#fatal !== null) throw this.#fatal;
     if (this.#committedSeal === this.#sealed) return;
-    queueMicrotask(this.#launchDue);
+    queueMicrotask(this.#onCommitDue);
     await this.#drains.wait(this.#sealed);
   }
 
@@ -306,11 +318,11 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     return this.#policy.due(nowMs) && !idle;
   }
 
-  /** Returns a snapshot of the store that contains everything sealed so far, and ends at the end of a log entry. */
+  /** Returns a view of the store that contains everything sealed so far, and ends at the end of a log entry. */
   async sealedView(): Promise<SealedView> {
     if (this.#fatal !== null) throw this.#fatal;
     if (this.#committedSeal === this.#sealed) return this.#takeView();
-    queueMicrotask(this.#launchDue);
+    queueMicrotask(this.#onCommitDue);
     return await this.#viewers.wait(this.#sealed);
   }
 
@@ -350,6 +362,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     return overlaid === undefined ? this.#backend.getSync(recordKey) : overlaid;
   }
 
+  /** Returns a record's newest buffered value: null if a batch deletes the record, and undefined if no batch changes it. */
   #overlaid(recordKey: Uint8Array): Overlaid {
     const name = toKey(recordKey);
     let found = this.#filling.find(name);
@@ -360,7 +373,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   /** Adds the state record to the filling batch and closes the batch. Must be called right after a seal. */
-  #close(): void {
+  #closeBatch(): void {
     assert(!this.#unsealed, "a batch ends at the end of a log entry");
     const batch = this.#filling;
     batch.state = encodeState(batch.appliedIndex, batch.term, this.#totals);
@@ -378,38 +391,41 @@ export class BackendBuffer implements BucketWriter, BucketReader {
    */
   #schedule(): void {
     if (this.#committing) return;
-    if (this.#launchScheduled) {
+    if (this.#isCommitScheduled) {
       // A full batch does not wait for the delay. Otherwise full batches would pile up until writes have to wait.
-      if (this.#closed.length > 0) queueMicrotask(() => this.#launch());
+      if (this.#closed.length > 0) queueMicrotask(() => this.#maybeCommit());
       return;
     }
-    this.#launchScheduled = true;
+    this.#isCommitScheduled = true;
     const isLarge = this.#filling.isLarge || this.#closed.length > 0;
     const isAwaited = !this.#drains.isEmpty || !this.#viewers.isEmpty;
-    if (isLarge || isAwaited) queueMicrotask(this.#launchDue);
-    else this.#runSoon(this.#launchDue);
+    if (isLarge || isAwaited) queueMicrotask(this.#onCommitDue);
+    else this.#runSoon(this.#onCommitDue);
   }
 
-  readonly #launchDue = (): void => {
-    this.#launchScheduled = false;
-    this.#launch();
+  readonly #onCommitDue = (): void => {
+    this.#isCommitScheduled = false;
+    this.#maybeCommit();
   };
 
-  #launch(): void {
+  /** Commits the oldest closed batch. If there is none, it closes the filling batch and commits that one. */
+  #maybeCommit(): void {
     if (this.#committing || this.#fatal !== null) return;
     if (this.#closed.length === 0) {
+      // Either nothing waits for a commit, or the batch ends in the middle of a log entry. The next seal schedules a commit
+      // again.
       if (this.#committedSeal === this.#sealed || this.#unsealed) return;
-      this.#close();
+      this.#closeBatch();
     }
     this.#committing = true;
     const batch = assertDefined(this.#closed[0], "there is a batch to commit");
     this.#backend.commit(batch.operations).then(
-      () => this.#committed(batch),
+      () => this.#onBatchCommitted(batch),
       (error: unknown) => this.#fail(error),
     );
   }
 
-  #committed(batch: PendingBatch): void {
+  #onBatchCommitted(batch: PendingBatch): void {
     assert(this.#closed[0] === batch, "batches are committed in their order");
     this.#closed.shift();
     this.#committing = false;

@@ -1,9 +1,13 @@
-/** Decides when the store is flushed. The WAL keeps all entries since the last flush, so their size and age are limited. */
+/**
+ * Decides when the store is flushed, which makes its writes durable. The WAL must keep all entries since the last flush, so their
+ * size, number, and age are limited.
+ */
 
 export const FLUSH_BYTES: number = 8 * 1024 * 1024;
 /**
- * For this long after a flush, the limit of bytes is `RECENT_FACTOR` times as high. Frequent flushes would be wasteful: each one
- * makes a table that LevelDB must merge, and a large value adds only its short summary to that table.
+ * For this long after a flush, the limit of bytes is `RECENT_FACTOR` times as high. Large values reach the limit quickly, but
+ * they go to value files, and add only a short summary to LevelDB. Without the higher limit, frequent flushes would make many
+ * small tables that LevelDB must merge.
  */
 const RECENT_MS = 1_000;
 const RECENT_FACTOR = 4;
@@ -15,7 +19,9 @@ export class FlushPolicy {
   /** Bytes and operations committed since the last flush started. */
   bytes = 0;
   operations = 0;
+  /** The time of the first call of `due` after the last flush started. */
   #lastMs: number | null = null;
+  /** Whether a flush has started since the last call of `due`. */
   #startedSince = false;
 
   /** Whether a flush is due at the monotonic time `nowMs`. The interval begins with the first call after a flush started. */

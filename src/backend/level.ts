@@ -1,10 +1,14 @@
 /**
  * The engine of the store on disk: LevelDB through classic-level, which no other file loads.
  *
- * LevelDB holds a copy of the applied state that can be rebuilt from the WAL. LevelDB's own log is not reliable enough: a crash
- * loses its last pages, and a reader skips a damaged block but keeps later batches. So these logs are deleted before every open.
- * What remains are synced tables and a synced manifest, which hold exactly the batches up to the last memtable that was written
- * (backend-5 in DESIGN.md).
+ * LevelDB collects writes in memory, in the memtable. A flush writes the memtable to a sorted file, called a table, and LevelDB
+ * merges tables in the background. In this file, a compaction is such a merge on request, not the deletion of old revisions. To
+ * commit is to write a batch to LevelDB.
+ *
+ * LevelDB holds a copy of the applied state that can be rebuilt from the WAL. LevelDB's own `*.log` files are not reliable
+ * enough: a crash loses their last pages, and a reader skips a damaged block but keeps later batches. So these files are deleted
+ * before every open. What remains are synced tables and their synced list, the manifest. They hold exactly the batches up to the
+ * last flush of a memtable (backend-5 in DESIGN.md).
  */
 import { mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
@@ -70,17 +74,16 @@ const SLICE_BYTES = 64 * 1024 * 1024;
 /** Bucket and main revision: the part of a record key at which ranges are divided. */
 const SPLIT_BYTES = 9;
 
-/** Above every sub revision. */
+/** A sub revision that is higher than any real one. */
 const NO_SUB_REVISION: Uint8Array = new Uint8Array(8).fill(0xff);
 
-/**
- * Constants for an upper bound of a memtable's size. An operation adds at most `MEMTABLE_ENTRY_BYTES` beyond its key and value.
- * The sum is multiplied by `MEMTABLE_WASTE`, because LevelDB's arena may leave a quarter of each block unused (util/arena.cc).
- */
+/** The most that an operation adds to a memtable beyond its key and value. */
 const MEMTABLE_ENTRY_BYTES = 128;
+/** The factor for unused space in a memtable: LevelDB's arena may leave a quarter of each block unused (util/arena.cc). */
 const MEMTABLE_WASTE = 1.5;
 /**
- * The share of a memtable that batches may fill. The rest is left for the deletes that this module makes without counting them.
+ * `mayFlushAfter` expects a flush once batches have filled this share of a memtable. The rest is left for the deletes in `#probe`
+ * and `#markTables`, which are not counted.
  */
 const MEMTABLE_SHARE_SAFE = 0.9;
 
@@ -104,8 +107,9 @@ const OPTIONS = {
   maxOpenFiles: 1000,
 } as const;
 
-/** Once the size of the files has stayed the same `STEADY_REPEATS` times, only one in `IDLE_REPEATS` calls measures it again. */
+/** The store counts as idle after this many calls of `fileBytes` have found no write and the same size. */
 const STEADY_REPEATS = 4;
+/** While the store is idle, only one in this many calls of `fileBytes` measures the files. */
 const IDLE_REPEATS = 20;
 
 export class LevelBackend implements Records {
@@ -115,6 +119,7 @@ export class LevelBackend implements Records {
   readonly #sliceBytes: number;
   readonly #lookup: TableLookup;
   readonly #flusher: Flusher;
+  /** Every write goes through the gate, which first releases LevelDB's outdated snapshots (backend-10 in DESIGN.md). */
   readonly #gate = new WriteGate();
   /**
    * The last measured size of the files, the number of writes at that time, and how many calls since have found both unchanged.
@@ -124,8 +129,9 @@ export class LevelBackend implements Records {
   #closed: Promise<void> | null = null;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
   #written = false;
-  /** Upper bounds of the memtable space taken by all batches so far, and by the batches up to the last flush. */
+  /** An upper bound of the memtable space that all batches have taken since the store was opened. It only grows. */
   #memtableBytes = 0;
+  /** The value of `#memtableBytes` when the last successful flush began. */
   #flushedBytes = 0;
   /** `#memtableBytes` after the last batch that deleted a revision. Until that is flushed, a table may still have the record. */
   #deletedAtBytes = 0;
@@ -145,7 +151,9 @@ export class LevelBackend implements Records {
       // LevelDB treats any error in looking for CURRENT as a missing file, and would then replace the store with an empty one.
       const createIfMissing = !(await hasStore(directory));
       await removeFiles(directory, (name) => name.endsWith(".log"));
-      // The repairs are planned before the open, because LevelDB begins to merge tables as soon as it is open.
+      // Under earlier releases, merges could bring back deleted records (`level/heal.ts`). The repairs are planned before the
+      // open, because LevelDB begins to merge tables as soon as it is open. `healing` is null if the tables could not be
+      // verified.
       const healing = createIfMissing ? [] : await planHealing(directory, logger);
       const level: Level = new ClassicLevel(directory, { ...OPTIONS, cacheSize, createIfMissing });
       await level.open();
@@ -207,6 +215,7 @@ export class LevelBackend implements Records {
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
+    // The records are looked up in the table files first, which is faster. LevelDB reads those that are not found there.
     const found: (Uint8Array | undefined)[] = Array.from({ length: keys.count });
     await withStorageErrors("read the store", async () => this.#lookup.find(keys, found));
     const missing: number[] = [];
@@ -236,6 +245,7 @@ export class LevelBackend implements Records {
   }
 
   view(): RecordsView {
+    // The view may read the table files directly only if all deletes of revisions are flushed.
     const areTablesCurrent = this.#deletedAtBytes <= this.#flushedBytes;
     return new LevelView(this.#level, this.#gate, areTablesCurrent ? this.#directory : null);
   }
@@ -278,13 +288,15 @@ export class LevelBackend implements Records {
   }
 
   /**
-   * Compacts a range. LevelDB begins by replacing the memtable, and writes wait only for that, not for the merges that follow.
+   * Compacts a range. LevelDB begins by replacing the memtable, which shows as a new `*.log` file. Other writes wait only for
+   * that, not for the merges that follow.
    */
   async #compactRange(from: Uint8Array, end: Uint8Array): Promise<void> {
     const { merged } = await this.#gate.write(async () => {
       const log = await newestLog(this.#directory);
       const call = this.#level.compactRange(from, end);
       await waitForNextLog(this.#directory, log, call);
+      // The promise is wrapped in an object, so that the gate does not wait for it.
       return { merged: call };
     });
     await merged;
@@ -330,9 +342,11 @@ export class LevelBackend implements Records {
   }
 
   /**
-   * Makes the next compaction rewrite every table of revisions in the range, by deleting a revision that cannot exist in each.
-   * LevelDB rewrites a table of its last level only if a newer table overlaps it. Without these deletes, it would keep the
-   * deleted records that reached the last level in the same table as their deletes.
+   * Makes the next compaction rewrite every table of revisions in the range. For each table, it deletes a revision that cannot
+   * exist but lies in that table's range.
+   *
+   * LevelDB rewrites a table of its last level only if a newer table overlaps it. Without these extra deletes, a record that has
+   * reached the last level in the same table as its delete would stay on disk.
    */
   async #markTables(from: Uint8Array, end: Uint8Array): Promise<void> {
     const marks = (await readRuns(this.#directory))
@@ -349,6 +363,8 @@ export class LevelBackend implements Records {
     visit: RecordVisitor,
     from: Uint8Array = Uint8Array.of(bucket),
   ): Promise<void> {
+    // Until the first write, the table files have all records, and reading them directly is faster. `rest` is the key from which
+    // LevelDB must read the remaining records, or null if none remain.
     let rest: Uint8Array | null = from;
     if (!this.#written) {
       rest = await withStorageErrors("read the store", async () =>
@@ -470,6 +486,7 @@ async function hasStore(directory: string): Promise<boolean> {
       `The store in ${directory} has tables, but no CURRENT file`,
     );
   }
+  // `manifestPath` throws if CURRENT names no manifest.
   if (names.includes("CURRENT")) await manifestPath(directory);
   return names.includes("CURRENT");
 }

@@ -1,6 +1,8 @@
 /**
- * The store of a member: LevelDB for small records, and value files for large ones. For each record in a value file, LevelDB
- * holds a short summary. DESIGN.md explains the design.
+ * The store of a member: LevelDB (`records`) for small records, and value files for large ones. For each record in a value file,
+ * LevelDB holds a short summary. A store in the older format 1 has no value files, and LevelDB holds its large records whole. The
+ * `Tidier` converts a store between the formats while it is in use, and frees space in value files. `backend.ts` describes the
+ * methods, and DESIGN.md explains the design.
  */
 import { readdir } from "node:fs/promises";
 
@@ -59,6 +61,7 @@ export class ValueBackend implements Backend, Values {
   ): Promise<ValueBackend> {
     try {
       return await withStorageErrors(`open the value files in ${directory}`, async () => {
+        // If the store has the file SEPARATED or has no revisions, LevelDB holds no large record that would need a conversion.
         const isMarked = (await readdir(directory)).includes(SEPARATED);
         const isEmpty = (await newestRevision(records)).main < 0;
         const files = await recoverFiles(directory, records, valueFileBytes);
@@ -152,6 +155,7 @@ export class ValueBackend implements Backend, Values {
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
+    // The records that are in value files are read from there, and the rest from LevelDB.
     const found = Array.from<Uint8Array | undefined>({ length: keys.count });
     const reads: ValueRead[] = [];
     for (let at = 0; at < keys.count && this.isUsed; at++) {
@@ -251,6 +255,7 @@ export class ValueBackend implements Backend, Values {
   async scan(bucket: Bucket, visit: RecordVisitor, from?: Uint8Array): Promise<void> {
     const checking: RecordVisitor = (key, value) => {
       const summary = summaryOf(key, value);
+      // `placeOf` throws if no value file has the summary's record.
       if (summary !== null) placeOf(this.#files.all, key, summary);
       visit(key, value);
     };
@@ -267,7 +272,8 @@ export class ValueBackend implements Backend, Values {
   }
 
   /**
-   * Returns the size of all files, without the second copy of records that are being converted. It must not exhaust the quota.
+   * Returns the size of all files. Records that are being converted exist twice but count only once, so that a conversion does
+   * not exhaust the quota.
    */
   async fileBytes(): Promise<number> {
     const inLevel = (await this.#records.fileBytes()) - this.#tidier.duplicateBytes;
@@ -278,6 +284,7 @@ export class ValueBackend implements Backend, Values {
     if (this.#closed.signal.aborted) return;
     this.#closed.abort();
     this.#files.isClosing = true;
+    // The empty task waits for the tidier's current step.
     await this.#tidying.run(async () => {});
     await this.#writer.between(async () => {
       try {

@@ -1,4 +1,7 @@
-/** Emits the code of one message: its type, factory, encoder and decoder. */
+/**
+ * Emits the code of one protobuf message: its type, factory, encoder, and decoder. In the emitted code, `m` is the message, `w`
+ * is a `Writer` (../writer.ts), and `r` is a `Reader` (../reader.ts).
+ */
 import {
   defaultValue,
   factory,
@@ -56,6 +59,7 @@ function emitType(type: MessageType, fields: readonly PlannedField[]): string[] 
   return lines;
 }
 
+/** Returns the fields that belong to no oneof. */
 function plainOf(fields: readonly PlannedField[]): PlannedField[] {
   return fields.filter(({ field }) => field.oneof === null);
 }
@@ -77,6 +81,8 @@ function emitFactory(type: MessageType, fields: readonly PlannedField[]): string
 function emitEncoder(type: MessageType, fields: readonly PlannedField[]): string[] {
   const { name } = type;
   const body: string[] = [];
+  // A `Writer` writes a message from its last byte to its first, so fields and the elements of lists are written in reverse
+  // order.
   for (const planned of fields.toReversed()) {
     const { oneof } = planned.field;
     if (oneof === null) body.push(...emitWrite(planned));
@@ -109,6 +115,7 @@ function emitWrite(planned: PlannedField): string[] {
   }
   const loop = `for (let at = ${value}.length - 1; at >= 0; at--)`;
   const element = `${value}[at] as ${planned.elementType}`;
+  // A packed list has a single tag, with the wire type 2 (length-delimited).
   if (planned.packable) {
     return [
       `  if (${value}.length > 0) {`,
@@ -167,6 +174,7 @@ function emitRead(planned: PlannedField): string[] {
     const add = (value: string): string =>
       `m.${property} = ${property}List = appended(${property}List, m.${property}, ${value});`;
     lines.push(...emitReadInto(planned, "null", add));
+    // A sender may write such a list packed or not, so the decoder gets a second case for the packed form.
     if (planned.packable) {
       lines.push(`${indent}break;`, "      }", `      case ${tagOf(planned, 2)}: {`);
       lines.push(`${indent}const outer = r.enter();`);

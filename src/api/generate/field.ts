@@ -1,4 +1,8 @@
-/** How a field is represented in TypeScript: its type and default, and the code that reads and writes it. */
+/**
+ * Decides how a protobuf field is represented in TypeScript: its type and default, and the code that reads and writes it. In that
+ * code, `r` is a `Reader` (../reader.ts) and `w` is a `Writer` (../writer.ts). A field with the option `id` needs all 64 bits, so
+ * it is a bigint instead of a number.
+ */
 import { camel, pascal } from "./model.ts";
 import type { Field, MessageType, Schema } from "./model.ts";
 import { isScalar, resolve } from "./schema.ts";
@@ -12,6 +16,7 @@ export interface PlannedField {
   readonly message: string | null;
   /** Name of the enum type; null for scalars and messages. */
   readonly enumeration: string | null;
+  /** 0 for a varint, and 2 for a length followed by that many bytes. */
   readonly wireType: 0 | 2;
   /** True if a repeated field may be packed: all values after one length. */
   readonly packable: boolean;

@@ -13,6 +13,7 @@ interface Token {
 
 const TOKEN = /\/\/[^\n]*|"[^"\n]*"|[A-Za-z0-9_.]+|[{}()[\]=;,<>]|\n|[ \t\r]+|./g;
 
+/** Returns the tokens, and as `doc` the comment lines before the first token, which describe the whole file. */
 function tokenize(source: string): { tokens: Token[]; doc: string[] } {
   const tokens: Token[] = [];
   const head: string[] = [];
@@ -151,6 +152,7 @@ class Parser {
       while (!this.#accept("}")) {
         this.#expect("option");
         this.#expect("(");
+        // The option `rest` has the method's path in the JSON gateway, and `rest_also` has a second path.
         if (!this.#accept("rest_also")) this.#expect("rest");
         this.#expect(")");
         this.#expect("=");

@@ -52,6 +52,7 @@ export function resolve(
   owner: string,
 ): { readonly file: string; readonly type: MessageType | EnumType } {
   const simple = name.slice(name.lastIndexOf(".") + 1);
+  // The parser prefixes a nested enum called Type or Kind with the name of its message.
   const found = schema.types.get(simple) ?? schema.types.get(owner + simple);
   if (found === undefined) throw new Error(`${owner}: unknown type ${name}`);
   return found;

@@ -1,4 +1,7 @@
-/** Iterates over the records in a block of a table, without allocating objects (see doc/table_format.md of LevelDB). */
+/**
+ * Iterates over the records in a block of a table, without allocating objects (see doc/table_format.md of LevelDB). A block ends
+ * with its restart points, which are offsets for a binary search. This reader does not use them.
+ */
 import { QuorateError } from "../../base/errors.ts";
 import { KEY_TAIL_BYTES, type LiveTable } from "./manifest.ts";
 
@@ -21,7 +24,7 @@ export class BlockReader {
   deleted = false;
   #table: LiveTable | null = null;
   #at = 0;
-  /** Where the entries of the block end and its restart points begin. */
+  /** Where the records of the block end and its restart points begin. */
   #end = 0;
 
   enter(table: LiveTable, bytes: Buffer, block: BlockHandle): void {
@@ -35,6 +38,8 @@ export class BlockReader {
   next(): boolean {
     if (this.#at >= this.#end) return false;
     const { bytes } = this;
+    // A key consists of `shared` bytes of the previous key and `fresh` new bytes. Its last `KEY_TAIL_BYTES` are not part of the
+    // record key: LevelDB adds them for the type (put or delete) and the sequence number.
     const shared = this.#varint();
     const fresh = this.#varint();
     const valueLength = this.#varint();
@@ -96,7 +101,7 @@ export function readVarint(
   return null;
 }
 
-/** Returns where a block's entries end and its restart points begin. Throws the result of `fail` if the block is malformed. */
+/** Returns where a block's records end and its restart points begin. Throws the result of `fail` if the block is malformed. */
 export function entriesEnd(bytes: Buffer, block: BlockHandle, fail: () => QuorateError): number {
   const end = block.offset + block.size;
   if (block.size < 4 || end > bytes.length) throw fail();

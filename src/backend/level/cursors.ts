@@ -1,7 +1,10 @@
 /**
- * Serves the reads of a view after its snapshot was released, from iterators that were opened just before the release. Each
- * bucket has its own iterator, called a cursor. Only an iterator's first seek runs in the thread pool, and the seek to the start
- * of a bucket may have to skip millions of deleted records. With a shared iterator, that seek could block the event loop.
+ * Serves the reads of a view after its LevelDB snapshot was released. Writes force that release (`write-gate.ts`), but iterators
+ * that were opened just before it still see the snapshot's data.
+ *
+ * Each bucket (a range of keys with the same first byte) has its own iterator, called a cursor. Only an iterator's first seek
+ * runs in the thread pool, and the seek to the start of a bucket may have to skip millions of deleted records. If the buckets
+ * shared one iterator, that seek could block the event loop.
  */
 import { assert, assertDefined } from "../../base/assert.ts";
 import { compareBytes, EMPTY, equalBytes } from "../../base/bytes.ts";
@@ -10,7 +13,7 @@ import type { BackendRow, IterateOptions } from "../backend.ts";
 import { BUCKETS } from "../state.ts";
 import type { NativeIterator, RowSource, Snapshot } from "./snapshot.ts";
 
-/** The first cursor has no lower bound, and the last one no upper bound. */
+/** The key at which each cursor begins. The first cursor has no lower bound, and the last one no upper bound. */
 const STARTS: readonly Uint8Array[] = BUCKETS.map((bucket, at) =>
   at === 0 ? EMPTY : Uint8Array.of(bucket),
 );
@@ -27,6 +30,7 @@ export class Cursors {
 
   iterator(from: Uint8Array, end: Uint8Array | null, options: IterateOptions): RowSource {
     assert(options.reverse !== true, "a reverse iterator is opened as soon as its view is taken");
+    // The key at which the next read begins; null after the last cursor, or after `close`.
     let rest: Uint8Array | null = from;
     const next = async (size: number): Promise<readonly BackendRow[]> => {
       while (rest !== null && isBelow(rest, end)) {
@@ -34,8 +38,10 @@ export class Cursors {
         const read = await cursor.read(rest, size);
         const last = read.at(-1);
         rest = last === undefined ? cursor.end : keyAfter(last);
+        // This cursor has no more rows, so the next cursor takes over.
         if (last === undefined) continue;
         if (isBelow(keyAfter(last), end)) return read;
+        // The read has reached `end`, so this is the last chance to report an unreadable block.
         await cursor.check();
         return read.filter(([key]) => isBelow(key, end));
       }
@@ -108,8 +114,8 @@ class Cursor {
   }
 
   /**
-   * Throws if LevelDB has skipped a block that it could not read. classic-level reports that only when a read leaves the range,
-   * so this method seeks outside the range.
+   * Throws if LevelDB has skipped a block that it could not read. classic-level reports that only when a read leaves the
+   * iterator's range, so this method seeks outside the range.
    */
   async check(): Promise<void> {
     // An empty range was already read to its end. It is skipped, since in an empty store the seek fails an assertion of LevelDB.

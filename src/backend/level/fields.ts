@@ -1,6 +1,6 @@
 /**
- * Turns the records of adjacent blocks into consecutive protobuf fields of a long response, in the buffer into which the blocks
- * were read and without an object for each record.
+ * Turns the records in adjacent blocks of a LevelDB table into consecutive protobuf fields of a long response. The fields are
+ * built in the buffer into which the blocks were read, without an object for each record.
  */
 import { copyBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
@@ -11,7 +11,7 @@ import { crcAt, CRC_BYTES } from "../record.ts";
 import { type BlockHandle, BlockReader } from "./block.ts";
 import type { LiveTable } from "./manifest.ts";
 
-/** Size of tag and length for a field of at most `SHIFT_BYTES_MAX`. */
+/** The most that the tag and the length of a field take: one byte and four bytes. */
 const HEAD_BYTES_MAX = 5;
 /** If the fields fill a smaller share of their buffer, they are copied, so that the buffer can be reused. */
 const FULL_SHARE = 0.75;
@@ -48,14 +48,18 @@ export function packFields(
     reader.enter(table, bytes, { offset: offset - origin, size });
     while (at < end && reader.next()) {
       const order = compareKey(keys, at, reader.key, reader.keyLength);
+      // The wanted key comes later, so this record was not requested.
       if (order > 0) continue;
       const { valueFrom, valueEnd } = reader;
       const length = valueEnd - valueFrom - CRC_BYTES;
       const isFound = order === 0 && !reader.deleted && length >= 0;
+      // The fields are written at `to`, in the same buffer. A field's tag and length must not overwrite its payload.
       if (!isFound || to + HEAD_BYTES_MAX > valueFrom) return null;
       const head = to;
       bytes[to++] = tag;
       to = writeVarint(bytes, to, length);
+      // The stored CRC covers the record key and the payload. This replaces the key's contribution with that of all the bytes
+      // before the payload, which gives the CRC of the fields up to the end of this one.
       const before = shortCrc(bytes, head, to, expected);
       const keyCrc = shortCrc(keys.bytes, at * keyBytes, (at + 1) * keyBytes);
       expected = shiftCrc(before ^ keyCrc, length) ^ crcAt(bytes, valueEnd - CRC_BYTES);

@@ -2,6 +2,9 @@
  * Flushes LevelDB's memtable, and checks in the files that the flush has happened. The check is needed because `compactRange`
  * reports nothing. If LevelDB cannot create the next log file, it leaves the memtable in memory without any later error (see
  * `MakeRoomForWrite` in db/db_impl.cc of LevelDB).
+ *
+ * The log files here are LevelDB's own numbered `*.log` files, one for each memtable, and not the WAL. When LevelDB has written a
+ * memtable to a table, it records a higher log number in its manifest, and then deletes the memtable's log file.
  */
 import { open, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
@@ -39,7 +42,7 @@ export class Flusher {
   }
 
   async #flush(): Promise<void> {
-    // Each memtable has a log file, so all earlier writes belong to this one or to an older one.
+    // All earlier writes belong to this log file or to an older one.
     const log = await newestLog(this.#directory);
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       await this.#attempt();

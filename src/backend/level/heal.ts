@@ -1,7 +1,12 @@
 /**
- * Finds the deleted records that LevelDB's merges have brought back, and plans their removal. That can happen in a store that an
- * earlier release wrote while old snapshots were open (see backend-10 and "Healing" in DESIGN.md). Such records show in the
- * totals of a bucket: the number, size, and digest of the records that it should have.
+ * Plans the repair of a store that an earlier release wrote. That release kept LevelDB's snapshots open across writes, and
+ * LevelDB's merges can then leave two kinds of faults (see backend-10 and "Healing" in DESIGN.md).
+ *
+ * A key is misplaced if its records are split between two tables, or if LevelDB would find an older one before the newest. The
+ * repair writes the key again.
+ *
+ * A record is surplus if it was deleted and a merge has brought it back. That shows in the totals of its bucket: the number,
+ * size, and digest of the records that the bucket should have. The repair deletes the record again.
  */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -26,18 +31,21 @@ import { TableScan } from "./scan.ts";
 import { SurplusSearch } from "./surplus.ts";
 
 /**
- * The name of a file that says that the tables need no check, as long as its content equals that of CURRENT. LevelDB names a new
- * manifest in CURRENT at every open, so the two differ once an earlier release has opened the store. No data depends on the file.
+ * The name of a file that says that the tables need no check, as long as its content equals that of LevelDB's file CURRENT.
+ * LevelDB names a new manifest in CURRENT at every open, and only releases with this check update CHECKED. So the two differ once
+ * an earlier release has opened the store. No data depends on the file.
  */
 const CHECKED = "CHECKED";
 
 const STATE_RECORD_KEY: Uint8Array = toRecordKey(Bucket.meta, STATE_KEY);
 
+/** The tables of the store. Each run is a list of tables that do not overlap, in key order. */
 type Runs = readonly (readonly LiveTable[])[];
 
 /**
- * Returns the writes that repair the closed store in `directory`, or null if no repair can be shown to match its totals. Never
- * throws: the start and the scrub report damage, and a store that can serve in spite of damage must still open.
+ * Returns the writes that repair the closed store in `directory`, which are none if the store is sound. Returns null if no repair
+ * can be shown to match the totals. Never throws: the start and the scrub report damage, and a store that can serve in spite of
+ * damage must still open.
  */
 export async function planHealing(
   directory: string,
@@ -143,6 +151,7 @@ async function findSurplus(
   );
   const places = search.find();
   if (places === null) return null;
+  // The search returns positions in the scan. Another scan finds their keys, and confirms that the other records add up.
   const keys: Uint8Array[] = [];
   const rest = new BucketTotals();
   let place = 0;
@@ -175,6 +184,7 @@ function bucketScan(directory: string, bucket: Bucket, visit: RecordVisitor): Ta
   );
 }
 
+/** Runs the scan to its end, and closes it. */
 async function finish(scan: TableScan): Promise<void> {
   const outcome = await scan.run(() => false).finally(async () => scan.close());
   if (outcome !== "ended") throw new QuorateError("storage", "A table of the store is missing");

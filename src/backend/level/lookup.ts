@@ -27,7 +27,8 @@ const CHUNK_BYTES_MAX = 768 * 1024;
 /** Tables that stay open between two calls. The index of each takes about 100 KiB. */
 const TABLES_MAX = 16;
 /**
- * The manifest is read again after this time. All tables are closed after this time without a call, in case they were deleted.
+ * The manifest, LevelDB's list of tables, is read again after this time. Also, all tables are closed after this time without a
+ * call, in case LevelDB has deleted them.
  */
 const FRESH_MS = 1_000;
 
@@ -93,6 +94,7 @@ async function openTable(table: LiveTable): Promise<TableContent | null> {
   }
 }
 
+/** Handles chunks. A chunk is a group of adjacent blocks that are read at once, with the requested keys that lie in them. */
 interface ChunkVisitor {
   /** `bytes` contains the blocks of the chunk. Returns whether the visitor keeps the buffer. */
   readonly visit: (table: LiveTable, chunk: Chunk, bytes: Buffer) => boolean;
@@ -104,6 +106,7 @@ export class TableLookup {
   readonly #manifest: ManifestReader;
   /** Ordered by their smallest keys. */
   #tables: readonly LiveTable[] = [];
+  /** When the manifest was last read. Negative infinity makes the next call read it. */
   #readAtMs = Number.NEGATIVE_INFINITY;
   #reading: Promise<void> | null = null;
   /** Indexed by path, the most recently used last. */
@@ -151,6 +154,7 @@ export class TableLookup {
         const isCurrent = await this.#opened(table).use((content) =>
           readIn(table, content, keys, wanted, visitor),
         );
+        // LevelDB has replaced the table, so the list of tables is out of date.
         if (!isCurrent) this.#readAtMs = Number.NEGATIVE_INFINITY;
       }
       from = end;
@@ -186,6 +190,7 @@ export class TableLookup {
     return table !== undefined && compareKey(keys, at, table.largest) <= 0 ? table : null;
   }
 
+  /** Returns the table from the cache of open tables, or adds it and closes the least recently used. Restarts the idle timer. */
   #opened(table: LiveTable): OpenTable {
     if (this.#idle === null) {
       this.#idle = setTimeout(() => void this.close(), FRESH_MS);
@@ -203,6 +208,7 @@ export class TableLookup {
   }
 }
 
+/** Reads the chunks of one table that contain the `wanted` keys, all at once, and then visits them in order. */
 async function readIn(
   table: LiveTable,
   content: TableContent,
@@ -225,7 +231,7 @@ async function readIn(
   }
 }
 
-/** Groups the blocks that contain the keys [from, end) into reads. Leaves out keys that are too far apart. */
+/** Groups the blocks that contain the keys [from, end) into chunks. Leaves out keys that are too far apart. */
 function planChunks(
   { handles, bounds }: TableContent,
   keys: PackedKeys,
@@ -240,6 +246,7 @@ function planChunks(
     if (first === undefined) break;
     const begin = at;
     const firstBlock = block;
+    // The chunk ends at the offset `limit`. It grows to the block of the next key, until it or the gap would get too large.
     let limit = first.offset + first.size;
     for (;;) {
       at = firstAbove(keys, bounds[block] as Uint8Array, at);
@@ -253,6 +260,7 @@ function planChunks(
       block = next;
     }
     at = Math.min(at, end);
+    // The chunk has too few keys for its size, so these keys are left to LevelDB.
     if (limit - first.offset > (at - begin) * BYTES_PER_KEY_MAX) continue;
     chunks.push({ blocks: handles.slice(firstBlock, block + 1), from: begin, end: at });
   }
@@ -300,6 +308,7 @@ function collect(
     reader.enter(table, bytes, { offset: offset - origin, size });
     while (at < end && reader.next()) {
       let order = compareKey(keys, at, reader.key, reader.keyLength);
+      // The table lacks the requested keys that come before this record, so they are skipped.
       while (order < 0 && ++at < end) order = compareKey(keys, at, reader.key, reader.keyLength);
       if (order !== 0 || at >= end) continue;
       if (!reader.deleted) {

@@ -1,6 +1,7 @@
 /**
- * Finds the tables of a LevelDB store, for code that reads them without LevelDB. The file CURRENT names the manifest. Its
- * records list the files that were added and deleted (see doc/impl.md and doc/log_format.md of LevelDB).
+ * Finds the tables of a LevelDB store, for code that reads them without LevelDB. The file CURRENT names the manifest. Each record
+ * of the manifest is a version edit, which lists the tables that were added and deleted (see doc/impl.md and doc/log_format.md of
+ * LevelDB).
  */
 import { access, open, readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -13,6 +14,7 @@ const BLOCK_BYTES = 32 * 1024;
 const EDITS_PER_TURN = 500;
 /** CRC (4, masked), length (2), type (1). */
 const RECORD_HEAD_BYTES = 7;
+/** A record that crosses a block boundary is split into a first part, any middle parts, and a last part. Others are full. */
 const RECORD_FULL = 1;
 const RECORD_FIRST = 2;
 const RECORD_LAST = 4;
@@ -32,11 +34,12 @@ const EditTag = {
   previousLog: 9,
 } as const;
 
+/** A table that the manifest currently lists. */
 export interface LiveTable {
   readonly path: string;
   /** Size of the file. */
   readonly size: number;
-  /** First and last record key in it. */
+  /** The first and the last key in the table. */
   readonly smallest: Uint8Array;
   readonly largest: Uint8Array;
 }
@@ -54,6 +57,7 @@ export async function readRuns(directory: string): Promise<readonly (readonly Li
 export class ManifestReader {
   readonly #directory: string;
   #path = "";
+  /** The live tables, by level and then by file number. */
   #files = new Map<number, Map<number, LiveTable>>();
   /** Offset after the last complete record. */
   #at = 0;
@@ -69,7 +73,10 @@ export class ManifestReader {
     return runsOf(this.#files);
   }
 
-  /** Returns the manifest's log number: the writes of all log files with a lower number are in tables. Calls must not overlap. */
+  /**
+   * Returns the manifest's log number: the writes of all of LevelDB's `*.log` files with a lower number are in tables. Calls must
+   * not overlap.
+   */
   async logNumber(): Promise<number> {
     await this.#readEdits();
     return this.#logNumber;
@@ -160,6 +167,7 @@ function* records(
   let parts: Buffer[] = [];
   for (let at = from; at + RECORD_HEAD_BYTES <= bytes.length;) {
     const room = BLOCK_BYTES - (at % BLOCK_BYTES);
+    // The rest of a block is padding if it is too short for the head of a record.
     if (room < RECORD_HEAD_BYTES) {
       at += room;
       continue;

@@ -1,6 +1,6 @@
 /**
- * Reads records from LevelDB's table files without LevelDB. A start and a compaction read very many, and LevelDB's iterator would
- * allocate two Buffers for each, which costs more than the rest of the work.
+ * Reads records from LevelDB's table files without LevelDB. A member reads very many records when it starts and when it compacts
+ * old revisions. LevelDB's iterator would allocate two Buffers for each, which costs more than the rest of the work.
  */
 import { codeOf } from "../../base/errors.ts";
 import type { RecordVisitor } from "../backend.ts";
@@ -38,6 +38,7 @@ export class TableScan {
   readonly #visit: RecordVisitor;
   /** The runs that have a current record in the range. */
   readonly #runs: RunReader[] = [];
+  /** All runs, in the order in which LevelDB searches them for a key; null until they are opened. */
   #all: readonly RunReader[] | null = null;
   /** The key of the last record, visited or deleted. Further records with this key are older. */
   #lastKey = Buffer.alloc(256);
@@ -69,7 +70,10 @@ export class TableScan {
     return Buffer.concat([this.#lastKey.subarray(0, this.#lastKeyLength), Uint8Array.of(0)]);
   }
 
-  /** Visits records until `isEnough` returns true. A later call continues the scan, unless LevelDB has "replaced" a table. */
+  /**
+   * Visits records until `isEnough` returns true, and then returns "paused": a later call continues the scan. Returns "replaced"
+   * if a merge has deleted a table that the scan still needs, and the scan cannot continue.
+   */
   async run(isEnough: () => boolean): Promise<"paused" | "ended" | "replaced"> {
     const runs = this.#runs;
     try {
@@ -130,6 +134,7 @@ export class TableScan {
     this.#visit(view, run.bytes.subarray(run.valueFrom, run.valueEnd));
   }
 
+  /** Calls `onShadowed` if LevelDB searches `run`, which has an older record of the key, before the run with the newest one. */
   #checkOlder(run: RunReader): void {
     if (this.onShadowed === null || this.#all === null || this.#lastRun === null) return;
     if (this.#all.indexOf(run) < this.#all.indexOf(this.#lastRun))

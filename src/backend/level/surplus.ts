@@ -2,8 +2,9 @@
  * Finds the records that a bucket should not have. A bucket is all records of one kind, such as keys or leases (../buckets.ts).
  * Its totals are the records' count, their size, and a digest, whose two halves of 32 bits are `low` and `high`.
  *
- * The totals are sums, so the shares of the surplus records add up to the difference between the actual and the expected totals.
- * To find N surplus records, the search tries each set of N - 1 records, and looks up the last record by the share that remains.
+ * The totals are sums, and what one record adds to them is its share. The shares of the surplus records add up to the difference
+ * between the actual and the expected totals. To find N surplus records, the search tries each set of N - 1 records, and looks up
+ * the last record by the share that remains.
  */
 import type { BucketTotals } from "../record.ts";
 
@@ -21,7 +22,9 @@ export class SurplusSearch {
   readonly #bytes: Uint32Array;
   readonly #lows: Uint32Array;
   readonly #highs: Uint32Array;
-  /** A hash table of places by `low`, with chains that go to lower places and end with -1. */
+  /**
+   * A hash table of places by `low`. `#heads` has the last place of each slot, and `#links` the one before it. -1 ends a chain.
+   */
   readonly #heads: Int32Array;
   readonly #links: Int32Array;
   readonly #suspects: number[] = [];
@@ -54,12 +57,14 @@ export class SurplusSearch {
 
   /** Returns the places of the surplus records, or null if no set of records matches or there are too many sets to try. */
   find(): number[] | null {
+    // The second search takes all places. `#links` serves only as an array of the right length.
     return this.#search(this.#suspects) ?? this.#search(this.#links.map((_, place) => place));
   }
 
   /** Looks for a set of which all records but one are in `pool`. */
   #search(pool: ArrayLike<number>): number[] | null {
     const triesMax = Math.min(TRIES_MAX, COMPARISONS_MAX / this.#count);
+    // `sets` is the number of ways to choose `size` records from the pool.
     for (let size = 1, sets = 1; size < this.#surplus.count; size++) {
       sets *= (pool.length - size + 1) / size;
       if (sets > triesMax) return null;
@@ -67,6 +72,7 @@ export class SurplusSearch {
     return this.#complete([], this.#surplus, pool, 0);
   }
 
+  /** Adds records of `pool`, from the position `from` on, to `chosen` until their shares make up `rest`. Null if none do. */
   #complete(chosen: number[], rest: Rest, pool: ArrayLike<number>, from: number): number[] | null {
     if (rest.count === 1) return this.#lookUp(chosen, rest);
     for (let at = from; at < pool.length; at++) {

@@ -11,6 +11,7 @@ export class TableRows implements BackendIterator {
   readonly #end: Uint8Array;
   readonly #iterate: (from: Uint8Array) => BackendIterator;
   #scan: TableScan;
+  /** The iterator of LevelDB, which takes over when the scan of the tables has ended. */
   #rest: BackendIterator | null = null;
   #rows: BackendRow[] = [];
   #bytes = 0;
@@ -37,6 +38,8 @@ export class TableRows implements BackendIterator {
       const outcome = await withStorageErrors("read the store", async () => scan.run(isEnough));
       if (outcome === "paused") break;
       await scan.close();
+      // If a merge has replaced a table, a new scan continues in the new tables. If the old scan made no progress, LevelDB takes
+      // over instead, so that this loop always ends.
       if (outcome === "replaced" && scan.hasMoved)
         this.#scan = new TableScan(this.#directory, scan.rest, this.#end, this.#add);
       else this.#rest = this.#iterate(scan.rest);

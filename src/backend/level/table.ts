@@ -35,6 +35,7 @@ export class RunReader extends BlockReader {
   #handles: readonly BlockHandle[] = [];
   #nextHandle = 0;
   #chunk: Chunk | null = null;
+  /** The read of the next chunk, which runs while the caller works on the current one. */
   #ahead: Promise<Chunk | null> | null = null;
   #block = 0;
 
@@ -58,6 +59,7 @@ export class RunReader extends BlockReader {
     this.#ahead = null;
     if (this.#chunk === null) return false;
     this.#ahead = this.#readChunk();
+    // This prevents an unhandled rejection. The next `load` throws the error.
     this.#ahead.catch(() => {});
     return true;
   }
@@ -158,6 +160,7 @@ export async function readHandles(
   const handles: BlockHandle[] = [];
   let key = Buffer.alloc(0);
   for (let at = 0; at < end;) {
+    // An entry has three lengths: the bytes that its key shares with the previous key, the key's new bytes, and its value.
     const shared = readVarint(index, at, end);
     const fresh = shared === null ? null : readVarint(index, shared.end, end);
     const length = fresh === null ? null : readVarint(index, fresh.end, end);

@@ -1,6 +1,7 @@
 /**
- * A consistent view of LevelDB. The view reads from a snapshot until a write requires the snapshot to be released. After that it
- * reads from cursors, which are iterators that were opened just before the release and still see the same data.
+ * A consistent view of LevelDB. The view reads from a LevelDB snapshot until a write requires the snapshot to be released
+ * (`write-gate.ts`). After that it reads from cursors, which are iterators that were opened just before the release and still see
+ * the same data.
  */
 import type { BackendIterator, BackendRow, IterateOptions, RecordsView } from "../backend.ts";
 import { Cursors } from "./cursors.ts";
@@ -32,7 +33,8 @@ export class LevelView implements RecordsView {
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
     if (options.fromTables !== true)
       return new LevelIterator((this.#cursors ?? this.#snapshot).iterator(from, end, options));
-    // The view does without cursors, which would keep every table on disk that LevelDB replaces while the caller deletes records.
+    // With `fromTables`, the caller gives up consistency, and deletes records while it reads. So the view does without cursors,
+    // which would keep every table on disk that LevelDB replaces meanwhile.
     this.#keepsMoment = false;
     if (this.#tables === null || end === null || options.isShort === true)
       return this.#iterateCurrent(from, end, options);
@@ -41,6 +43,7 @@ export class LevelView implements RecordsView {
     );
   }
 
+  /** Iterates over the data as they are now, instead of as they were when the view was taken. */
   #iterateCurrent(
     from: Uint8Array,
     end: Uint8Array | null,

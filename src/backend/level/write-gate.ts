@@ -1,8 +1,10 @@
 /**
- * Keeps LevelDB's merges from seeing a snapshot that is older than one of their records (backend-10 in DESIGN.md).
+ * Keeps LevelDB from merging tables while a snapshot is open that is older than one of their records. Such a merge keeps several
+ * records of a key, and a bug in LevelDB 1.20 can later bring back the outdated one (backend-10 in DESIGN.md).
  *
- * A write stays in the memtable until a later write, or `compactRange`, replaces the memtable. So these calls run one at a time,
- * and each first releases the snapshots that were taken before the previous call ended. Reads never wait.
+ * A write stays in the memtable, where no merge sees it, until a later write or `compactRange` replaces the memtable. So these
+ * calls run one at a time, and each first releases the snapshots that were taken before the previous call ended. Reads never
+ * wait.
  */
 import { TaskQueue } from "../../base/task-queue.ts";
 

@@ -1,28 +1,37 @@
 /**
- * Guesses whether the next read will find its bytes in the page cache, on systems that cannot tell. Reads run on the event loop,
- * where a slow read adds its delay to a debt, and every read pays off what the thread pool would have cost. If the debt grows too
- * large, all reads use the pool for a while.
+ * Guesses whether the next read will find its bytes in the page cache, on systems that cannot tell. A cached read is cheapest on
+ * the event loop, but an uncached one blocks the loop and belongs in the thread pool.
+ *
+ * Reads run on the event loop at first. A slow read adds its delay to a debt, and every read pays off what the thread pool would
+ * have cost. If the debt grows too large, all reads use the pool for a while.
+ *
+ * A busy machine delays reads too. The evidence that a read has waited for the disk is that the system's count of the blocks that
+ * this process has read from disks has changed.
  */
 
 /** A read is slow if it takes this much longer than copying its bytes would. */
 const SLOW_MS = 0.06;
 const COPIED_BYTES_PER_MS = 500_000;
-/** A read that is delayed this long is slow even if no block was counted, because some file systems do not count their reads. */
+/** A delay of this length adds to the debt even if the count of blocks is unchanged, because some file systems count none. */
 const VERY_SLOW_MS = 1;
 /** The processor time of a read in the pool. Each read on the event loop saves this time, which is subtracted from the debt. */
 const POOL_COST_MS = 0.08;
 /** Reads move to the pool once the debt reaches this limit. */
 const DEBT_MS_MAX = 4;
 /**
- * One read adds at most `READ_DEBT_MS_MAX`, or `UNPROVEN_DEBT_MS` if no blocks were counted. Other processes delay a read now and
- * then, so reaching the limit takes three very slow reads in the first case, and four in the second.
+ * The most that one read adds to the debt. Other processes delay a read now and then, so it takes three very slow reads to reach
+ * the limit.
  */
 const READ_DEBT_MS_MAX = 2;
+/** What a very slow read adds to the debt if the count of blocks is unchanged. It takes four such reads to reach the limit. */
 const UNPROVEN_DEBT_MS = 1.1;
 /** Reads stay in the pool this many times as long as they have waited, which keeps the blocked share of the event loop small. */
 const POOL_FACTOR = 30;
 const POOL_MS_MAX = 1_000;
-/** A single read that takes this long moves reads to the pool, since it delays a heartbeat. A CPU limit causes shorter stops. */
+/**
+ * A read that takes this long is a stall. One stall moves reads to the pool, because it delays a Raft heartbeat. The pauses that
+ * a container's CPU limit causes are shorter.
+ */
 const STALL_MS = 100;
 const STALL_POOL_MS_MAX = 60_000;
 
@@ -54,7 +63,7 @@ export class CacheGuess {
   tryRead(bytes: number, read: () => void): boolean {
     const beganMs = performance.now();
     if (beganMs < this.#slowUntilMs) return false;
-    // A read that hangs in the pool would hang here too.
+    // The time in the pool is over, but reads stay there while they stall, because they would stall on the event loop too.
     if (this.#slowUntilMs > 0 && this.#isPoolStalled(beganMs)) return false;
     this.#slowUntilMs = 0;
     read();
@@ -64,6 +73,7 @@ export class CacheGuess {
     return true;
   }
 
+  /** Whether the last finished read in the pool was a stall, or the oldest running one already is. */
   #isPoolStalled(nowMs: number): boolean {
     const [oldest] = this.#running;
     return Math.max(this.#lastPoolReadMs, nowMs - (oldest?.beganMs ?? nowMs)) >= STALL_MS;

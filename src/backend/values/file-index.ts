@@ -6,8 +6,9 @@
  * header  = main (8) | sub (4) | size of the payload (4) | CRC of these (4)
  * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | count (4) | CRC of all this (4) | salt (4)
  * ```
- * Numbers are little-endian, and revisions ascend. Only a file without a valid index needs the headers. A change needs a new
- * version of the store's format.
+ * `main` and `sub` are the revision of a record, as in etcd. A file is sealed when it takes no more records. Only a file without
+ * a valid index needs the headers. Revisions ascend. Numbers are little-endian, and `crcAt` reads any such 32-bit number. A
+ * change needs a new version of the store's format.
  */
 import { readU64, writeU64 } from "../../base/big-endian.ts";
 import { crc32 } from "../../base/checksum.ts";
@@ -19,10 +20,12 @@ import { PUT_KEY_BYTES } from "./summary.ts";
 /** The salt is random, so that a client's value at the end of a file cannot be mistaken for its index. */
 export const SALT_BYTES = 4;
 export const HEADER_BYTES = 20;
+/** The end of the index: its count, its CRC, and the salt. */
 export const TRAILER_BYTES = 12;
 const ENTRY_BYTES = 20;
 const U32 = 0x1_0000_0000;
 const CAPACITY_START = 64;
+/** A search first looks this many records to each side of its guess. */
 const NEAR_RECORDS = 2;
 
 /** The revision of a put. */
@@ -149,6 +152,7 @@ export class FileIndex {
     const guess = count === 0 ? 0 : Math.floor(((main - first) / span) * count);
     let low = Math.min(Math.max(guess - NEAR_RECORDS, 0), count);
     let high = Math.min(Math.max(guess + NEAR_RECORDS, 0), count);
+    // If the revision is not near the guess, the search takes everything below or above instead.
     if (low > 0 && this.compare(low - 1, main, sub) > 0) [low, high] = [0, low];
     else if (high < count && this.compare(high, main, sub) <= 0) [low, high] = [high, count];
     while (low < high) {
@@ -159,7 +163,7 @@ export class FileIndex {
     return low;
   }
 
-  /** Returns the position of the record with this revision, or -1 if there is none. */
+  /** Returns the number of the record with this revision, or -1 if there is none. */
   find(main: number, sub: number): number {
     const at = this.countUpTo(main, sub) - 1;
     return at >= 0 && this.compare(at, main, sub) === 0 ? at : -1;

@@ -1,6 +1,7 @@
 /**
  * Reads and writes one value file, which holds large records outside LevelDB. Only the process that creates a file appends to it.
- * A finished file is sealed by appending its index (see `file-index.ts`).
+ * A finished file is sealed by appending its index (see `file-index.ts`). A deleted record is dead, but stays in the file until
+ * the live records are rewritten into a new file.
  */
 import { randomBytes } from "node:crypto";
 import { readSync } from "node:fs";
@@ -31,7 +32,7 @@ import { PUT_KEY_BYTES } from "./summary.ts";
 export const CHUNK_BYTES: number = 512 * 1024;
 /** A sync is due after this many bytes. Many small syncs are better than a large one, since each delays the WAL's next write. */
 const SYNC_BYTES: number = 512 * 1024;
-/** The ending of a rewritten file until it is complete. */
+/** The suffix of a rewritten file's name until the file is complete. */
 export const DRAFT = ".draft";
 
 const scratchKey = Buffer.alloc(PUT_KEY_BYTES);
@@ -131,7 +132,7 @@ export class ValueFile {
     await this.#handle.datasync();
   }
 
-  /** Whether the file has bytes that its index does not describe. */
+  /** Whether the file ends with bytes that its index does not describe, such as those of an interrupted write. */
   async hasRest(): Promise<boolean> {
     return (await this.#handle.stat()).size > this.bytes;
   }
@@ -166,6 +167,7 @@ export class ValueFile {
     const from = this.index.offsetOf(at) + HEADER_BYTES;
     let done = 0;
     try {
+      // A read of 0 bytes means the end of the file. `more` starts at -1 only to enter the loop.
       for (let more = -1; more !== 0 && done < into.length; done += more) {
         more = readSync(this.#handle.fd, into, done, into.length - done, from + done);
       }
@@ -188,7 +190,10 @@ export class ValueFile {
     if (done < into.length) this.check(at, null);
   }
 
-  /** Throws "corruption" unless `payload` matches the CRC of the record number `at`. Always throws for null. */
+  /**
+   * Throws "corruption" unless `payload` matches the CRC of the record number `at`. A caller that already knows that the record
+   * is damaged passes null, which always throws.
+   */
   check(at: number, payload: Uint8Array | null): void {
     const recordKey = this.index.keyAt(at, scratchKey);
     if (payload !== null && crc32(payload, crcOfKey(recordKey)) === this.index.crcs[at]) return;
@@ -242,6 +247,7 @@ export class ValueFile {
     return { [Symbol.asyncDispose]: async () => this.release() };
   }
 
+  /** Removes one holder. The file is closed when the last holder is gone. */
   async release(): Promise<void> {
     if (--this.#holders === 0) await this.#handle.close();
   }

@@ -26,7 +26,7 @@ const SLOW_DELETE_MS = 8;
 const DELETE_PAUSE_MS = 50;
 export const VALUE_FILE = /^(\d+)\.values$/;
 
-/** A record in a file. */
+/** A record in a file. `at` is the record's number in the file's index. */
 export interface Place {
   readonly file: ValueFile;
   readonly at: number;
@@ -77,14 +77,16 @@ export class ValueFiles {
   all: readonly ValueFile[];
   /** The file to which new records go. */
   active: ValueFile | null = null;
-  /** The file in which a record was deleted last. */
+  /** The file in which a record was deleted last. A compaction deletes revisions in order, so more deletes may follow there. */
   shrinking: ValueFile | null = null;
   /** See `Backend.onDiskFull`. */
   waitForRoom: () => Promise<boolean> = async () => false;
   isClosing = false;
   #nextNumber: number;
   readonly #unsynced = new Set<ValueFile>();
+  /** Whether the active file is being created, and is not in `all` yet because it has no record. */
   #isCreating = false;
+  /** Whether a file was created since the last sync, so that the directory must be synced too. */
   #hasNewName = false;
   readonly #syncs = new TaskQueue();
   /**
@@ -126,6 +128,7 @@ export class ValueFiles {
       this.#unsynced.add(file);
       if (!this.#isCreating) return;
       this.#isCreating = false;
+      // A new file has no deleted records, so its count of dead bytes is already right.
       file.isCounted = true;
       this.#hasNewName = true;
       this.all = [...this.all, file];
@@ -164,6 +167,7 @@ export class ValueFiles {
     if (gone !== undefined) throw new QuorateError("corruption", `${gone.path} is missing`);
   }
 
+  /** Adds a deleted record to the dead bytes of its file, if it is in one. */
   onDeleted(recordKey: Uint8Array): void {
     const { main, sub } = positionOf(recordKey);
     const place = findIn(this.all, main, sub);
@@ -240,6 +244,7 @@ export class ValueFiles {
     });
   }
 
+  /** Runs `work`, unless an earlier write or sync has failed. An error of `work` becomes `#failure`. */
   async #orFail(action: string, work: () => Promise<void>): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     try {

@@ -1,12 +1,14 @@
 /**
  * Limits the reads that wait for the disk, both in the queue of the device and in libuv's thread pool. A miss is a read whose
- * bytes are not in the page cache. A wave is a group of misses of one list, which the disk works on at the same time.
+ * bytes are not in the page cache. A request that lists many keys handles its misses in groups, called waves. The disk works on
+ * all misses of a wave at the same time.
  */
 
-/** Reads may use half of a member's threads. If they hang, the other half is left for logging, name lookups, and commits. */
+/** Reads may use half of the thread pool. If they hang, the other half is left for logging, name lookups, and commits. */
 const POOL_READS = 4;
 /** Each miss puts a request into the queue of the device. If that queue were full, the next read would block the event loop. */
 const MISSES_MAX = 16;
+/** The most misses in one wave. */
 export const WAVE_MISSES = 12;
 
 class Slots {
@@ -30,6 +32,7 @@ class Slots {
     try {
       if (!mustWait || !tryNow()) await task();
     } finally {
+      // The slot goes directly to the task that has waited longest.
       const [next] = this.#waiting;
       if (next === undefined) this.#free++;
       else this.#waiting.delete(next);

@@ -1,6 +1,10 @@
 /**
  * Reads records from the value files by their revisions. A read from the page cache takes a tenth of the time that passing it to
  * the thread pool would, so the event loop does that itself. Only what is not cached goes to the pool.
+ *
+ * Reads of many records are grouped in three ways. A run is records that lie so close together that one system call reads them.
+ * A batch is the runs that are read in one go while they are cached. After the first miss of the cache, the remaining runs are
+ * read in waves, and the disk works on all misses of a wave at once.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 
@@ -13,21 +17,22 @@ import { findIn, type Place, type ValueFiles } from "./files.ts";
 import { PoolReads, WAVE_MISSES } from "./pool-reads.ts";
 import { roomFor, Run } from "./run.ts";
 
+/** Cached reads yield to the event loop after this time. */
 const SLICE_MS = 3;
-/** The size of a batch of reads, small enough to stay in the processor's cache until it is checked. */
+/** The size of a batch, small enough to stay in the processor's cache until it is checked. */
 const BATCH_BYTES = 256 * 1024;
-/** The size of a wave, a group of reads that the disk works on at once. About a millisecond of work, if all of it is cached. */
+/** The size of a wave: about a millisecond of work, if all of it is cached. */
 const WAVE_BYTES = 512 * 1024;
 
 type Files = readonly ValueFile[];
 
 export class ValueReader {
-  /** The open views of the store. */
+  /** The open views of the store. A conversion back to format 1 waits for some of them to close (`tidy.ts`). */
   readonly views: Set<object> = new Set();
   readonly #files: ValueFiles;
   readonly #records: Records;
   readonly #pool = new PoolReads();
-  /** Null until the system has said that it cannot tell what is cached. */
+  /** Guesses what is cached. Null until the system has said that it cannot tell. */
   #guess: CacheGuess | null = null;
 
   constructor(files: ValueFiles, records: Records) {
@@ -78,8 +83,10 @@ export class ValueReader {
     }
     if (batch.end === reads.length) return;
     // The remaining reads are sorted by revision, the order in the files. Neighbors then share a read whatever their keys are.
-    const late = reads.slice(batch.end).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
-    const isLone = late.length === 1;
+    const remaining = reads.slice(batch.end).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
+    // A single read does not queue behind the waves of long lists. It has just missed the cache, so it is not tried again at
+    // once. The exception is a full pool, for which `#tryRead` has not tried it at all.
+    const isLone = remaining.length === 1;
     const wasTried = isLone && !this.#pool.isFull;
     let next = 0;
     // Trying to read uncached bytes makes Linux fetch them, so the disk works on all misses of a wave at once.
@@ -87,11 +94,11 @@ export class ValueReader {
       const missed: Run[] = [];
       for (
         let bytes = 0;
-        next < late.length && missed.length < WAVE_MISSES && bytes < WAVE_BYTES;
+        next < remaining.length && missed.length < WAVE_MISSES && bytes < WAVE_BYTES;
       ) {
-        const run = this.#runAt(late, next, files);
+        const run = this.#runAt(remaining, next, files);
         if (run === null) {
-          this.#readConverted(late[next++] as ValueRead);
+          this.#readConverted(remaining[next++] as ValueRead);
           break;
         }
         next += run.count;
@@ -100,10 +107,14 @@ export class ValueReader {
       }
       return this.#collect(missed);
     };
-    while (next < late.length) await (isLone ? this.#pool.runMiss(wave) : this.#pool.runWave(wave));
+    while (next < remaining.length)
+      await (isLone ? this.#pool.runMiss(wave) : this.#pool.runWave(wave));
   }
 
-  /** Fills `room` with the bytes from `place` on, unless that would wait for the disk. Returns whether it did. */
+  /**
+   * Fills `room` with the bytes from `place` on, and returns true. Returns false if that would wait for the disk, or if too many
+   * misses are already in progress.
+   */
   #tryRead(place: Place, room: Uint8Array): boolean {
     return !this.#pool.isFull && this.#readCached(place, room);
   }
@@ -180,7 +191,10 @@ export class ValueReader {
     }
   }
 
-  /** Reads a record from LevelDB, to which it was moved back after the caller asked for its size. */
+  /**
+   * Reads a record that is in no value file. A conversion back to format 1, which has no value files, has moved the record to
+   * LevelDB after the caller asked for its size.
+   */
   #readConverted({ main, sub, into, at }: ValueRead): void {
     const recordKey = recordKeyAt(main, sub);
     into.set(requiredPayload(recordKey, this.#records.getSync(recordKey)), at);

@@ -1,4 +1,8 @@
-/** Opens the value files of a store, and brings them in line with the state that LevelDB has kept. */
+/**
+ * Opens the value files of a store, and brings them in line with the state that LevelDB has kept. A large record is written to a
+ * value file first, and its short summary to LevelDB afterward. So after a crash, the files may have records that LevelDB has
+ * lost.
+ */
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -29,16 +33,18 @@ export async function recoverFiles(
   try {
     for (const name of numbered) opened.push(await ValueFile.open(join(directory, name)));
     const newest = await newestRevision(records);
+    // The number of records in a file that are not newer than LevelDB's newest revision.
     const needed = (file: ValueFile): number => file.index.countUpTo(newest.main, newest.sub);
     const chosen = withoutReplaced(opened.filter((file) => needed(file) > 0));
     for (const file of opened) {
+      // If all readable records of a file are needed, unreadable bytes after them may hide further needed records.
       if (needed(file) === file.index.count && (await file.hasRest()))
         await checkRest(file, chosen, records);
     }
     // Later revisions are cut off, since they may never have been synced. Replaying the log writes them again.
     for (const file of chosen) {
-      // A file without an index is cut too: a failed start may have cut it without a sync. If its old end came back, it would
-      // overlap the next file.
+      // A file without an index is cut too, which syncs it. An earlier start may have cut the file and failed before the sync. A
+      // power failure could then bring back the old end, which would overlap the next file.
       if (needed(file) < file.index.count || !file.isSealed) await file.cut(needed(file));
     }
     const unused = [
@@ -54,7 +60,7 @@ export async function recoverFiles(
   return new ValueFiles(directory, kept, Number.parseInt(numbered[0] ?? "0", 10) + 1, fileBytes);
 }
 
-/** Returns the revision of the newest record, or a position before all revisions if there is no record. */
+/** Returns the revision of the newest record, or the main revision -1 if there is no record. */
 export async function newestRevision(records: Records): Promise<Position> {
   const view = records.view();
   const [from, end] = [Uint8Array.of(Bucket.keys), Uint8Array.of(Bucket.keys + 1)];

@@ -18,6 +18,7 @@ import type { ValueWriter } from "./writer.ts";
 /** Rows that are read or converted in one turn of the event loop. */
 const SLICE_ROWS = 1_000;
 
+/** The components of a store. `records` is LevelDB. */
 export interface Parts {
   readonly files: ValueFiles;
   readonly records: Records;
@@ -67,7 +68,7 @@ export async function* slicesOf(
   }
 }
 
-/** Counts the deleted records of a file. */
+/** Sets `file.deadBytes` to the size of the file's dead records, which are those whose summaries LevelDB no longer has. */
 export async function countDead({ records, writer }: Parts, file: ValueFile): Promise<void> {
   const { index } = file;
   const { view, count, before } = await writer.between(() => ({
@@ -85,6 +86,7 @@ export async function countDead({ records, writer }: Parts, file: ValueFile): Pr
         if (!isLive) deadBytes += index.bytesOf(from + at);
       }
     }
+    // Commits have added their deletes since the view was taken. Those are kept, and only the earlier count is replaced.
     file.deadBytes += deadBytes - before;
     file.isCounted = true;
   } finally {
@@ -113,6 +115,7 @@ export async function rewrite(
       if (draft.isSyncDue) await draft.sync();
       const stored = await records.getMany(large.map(([key]) => key));
       for (const [at, [key, value]] of large.entries()) {
+        // A summary is needed only if LevelDB still holds the record whole.
         if (!isLarge(key, stored[at] ?? EMPTY)) continue;
         summaries.push([Uint8Array.from(key), summarize(key, value)]);
         convertedBytes += value.length;
@@ -134,9 +137,10 @@ export async function rewrite(
   return convertedBytes;
 }
 
-/** Writes the records of a file to LevelDB. */
+/** Writes the records of a file whole to LevelDB, for a conversion back to format 1, which has no value files. */
 export async function copyBack(parts: Parts, file: ValueFile): Promise<void> {
   const { writer } = parts;
+  // Any change of this count makes a later conversion to value files search LevelDB again.
   writer.wholeRecords++;
   for await (const slice of slicesOf(parts, rangeOf([file]), false)) {
     const large = checkedLarge(slice);

@@ -39,11 +39,13 @@ export class Run {
     const origin = index.offsetOf(at);
     // A faulty file is read without gaps, so that a bad sector in a deleted record does not fail the live ones around it.
     const gapBytesMax = file.isFaulty ? 0 : GAP_BYTES_MAX;
+    // The loop walks over the file's next records, and skips those that no read asks for. `last` is the last record of the run.
     let last = at;
     for (let next = at + 1; next < index.count; next++) {
       const read = reads[from + this.count];
       if (read === undefined || index.offsetOf(next + 1) - origin > RUN_BYTES_MAX) break;
       const order = index.compare(next, read.main, read.sub);
+      // The run ends if the walk is already past the wanted revision, or if the gap has become too large.
       if (order > 0 || index.offsetOf(next) - index.offsetOf(last + 1) > gapBytesMax) break;
       if (order === 0) this.#numbers.push((last = next));
     }

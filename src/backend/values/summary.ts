@@ -58,12 +58,13 @@ export function summarize(recordKey: Uint8Array, value: Uint8Array): Buffer {
 }
 
 /**
- * Decodes a summary. Returns null for a whole record. Also returns null for a damaged summary, which the caller then treats as a
- * whole record with a wrong CRC.
+ * Decodes a summary. Returns null for a whole record, whose first byte is a protobuf tag and so never 0. Also returns null for a
+ * damaged summary, which the caller then treats as a whole record with a wrong CRC.
  */
 export function summaryOf(recordKey: Uint8Array, value: Uint8Array): Summary | null {
   if (value[0] !== 0 || value.length < HEAD_AT + CRC_BYTES || !isPutKey(recordKey)) return null;
   if (invertedCrc(recordKey, value) !== crcOf(value)) return null;
+  // `crcAt` reads any little-endian 32-bit number.
   return {
     head: value.subarray(HEAD_AT, value.length - CRC_BYTES),
     size: crcAt(value, 1),
@@ -108,6 +109,7 @@ function largeField(value: Uint8Array): Span | null {
   for (let at = 0; at < limit;) {
     const from = at;
     const tag = value[at++];
+    // Each tag is followed by a varint, which is the length for the key and the value, and the content for other fields.
     let number = 0;
     for (let scale = 1, byte = 0x80; byte >= 0x80 && at < limit; scale *= 0x80) {
       byte = value[at++] as number;

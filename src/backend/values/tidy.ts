@@ -1,6 +1,10 @@
 /**
  * Decides which value files are rewritten to free the space of dead (deleted) records, and converts a store between its formats.
  * In format 1, LevelDB holds large records whole. In format 2, they are in value files, and LevelDB holds their summaries.
+ * `writer.separates` is true if the store should be in format 2.
+ *
+ * The work is done in runs, each of which takes steps until nothing is due. A routine run is the periodic one. A thorough run is
+ * part of a defragmentation, and also rewrites files with few dead records.
  */
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -32,7 +36,10 @@ export const SEPARATED = "SEPARATED";
 const DEAD_SHARE = { routine: 1 / 2, thorough: 1 / 32 } as const;
 /** A file whose live records fill at most this share of a full file joins the rewrite of its neighbor. */
 const SMALL_SHARE = 1 / 4;
-/** LevelDB is compacted whenever this many files' worth of its records were converted. */
+/**
+ * A converted record still takes space in LevelDB until LevelDB's tables are compacted. That is done whenever this many files'
+ * worth of records were converted.
+ */
 const UNCOMPACTED_FILES = 4;
 /** The most slices of records that one step of a conversion searches for large ones. */
 const SEARCH_SLICES = 32;
@@ -54,6 +61,7 @@ export function conversionGrowth({ count, bytes }: Pick<BucketTotals, "count" | 
   readonly finalBytes: number;
   readonly peakBytes: number;
 } {
+  // The number of large records is unknown, so this takes the most that the count and the size allow.
   const finalBytes = Math.min(count, Math.floor(bytes / LARGE_VALUE_BYTES)) * SEPARATION_BYTES;
   return {
     finalBytes,
@@ -73,8 +81,8 @@ export class Tidier {
   /** The run in which each unreadable file is tried again. */
   readonly #skippedUntil = new WeakMap<ValueFile, number>();
   /**
-   * The files that existed when a thorough run began. Later files get only the routine effort, or else steady compactions could
-   * keep the run from ever ending.
+   * The files that existed when a thorough run began. Later files get only the routine effort. Otherwise, steady deletes of old
+   * revisions could keep the run from ever ending.
    */
   #thorough = new WeakSet<ValueFile>();
   /**
@@ -82,8 +90,13 @@ export class Tidier {
    * `ValueWriter.wholeRecords` equals `#wholeRecords`.
    */
   #wholeFrom: Uint8Array | null;
+  /**
+   * The value of `ValueWriter.wholeRecords`, which counts large records written whole to LevelDB, when the search for them began.
+   */
   #wholeRecords = 0;
+  /** The key from which LevelDB has not been compacted since its records were converted. */
   #uncompactedFrom: Uint8Array = KEYS.from;
+  /** Whether the file `SEPARATED` exists. */
   #isMarked: boolean;
   /**
    * During a conversion back to format 1: the file whose records were copied to LevelDB, and the views that may still see their
@@ -108,24 +121,25 @@ export class Tidier {
   async run(effort: Effort, pause: () => Promise<void>): Promise<void> {
     const { files } = this.#parts;
     const isThorough = effort === "thorough";
-    // A thorough run tries every file.
+    // A thorough run advances the count so far that it also tries the files that were skipped as unreadable.
     this.#runs += isThorough ? SKIPPED_RUNS : 1;
     this.#thorough = new WeakSet(isThorough ? files.all : []);
     await files.deleteReplaced();
-    await this.#mark();
+    await this.#updateSeparatedFile();
+    // After a start, the dead records of each file must be counted again. A routine run counts only one file.
     const uncounted = files.all.filter(({ isCounted }) => !isCounted);
     for (const file of isThorough ? uncounted : uncounted.slice(0, 1)) {
       await countDead(this.#parts, file);
     }
     const readErrors: unknown[] = [];
-    while (this.#next(pause) !== null) {
+    while (this.#nextStep(pause) !== null) {
       await pause();
       // `separates` may have changed during the pause.
-      const step = this.#next(pause);
-      if (step !== null) await this.#take(step, readErrors);
+      const step = this.#nextStep(pause);
+      if (step !== null) await this.#runStep(step, readErrors);
     }
     files.shrinking = null;
-    await this.#mark();
+    await this.#updateSeparatedFile();
     if (readErrors.length > 0) throw readErrors[0];
   }
 
@@ -133,7 +147,7 @@ export class Tidier {
    * Runs a step. A read error concerns only one file, so it is collected in `readErrors`. Any other error, such as a full disk,
    * would fail the next step too, and is thrown.
    */
-  async #take({ file, work }: Step, readErrors: unknown[]): Promise<void> {
+  async #runStep({ file, work }: Step, readErrors: unknown[]): Promise<void> {
     const sound = this.#parts.files.all.filter(({ isFaulty }) => !isFaulty);
     this.isWorking = true;
     try {
@@ -149,26 +163,31 @@ export class Tidier {
     }
   }
 
-  #next(pause: () => Promise<void>): Step | null {
+  /** Returns the step that is due next, or null if there is none. Freeing space comes before converting records to format 2. */
+  #nextStep(pause: () => Promise<void>): Step | null {
     const { files, writer } = this.#parts;
     const usable = files.all.filter((file) => (this.#skippedUntil.get(file) ?? 0) <= this.#runs);
     if (!writer.separates) {
       // During a conversion back to format 1, LevelDB's copies are the ones that stay, so they are not duplicates.
       this.duplicateBytes = 0;
-      return usable[0] === undefined ? null : this.#nextBack(usable[0], pause);
+      return usable[0] === undefined ? null : this.#nextStepBack(usable[0], pause);
     }
     const file = usable.find((each) => this.#isDue(each));
     if (file !== undefined)
-      return { file, work: async () => this.#reclaim(await this.#closed(file)) };
+      return { file, work: async () => this.#reclaim(await this.#ensureSealed(file)) };
+    // A paused conversion takes one more step if that frees the duplicates in LevelDB.
     if (this.isConverted || (this.isPaused && this.duplicateBytes === 0)) return null;
     return { file: null, work: async () => this.#convertSome() };
   }
 
-  #nextBack(file: ValueFile, pause: () => Promise<void>): Step | null {
+  /**
+   * Returns the next step of a conversion back to format 1. One step copies a file's records to LevelDB, and the next deletes it.
+   */
+  #nextStepBack(file: ValueFile, pause: () => Promise<void>): Step | null {
     const { files, reader } = this.#parts;
     if (this.#copied?.file !== file) {
       const copy = async (): Promise<void> => {
-        await copyBack(this.#parts, await this.#closed(file));
+        await copyBack(this.#parts, await this.#ensureSealed(file));
         this.#copied = { file, views: [...reader.views] };
       };
       return { file, work: copy };
@@ -183,13 +202,16 @@ export class Tidier {
     return { file, work: drop };
   }
 
+  /** Whether the file should be rewritten now. */
   #isDue(file: ValueFile): boolean {
     if (file.isFaulty) return true;
     const { active, fileBytes, shrinking } = this.#parts.files;
     const effort = this.#thorough.has(file) ? "thorough" : "routine";
     const isRoutine = effort === "routine";
-    // A file that a compaction is still working through is left alone, because it may soon have nothing left to copy.
+    // The file with the latest delete is left alone. A compaction of old revisions may still be working through it, and may soon
+    // leave nothing to copy.
     if (isRoutine && file === shrinking) return false;
+    // The active file, to which new records go, may still be short. It is rewritten only if that frees enough bytes.
     if (isRoutine && file === active && file.deadBytes < fileBytes * SMALL_SHARE) return false;
     // A file without an index is rewritten, because each start has to read all of it.
     if (file !== active && !file.isSealed) return true;
@@ -197,7 +219,7 @@ export class Tidier {
   }
 
   /** Seals `file` if records are still being appended to it, and returns it. */
-  async #closed(file: ValueFile): Promise<ValueFile> {
+  async #ensureSealed(file: ValueFile): Promise<ValueFile> {
     const { files, writer } = this.#parts;
     await writer.between(async () => {
       if (file === files.active) await files.sealActive();
@@ -225,8 +247,10 @@ export class Tidier {
     await rewrite(this.#parts, rangeOf(group), group);
   }
 
+  /** Takes one step of a conversion to format 2: converts some records, or compacts LevelDB to free the converted ones. */
   async #convertSome(): Promise<void> {
     const { files, records, writer } = this.#parts;
+    // More large records were written whole to LevelDB, so the search starts over.
     if (this.#wholeRecords !== writer.wholeRecords) {
       this.#wholeRecords = writer.wholeRecords;
       this.#wholeFrom = this.#uncompactedFrom = KEYS.from;
@@ -250,9 +274,10 @@ export class Tidier {
     if (found === null) return next;
     const { main, sub } = positionOf(found.from);
     const before = fileUpTo(files.all, main, sub);
-    // Whole records lie within the range of an existing file only after an interrupted conversion.
+    // Files must not overlap. If the records begin within the range of an existing file, which happens only after an interrupted
+    // conversion, that file is rewritten with them. Otherwise they get a new file, which ends before the following one.
     const isWithin = before !== undefined && Buffer.compare(found.from, rangeOf([before]).end) < 0;
-    const old = isWithin ? [await this.#closed(before)] : [];
+    const old = isWithin ? [await this.#ensureSealed(before)] : [];
     const following = files.all[before === undefined ? 0 : files.all.indexOf(before) + 1];
     const limit = following === undefined ? KEYS.end : rangeOf([following]).from;
     const end = Buffer.compare(found.end, limit) < 0 ? found.end : limit;
@@ -286,7 +311,8 @@ export class Tidier {
     return { found: { from: first, end: keyAfter(last) }, next };
   }
 
-  async #mark(): Promise<void> {
+  /** Creates or deletes the file `SEPARATED`, so that it exists only while the store is completely in format 2. */
+  async #updateSeparatedFile(): Promise<void> {
     const { files, writer } = this.#parts;
     const isSeparated = writer.separates && this.isConverted;
     if (isSeparated === this.#isMarked) return;

@@ -1,4 +1,7 @@
-/** A consistent view of the store, which combines a snapshot of LevelDB with the value files of the same moment. */
+/**
+ * A consistent view of the store, which combines a snapshot of LevelDB with the value files of the same moment. For a record in a
+ * value file, LevelDB returns a short summary, and the view reads the whole record from its place in the file.
+ */
 import type {
   BackendIterator,
   BackendRow,
@@ -21,7 +24,7 @@ export class ValueView implements BackendView {
   readonly #view: RecordsView;
   readonly #reader: ValueReader;
   readonly #files: readonly ValueFile[];
-  readonly #pass = new Pass();
+  readonly #tracker = new ScanTracker();
   #holds: readonly AsyncDisposable[];
 
   constructor(view: RecordsView, files: readonly ValueFile[], reader: ValueReader) {
@@ -34,9 +37,10 @@ export class ValueView implements BackendView {
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
     const rows = this.#view.iterate(from, end, options);
+    // With `fromTables`, the caller wants summaries. These may be newer than the view's files, so they are not looked up there.
     return options.fromTables === true
       ? rows
-      : new ValueIterator(rows, this.#files, options, this.#pass);
+      : new ValueIterator(rows, this.#files, options, this.#tracker);
   }
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
@@ -50,14 +54,14 @@ export class ValueView implements BackendView {
 
   readMany(reads: readonly ValueRead[]): Promise<void> {
     const [first] = reads;
-    if (first !== undefined) this.#pass.reach(findIn(this.#files, first.main, first.sub));
+    if (first !== undefined) this.#tracker.reach(findIn(this.#files, first.main, first.sub));
     return this.#reader.readMany(reads, this.#files);
   }
 
   async close(): Promise<void> {
     const holds = this.#holds;
     this.#holds = [];
-    this.#pass.end();
+    this.#tracker.end();
     try {
       await Promise.all([this.#view.close(), ...holds.map((hold) => hold[Symbol.asyncDispose]())]);
     } finally {
@@ -66,8 +70,11 @@ export class ValueView implements BackendView {
   }
 }
 
-/** Keeps a `FileScan` on the file that a view is reading. A view is read in the order of revisions, so one file at a time. */
-class Pass {
+/**
+ * Keeps a `FileScan`, which manages the page cache during a long read, on the file that a view is reading. A view is read in the
+ * order of revisions, so it reads one file at a time.
+ */
+class ScanTracker {
   #file: ValueFile | null = null;
   #scan: FileScan | null = null;
 
@@ -90,9 +97,10 @@ class ValueIterator implements BackendIterator {
   readonly #rows: BackendIterator;
   readonly #files: readonly ValueFile[];
   readonly #options: IterateOptions;
-  readonly #pass: Pass;
+  readonly #tracker: ScanTracker;
   /**
-   * Records that LevelDB has returned ahead of time. A short summary stands for a large value, so one call may not take them all.
+   * The rows of LevelDB's last read, of which `#taken` have been returned. Short summaries stand for large values, so a call of
+   * `next` may reach `bytesMax` before it has taken all rows.
    */
   #ahead: readonly BackendRow[] = [];
   #taken = 0;
@@ -101,9 +109,9 @@ class ValueIterator implements BackendIterator {
     rows: BackendIterator,
     files: readonly ValueFile[],
     options: IterateOptions,
-    pass: Pass,
+    tracker: ScanTracker,
   ) {
-    this.#pass = pass;
+    this.#tracker = tracker;
     this.#rows = rows;
     this.#files = files;
     this.#options = options;
@@ -114,19 +122,19 @@ class ValueIterator implements BackendIterator {
       this.#ahead = await this.#rows.next(rowsMax, bytesMax);
       this.#taken = 0;
     }
-    const resolves = this.#options.summaries !== true;
+    const readsValues = this.#options.summaries !== true;
     const from = this.#taken;
     const end = Math.min(this.#ahead.length, from + rowsMax);
     const places: (Place | null)[] = [];
     for (let bytes = 0; this.#taken < end && bytes < bytesMax;) {
       const place = placeOfRow(this.#files, this.#ahead[this.#taken++] as BackendRow);
       places.push(place);
-      if (resolves && place !== null) bytes += place.file.index.sizeOf(place.at);
+      if (readsValues && place !== null) bytes += place.file.index.sizeOf(place.at);
     }
     const rows = this.#ahead.slice(from, this.#taken);
     const first = places.find((place) => place !== null);
-    if (!resolves || first === undefined) return rows;
-    this.#pass.reach(first);
+    if (!readsValues || first === undefined) return rows;
+    this.#tracker.reach(first);
     const whole = await readPlaces(places);
     return rows.map(([key, value], at) => [key, whole[at] ?? value]);
   }
@@ -164,6 +172,7 @@ async function readPlaces(
   return values;
 }
 
+/** Whether the record at this place can share a read with the records `numbers` of the same file. */
 function continues(numbers: readonly number[], { file: { index, isFaulty }, at }: Place): boolean {
   const gap = index.offsetOf(at) - index.offsetOf((numbers.at(-1) as number) + 1);
   const span = index.offsetOf(at) - index.offsetOf(numbers[0] as number);

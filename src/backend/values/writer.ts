@@ -10,12 +10,14 @@ import type { ValueFiles } from "./files.ts";
 import { isLarge, isPutKey, summarize } from "./summary.ts";
 
 export class ValueWriter {
+  /** Whether large records go to value files. If false, they are written whole to LevelDB. */
   separates: boolean;
   /** How many large records were written whole to LevelDB since the store was opened. */
   wholeRecords = 0;
   readonly #files: ValueFiles;
   readonly #records: Records;
   readonly #queue = new TaskQueue();
+  /** The number of calls of `flushing` in progress. */
   #flushes = 0;
   /**
    * The error of a failed batch, after which LevelDB takes no other. It is kept for the next commit to report, because the failed
@@ -35,7 +37,8 @@ export class ValueWriter {
       const large: BackendRow[] = [];
       const stored = this.#separate(operations, large);
       if (large.length > 0) await this.#files.append(large);
-      // A later conversion puts these whole records into a new file. The active file must not grow past them, or the two overlap.
+      // Value files must not overlap in their revisions, and a later conversion puts these whole records into a new file. So the
+      // active file, to which new records go, is closed before it grows past them.
       if (this.wholeRecords > wholeBefore) await this.#files.sealActive();
       await this.#write(stored);
       if (this.#files.all.length === 0) return;
@@ -79,6 +82,7 @@ export class ValueWriter {
       if (operation.type === "del" || !isLarge(operation.key, operation.value)) return operation;
       const { key, value } = operation;
       const position = positionOf(key);
+      // The value files take revisions only in ascending order, so a record that is out of order stays whole.
       if (!this.separates || !isAfter(position, last)) {
         this.wholeRecords++;
         return operation;
@@ -91,6 +95,7 @@ export class ValueWriter {
 
   async #write(operations: readonly BackendOperation[]): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
+    // If LevelDB may make this batch durable soon, the records that its summaries refer to must be durable first.
     if (this.#flushes > 0 || this.#records.mayFlushAfter(operations)) await this.#files.sync();
     try {
       await this.#records.commit(operations);
