@@ -2,9 +2,12 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"os"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
@@ -16,20 +19,44 @@ func (r *resource) write(ctx context.Context, m *meter, index int, deletes bool)
 		change, value = clientv3.OpPut(o.key, ""), r.value(index, o.version+1)
 		change.WithValueBytes(value)
 	}
-	txn := client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(o.key), "=", o.revision)).Then(change)
-	if o.version > 0 {
-		txn = txn.Else(clientv3.OpGet(o.key))
+	commit := func() (*clientv3.TxnResponse, error) {
+		txn := client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(o.key), "=", o.revision)).Then(change)
+		if o.version > 0 {
+			txn = txn.Else(clientv3.OpGet(o.key))
+		}
+		return txn.Commit()
 	}
 	sent := time.Now()
-	response := must(txn.Commit())
-	m.note(sent, 1, len(value))
-	if !response.Succeeded {
-		fail("%s is not at revision %d", o.key, o.revision)
+	response, err := commit()
+	// etcd lets updates time out while it defragments. The comparison makes it safe to repeat them, and their latency counts.
+	isRepeated := false
+	for isTimeout(err) && o.version > 0 && !deletes {
+		fmt.Fprintf(os.Stderr, "kubeload: repeating the update of %s: %v\n", o.key, err)
+		isRepeated = true
+		response, err = commit()
 	}
-	o.version, o.revision = o.version+1, response.Header.Revision
+	check(err)
+	m.note(sent, 1, len(value))
+	revision := response.Header.Revision
+	if !response.Succeeded {
+		if !isRepeated {
+			fail("%s is not at revision %d", o.key, o.revision)
+		}
+		// An earlier attempt must have been applied.
+		kvs := response.Responses[0].GetResponseRange().Kvs
+		if len(kvs) != 1 || kvs[0].Version != o.version+1 {
+			fail("%s is not at version %d", o.key, o.version+1)
+		}
+		revision = kvs[0].ModRevision
+	}
+	o.version, o.revision = o.version+1, revision
 	if deletes {
 		o.version, o.revision = 0, 0
 	}
+}
+
+func isTimeout(err error) bool {
+	return err == rpctypes.ErrTimeout || err == rpctypes.ErrTimeoutDueToLeaderFail || err == rpctypes.ErrTimeoutDueToConnectionLost
 }
 
 // A watcher follows a resource with prev_kv. Nothing else writes meanwhile, so each revision must bring exactly one event.
