@@ -43,9 +43,9 @@ export async function* verifyLog(extent: LogExtent, read: ReadPart): AsyncGenera
     for (;;) {
       const head = await walk.next();
       if (head === null) break;
-      // This batch was written after `extent` was taken.
-      if (head.sequence >= extent.sequence) return;
       const follows = expected === null || head.sequence === expected;
+      // No batch is missing before this one, which was written after `extent` was taken.
+      if (follows && head.sequence >= extent.sequence) return;
       if (!follows || (expected !== null && head.previousCrc !== previousCrc)) break;
       expected = head.sequence + 1;
       previousCrc = head.crc;

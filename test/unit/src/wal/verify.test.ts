@@ -74,6 +74,17 @@ describe("verifyLog", () => {
     }
   });
 
+  it("finds a damaged last batch although a new segment has begun meanwhile", async () => {
+    const { disk, wal } = await twoSegments();
+    const read = async (name: string, offset: number, length: number): Promise<Uint8Array> =>
+      file(disk, name).slice(offset, offset + length);
+    const batchesInSecond = 11 - SMALL_SEGMENT / BLOCK;
+    const extent = { ...wal.extent(), sequence: wal.extent().sequence - batchesInSecond };
+    await Array.fromAsync(verifyLog(extent, read));
+    file(disk, FIRST).fill(0, SMALL_SEGMENT - BLOCK);
+    await assert.rejects(Array.fromAsync(verifyLog(extent, read)), { code: "logCorruption" });
+  });
+
   it("names the end of a segment if the next one does not continue it", async () => {
     const { disk, wal } = await twoSegments();
     file(disk, SECOND).fill(0, 0, BLOCK);
