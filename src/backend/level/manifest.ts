@@ -165,7 +165,10 @@ function* records(
   from = 0,
 ): Generator<{ readonly record: Buffer; readonly end: number }, boolean> {
   let parts: Buffer[] = [];
-  for (let at = from; at + RECORD_HEAD_BYTES <= bytes.length;) {
+  let at = from;
+  /** Where the last complete record ends. */
+  let wholeEnd = from;
+  while (at + RECORD_HEAD_BYTES <= bytes.length) {
     const room = BLOCK_BYTES - (at % BLOCK_BYTES);
     // The rest of a block is padding if it is too short for the head of a record.
     if (room < RECORD_HEAD_BYTES) {
@@ -183,9 +186,11 @@ function* records(
     if (type === RECORD_FULL || type === RECORD_FIRST) parts = [];
     parts.push(bytes.subarray(at + RECORD_HEAD_BYTES, end));
     at = end;
-    if (type === RECORD_FULL || type === RECORD_LAST) yield { record: Buffer.concat(parts), end };
+    if (type !== RECORD_FULL && type !== RECORD_LAST) continue;
+    wholeEnd = end;
+    yield { record: Buffer.concat(parts), end };
   }
-  return true;
+  return wholeEnd === bytes.length;
 }
 
 /** Undoes the mask that LevelDB applies to the CRCs that it stores (see its util/crc32c.h). */

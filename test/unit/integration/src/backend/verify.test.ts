@@ -1,5 +1,12 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  appendFileSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, describe, it } from "node:test";
@@ -63,6 +70,15 @@ describe("verifyFiles", () => {
       writeFileSync(path, whole);
     }
     await verified(verifyFiles(directory, noPause));
+  });
+
+  it("reports a manifest that ends within the head of a record", async () => {
+    const directory = join(root, "cut");
+    await (await LevelBackend.open(directory)).close();
+    await verified(verifyFiles(directory, noPause));
+    const name = readFileSync(join(directory, "CURRENT"), "utf8").trim();
+    appendFileSync(join(directory, name), "cut");
+    await assert.rejects(verified(verifyFiles(directory, noPause)), /last record is incomplete/);
   });
 });
 
