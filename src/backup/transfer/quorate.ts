@@ -66,12 +66,15 @@ export async function runQuorate(
   signal: AbortSignal,
 ): Promise<string> {
   const [program = "", ...first] = quorate;
-  const { code, stdout, stderr } = await run(program, [...first, ...args], signal);
+  const { code, endedBy, stdout, stderr } = await run(program, [...first, ...args], signal);
   if (code === 0) return stdout;
   const text = stderr.trim().slice(-ERROR_CHARACTERS);
-  const reason = code === EXIT_USAGE ? "Misconfigured" : "SnapshotDamaged";
   // The message names only the subcommand, such as `snapshot restore`, without flags and paths.
   const name = args.filter((argument) => /^[a-z]+$/.test(argument)).join(" ");
+  // A signal, for example after the program has run out of memory, says nothing about the snapshot.
+  if (code === null)
+    throw new TransferError("Failed", `quorate ${name} was ended by ${endedBy}. ${text}`.trim());
+  const reason = code === EXIT_USAGE ? "Misconfigured" : "SnapshotDamaged";
   throw new TransferError(reason, `quorate ${name}: ${text || `exited with code ${code}`}`);
 }
 
@@ -86,6 +89,7 @@ function toBuilt(stdout: string): BuiltMember {
 interface Finished {
   /** Null: killed by a signal. */
   readonly code: number | null;
+  readonly endedBy: NodeJS.Signals | null;
   readonly stdout: string;
   readonly stderr: string;
 }
@@ -110,7 +114,7 @@ async function run(
       );
     });
     signal.throwIfAborted();
-    return { code, stdout, stderr };
+    return { code, endedBy: child.signalCode, stdout, stderr };
   } finally {
     signal.removeEventListener("abort", stop);
   }
