@@ -38,9 +38,13 @@ async function setFence(
   const cluster = await clusterOf(session, name);
   // The annotation may name a member that is gone, so any name in the annotation can be unfenced.
   const removesListedName = !fenced && fencedMembers(cluster.metadata.annotations).includes(member);
-  if (!removesListedName && memberOf(cluster, member) === undefined)
-    throw usageError(`${name} has no member ${member}`);
+  const isGone = memberOf(cluster, member) === undefined;
+  if (isGone && !removesListedName) throw usageError(`${name} has no member ${member}`);
   await annotate(session, name, member, fenced);
+  if (isGone && !flags["no-wait"]) {
+    session.out(`${member} is no longer listed as fenced. ${name} has no such member now\n`);
+    return;
+  }
   const done = fenced ? "is fenced: its pod and volume are kept" : "serves again";
   if (!flags["no-wait"]) await awaitMember(session, flags, name, member, fenced);
   session.out(flags["no-wait"] ? `${member}\n` : `${member} ${done}\n`);

@@ -28,6 +28,13 @@ describe("kubectl quorate fence", () => {
     assert.equal(await fenced(), undefined);
   });
 
+  it("does not wait for an unfenced member that is gone", async () => {
+    await stage.run("fence", "kv", "kv-2", "--no-wait");
+    stage.fake.setStatus(QUORATE_CLUSTER, REF, { members: [{ name: "kv-0" }] });
+    assert.match(await stage.run("unfence", "kv", "kv-2", "--timeout=1ms"), /no longer listed/);
+    assert.equal(await fenced(), undefined);
+  });
+
   it("rejects a member that does not exist", async () => {
     await assert.rejects(stage.run("fence", "kv", "kv-7"), /kv has no member kv-7/);
   });
