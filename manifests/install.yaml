@@ -2464,7 +2464,7 @@ spec:
                           type: array
                           x-kubernetes-list-type: set
                         issuer:
-                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
+                          description: The issuer of the certificates that members present on these connections. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           properties:
                             certManager:
                               description: Gets the certificate from cert-manager. The operator creates a Certificate resource.
@@ -2622,7 +2622,7 @@ spec:
                       description: TLS between members, which is always mutual.
                       properties:
                         issuer:
-                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
+                          description: The issuer of the certificates that members present on these connections. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           properties:
                             certManager:
                               description: Gets the certificate from cert-manager. The operator creates a Certificate resource.

@@ -529,7 +529,7 @@ spec:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                               description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
-                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
+                          description: The issuer of the certificates that members present on these connections. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           x-kubernetes-validations:
                             - rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
                               message: "exactly one of operatorCA, certManager and secretRef must be set: keep one issuer and remove the others"
@@ -696,7 +696,7 @@ spec:
                                     - rule: self.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                                       message: must be a name of lowercase letters, digits, hyphens and dots that begins and ends with a letter or digit
                               description: Uses your own Secret with the keys tls.crt, tls.key, and ca.crt. Members reload the Secret when it changes. The certificate must be valid for *.<cluster>-peers.<namespace>.svc.<domain>. A certificate for the client port must also be valid for <cluster>-client.<namespace>.svc.
-                          description: Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
+                          description: The issuer of the certificates that members present on these connections. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.
                           x-kubernetes-validations:
                             - rule: "[has(self.operatorCA), has(self.certManager), has(self.secretRef)].filter(given, given).size() == 1"
                               message: "exactly one of operatorCA, certManager and secretRef must be set: keep one issuer and remove the others"

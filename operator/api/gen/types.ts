@@ -195,8 +195,8 @@ export interface CertManagerSpec {
 }
 
 /**
- * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
- * to operatorCA.
+ * The issuer of the certificates that members present on these connections. Set exactly one of operatorCA,
+ * certManager, and secretRef. Defaults to operatorCA.
  */
 export interface IssuerSpec {
   /**
@@ -222,8 +222,8 @@ export interface ClientTLSSpec {
    */
   readonly mode?: "Mutual" | "Server";
   /**
-   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
-   * to operatorCA.
+   * The issuer of the certificates that members present on these connections. Set exactly one of operatorCA,
+   * certManager, and secretRef. Defaults to operatorCA.
    */
   readonly issuer?: IssuerSpec;
   /**
@@ -243,8 +243,8 @@ export interface ClientTLSSpec {
 /** TLS between members, which is always mutual. */
 export interface PeerTLSSpec {
   /**
-   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
-   * to operatorCA.
+   * The issuer of the certificates that members present on these connections. Set exactly one of operatorCA,
+   * certManager, and secretRef. Defaults to operatorCA.
    */
   readonly issuer?: IssuerSpec;
 }
@@ -974,8 +974,8 @@ export interface DefaultedCertManagerSpec {
 }
 
 /**
- * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
- * to operatorCA.
+ * The issuer of the certificates that members present on these connections. Set exactly one of operatorCA,
+ * certManager, and secretRef. Defaults to operatorCA.
  */
 export interface DefaultedIssuerSpec {
   /**
@@ -1001,8 +1001,8 @@ export interface DefaultedClientTLSSpec {
    */
   readonly mode: "Mutual" | "Server";
   /**
-   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
-   * to operatorCA.
+   * The issuer of the certificates that members present on these connections. Set exactly one of operatorCA,
+   * certManager, and secretRef. Defaults to operatorCA.
    */
   readonly issuer: DefaultedIssuerSpec;
   /**
@@ -1022,8 +1022,8 @@ export interface DefaultedClientTLSSpec {
 /** TLS between members, which is always mutual. */
 export interface DefaultedPeerTLSSpec {
   /**
-   * Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults
-   * to operatorCA.
+   * The issuer of the certificates that members present on these connections. Set exactly one of operatorCA,
+   * certManager, and secretRef. Defaults to operatorCA.
    */
   readonly issuer: DefaultedIssuerSpec;
 }

@@ -132,7 +132,7 @@ function certManager(): ObjectNode {
 function issuer(): ObjectNode {
   return object(
     "IssuerSpec",
-    "Where the members' certificates come from. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.",
+    "The issuer of the certificates that members present on these connections. Set exactly one of operatorCA, certManager, and secretRef. Defaults to operatorCA.",
     {
       operatorCA: object(
         "OperatorCASpec",

@@ -110,7 +110,8 @@ export function describeVolumeMove(view: ClusterView): string {
 
 function planNextMember(view: ClusterView): Action {
   const obstacle = obstacleOf(view);
-  // An impaired member may be the reason for the move. The leader goes last, so that leadership moves only once.
+  // An impaired member goes first, because it may be the reason for the move. A healthy leader goes last,
+  // so that leadership moves only once.
   const rank = (slot: MemberSlot): number => Number(slot === view.leader) - Number(slot.isImpaired);
   const [next] = onOutdatedVolumes(view).toSorted((a, b) => rank(a) - rank(b));
   if (obstacle === null && next !== undefined) return beginReplacement(view, next, "Asked", null);
