@@ -85,22 +85,22 @@ async function checkStore(
   const notSeen = `the credentials come from ${origin}, so only a backup shows whether they are valid`;
   try {
     const target = await targetOf(kube, namespace, place);
-    if (target === null) return unseen(notSeen);
-    const ask = (prefix: string): Promise<void> =>
+    if (target === null) return readyUnchecked(notSeen);
+    const probeFolder = (prefix: string): Promise<void> =>
       probe(target, AbortSignal.timeout(PROBE_MS), prefix);
-    const folder = await readableFolder(ask, async () =>
+    const folder = await readableFolder(probeFolder, async () =>
       credentialsSecretRef === undefined ? [] : await foldersIn(kube, store),
     );
     const read = folder === "" ? name : `${name}/${folder}`;
     return { status: "True", reason: "Reachable", message: `${read} can be read` };
   } catch (thrown) {
-    if (thrown instanceof MissingSecret) return bad("SecretNotFound")(thrown.message);
+    if (thrown instanceof MissingSecret) return notReady("SecretNotFound")(thrown.message);
     if (!(thrown instanceof StoreError)) throw thrown;
     // Without a Secret, the probe lacks the Jobs' credentials. A rejection then shows only that the store is reachable.
     const isRejected = thrown.kind === "credentials" || thrown.kind === "denied";
     return credentialsSecretRef === undefined && isRejected
-      ? unseen(`the store answers; ${notSeen}`)
-      : FINDINGS[thrown.kind](thrown.message);
+      ? readyUnchecked(`the store answers; ${notSeen}`)
+      : CHECK_BY_ERROR[thrown.kind](thrown.message);
   }
 }
 
@@ -109,11 +109,12 @@ async function checkStore(
  * the store's error if no folder can be read.
  */
 async function readableFolder(
-  ask: (prefix: string) => Promise<void>,
+  probeFolder: (prefix: string) => Promise<void>,
   foldersInUse: () => Promise<readonly string[]>,
 ): Promise<string> {
+  // Resolves to null if the folder can be read, and to the error if access is denied. Rejects with any other error.
   const denialOf = async (prefix: string): Promise<StoreError | null> =>
-    await ask(prefix).then(
+    await probeFolder(prefix).then(
       () => null,
       (thrown: unknown) => {
         if (thrown instanceof StoreError && thrown.kind === "denied") return thrown;
@@ -164,25 +165,25 @@ function describe(
  * The result for credentials that the operator cannot check. The store counts as ready, because the operator will never know
  * more, and tools that wait for the store would wait forever.
  */
-function unseen(message: string): StoreCheck {
+function readyUnchecked(message: string): StoreCheck {
   return { status: "True", reason: "CredentialsNotSeen", message };
 }
 
-function bad(reason: StoreReason): (message: string) => StoreCheck {
+function notReady(reason: StoreReason): (message: string) => StoreCheck {
   return (message) => ({ status: "False", reason, message });
 }
 
-const FINDINGS: Readonly<Record<StoreErrorKind, (message: string) => StoreCheck>> = {
-  unreachable: bad("Unreachable"),
-  aborted: bad("Unreachable"),
-  credentials: bad("CredentialsRefused"),
-  denied: bad("AccessDenied"),
-  immutable: bad("AccessDenied"),
-  notFound: bad("BucketNotFound"),
-  conflict: bad("Failed"),
-  invalid: bad("Misconfigured"),
-  full: bad("Full"),
-  failed: bad("Failed"),
+const CHECK_BY_ERROR: Readonly<Record<StoreErrorKind, (message: string) => StoreCheck>> = {
+  unreachable: notReady("Unreachable"),
+  aborted: notReady("Unreachable"),
+  credentials: notReady("CredentialsRefused"),
+  denied: notReady("AccessDenied"),
+  immutable: notReady("AccessDenied"),
+  notFound: notReady("BucketNotFound"),
+  conflict: notReady("Failed"),
+  invalid: notReady("Misconfigured"),
+  full: notReady("Full"),
+  failed: notReady("Failed"),
 };
 
 function statusOf(

@@ -65,17 +65,20 @@ export function isCopy(backup: QuorateBackup): boolean {
 
 /** Returns the record that the backup should have now. A record is created once, and gets its result when the backup ends. */
 export function currentRecord(backup: QuorateBackup): BackupRecord {
-  const { metadata, status } = backup;
-  // Velero has restored this backup without its status. If the backup has no record either, the original's UID is unknown.
-  const isRestored = status?.phase === undefined && metadata.labels?.[VELERO_LABEL] !== undefined;
-  // Matters only if `recordOn` finds no record. The annotation is then that of another backup, so this backup is a new one.
-  const isRenamed = metadata.annotations?.[RECORD_ANNOTATION] !== undefined;
-  const record = recordOn(backup) ?? {
-    of: keyOf(backup),
-    uid: isRestored && !isRenamed ? null : storedUid(backup),
-  };
+  const { status } = backup;
+  const record = recordOn(backup) ?? newRecord(backup);
   const hasEnded = status?.phase === "Complete" || status?.phase === "Failed";
   if (record.result !== undefined || !hasEnded) return record;
   const { conditions: _, observedGeneration: __, jobTemplate: ___, ...result } = status;
   return { ...record, result };
+}
+
+/** Returns the first record for a backup that has none of its own. */
+function newRecord(backup: QuorateBackup): BackupRecord {
+  const { metadata, status } = backup;
+  // Velero has restored this backup with neither a status nor a record, so the original's UID is unknown.
+  const isRestored = status?.phase === undefined && metadata.labels?.[VELERO_LABEL] !== undefined;
+  // The record of another backup shows that this one was made from that backup's manifest. It is then new, despite the label.
+  const hasForeignRecord = metadata.annotations?.[RECORD_ANNOTATION] !== undefined;
+  return { of: keyOf(backup), uid: isRestored && !hasForeignRecord ? null : storedUid(backup) };
 }

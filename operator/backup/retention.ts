@@ -45,22 +45,24 @@ export function planRetention(
   timeZone: string,
 ): string[] {
   const existing = backups.filter(({ outcome }) => outcome !== "missing");
-  const expired = new Set(expiredAmong(existing, retention, timeZone));
+  // An existing backup must also expire when the missing ones are left out, so that none of them takes its place in a rule.
+  const expiredWithoutMissing = new Set(expiredAmong(existing, retention, timeZone));
   return expiredAmong(backups, retention, timeZone)
-    .filter((backup) => backup.outcome === "missing" || expired.has(backup))
+    .filter((backup) => backup.outcome === "missing" || expiredWithoutMissing.has(backup))
     .map(({ name }) => name);
 }
 
+/** Returns the backups that no rule keeps and that a newer backup replaces, oldest first. */
 function expiredAmong(
   backups: readonly EndedBackup[],
   retention: Retention,
   timeZone: string,
 ): EndedBackup[] {
-  const sorted = backups.toSorted((a, b) => b.at - a.at || (a.name < b.name ? 1 : -1));
+  const newestFirst = backups.toSorted((a, b) => b.at - a.at || (a.name < b.name ? 1 : -1));
   const clusters = new Set(
-    sorted.filter(({ outcome }) => outcome !== "failed").map(({ cluster }) => cluster),
+    newestFirst.filter(({ outcome }) => outcome !== "failed").map(({ cluster }) => cluster),
   );
-  const recent = new Set([...clusters].slice(0, CLUSTERS_KEPT));
+  const recentClusters = new Set([...clusters].slice(0, CLUSTERS_KEPT));
   // A newer verified backup replaces a backup of the same cluster. It also replaces a failed backup of any cluster, and a backup
   // of a cluster that is not among the recent ones.
   const isReplaced = ({ at, cluster, outcome }: EndedBackup): boolean =>
@@ -68,17 +70,17 @@ function expiredAmong(
       (other) =>
         other.outcome === "verified" &&
         other.at > at &&
-        (other.cluster === cluster || outcome === "failed" || !recent.has(cluster)),
+        (other.cluster === cluster || outcome === "failed" || !recentClusters.has(cluster)),
     );
   const kept = new Set([
     ...keptSuccesses(
-      sorted.filter(({ outcome }) => outcome !== "failed"),
+      newestFirst.filter(({ outcome }) => outcome !== "failed"),
       retention,
       timeZone,
     ),
-    ...sorted.filter(({ outcome }) => outcome === "failed").slice(0, FAILED_KEPT),
+    ...newestFirst.filter(({ outcome }) => outcome === "failed").slice(0, FAILED_KEPT),
   ]);
-  return sorted.filter((backup) => !kept.has(backup) && isReplaced(backup)).toReversed();
+  return newestFirst.filter((backup) => !kept.has(backup) && isReplaced(backup)).toReversed();
 }
 
 function keptSuccesses(

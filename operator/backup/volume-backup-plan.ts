@@ -116,12 +116,11 @@ function planWait(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): Volume
   const { creationTime } = snapshot.status ?? {};
   const problem = errorText(snapshot);
   const startedAt = backup.status?.startedAt ?? timeText(now);
-  const seconds =
-    creationTime === undefined
-      ? activeDeadlineSeconds
-      : Math.max(activeDeadlineSeconds, COPY_SECONDS);
+  const isTaken = creationTime !== undefined;
+  const seconds = isTaken ? Math.max(activeDeadlineSeconds, COPY_SECONDS) : activeDeadlineSeconds;
   const isLate = now - Date.parse(startedAt) > seconds * 1000;
-  if (isLate && (creationTime === undefined || problem !== ""))
+  const isCopyingWithoutError = isTaken && problem === "";
+  if (isLate && !isCopyingWithoutError)
     return failed(
       facts,
       "DeadlineExceeded",

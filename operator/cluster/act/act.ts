@@ -109,10 +109,10 @@ const HANDLERS: Handlers = {
     const { admin, observed } = actor;
     const saved = savedPasswords(observed.secrets, observed.cluster.metadata.name);
     // The bytes in the user's Secret can mean several passwords, for example with and without a line ending. Of those candidates,
-    // only one stays saved: the one that root has, or else the most likely one.
-    const meant = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
-    const chosen = (await admin.rootPasswordAmong(meant)) ?? meant[0];
-    const kept = saved.filter((each) => each === chosen || !meant.includes(each));
+    // only one stays saved: the one that root has, or else the most likely one. Passwords from earlier Secrets stay too.
+    const candidates = savedAmong(observed.secrets.get(rootSecretName(observed)), saved);
+    const chosen = (await admin.rootPasswordAmong(candidates)) ?? candidates[0];
+    const kept = saved.filter((each) => each === chosen || !candidates.includes(each));
     await savePasswords(actor, kept);
   },
   async enableAuth(actor, { afterwards }) {
@@ -229,20 +229,18 @@ async function assertVacated(admin: Admin, peerUrl: string): Promise<void> {
 async function assertUnchanged({ kube, observed }: Actor): Promise<void> {
   const { cluster, journal, statefulSet } = observed;
   const { name } = cluster.metadata;
-  const now = await kube.get<QuorateCluster>(QUORATE_CLUSTER, refTo(observed, name));
+  const live = await kube.get<QuorateCluster>(QUORATE_CLUSTER, refTo(observed, name));
   const isSame =
-    now !== null &&
-    now.metadata.uid === cluster.metadata.uid &&
-    now.metadata.generation === cluster.metadata.generation &&
-    (now.metadata.deletionTimestamp === undefined) ===
+    live !== null &&
+    live.metadata.uid === cluster.metadata.uid &&
+    live.metadata.generation === cluster.metadata.generation &&
+    (live.metadata.deletionTimestamp === undefined) ===
       (cluster.metadata.deletionTimestamp === undefined);
   if (!isSame) throw conflict(`the cluster ${name}`);
-  const stored = await kube.get(CONFIG_MAP, refTo(observed, clusterNames(name).journal));
-  if (
-    (stored?.metadata.resourceVersion ?? null) !==
-    ((journal ?? observed.unusableJournal)?.resourceVersion ?? null)
-  )
-    throw conflict("its journal");
+  const liveJournal = await kube.get(CONFIG_MAP, refTo(observed, clusterNames(name).journal));
+  const liveVersion = liveJournal?.metadata.resourceVersion ?? null;
+  const observedVersion = (journal ?? observed.unusableJournal)?.resourceVersion ?? null;
+  if (liveVersion !== observedVersion) throw conflict("its journal");
   const set = await kube.get<StatefulSet>(STATEFUL_SET, refTo(observed, name));
   if (set?.metadata.uid !== statefulSet?.metadata.uid) throw conflict("its StatefulSet");
 }

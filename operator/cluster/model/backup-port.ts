@@ -263,7 +263,8 @@ export interface BackupPort {
   drop(job: ObjectRef): Promise<void>;
   /**
    * Returns whether there is a backup as recent as the schedules promise. `backups` are all backups of the cluster. `awakeSince`
-   * is when the cluster last hibernated, or 0 if it never has. Times are in milliseconds since 1970.
+   * is when the cluster last woke from hibernation, `now` while it hibernates, or 0 if no wake-up is known. Times are in
+   * milliseconds since 1970.
    */
   health(
     cluster: ObjectRef,

@@ -57,26 +57,32 @@ export function managedCertificatesOf(
   const names = clusterNames(name);
   const domain = journal.pinned.clusterDomain;
   const services = [names.clientService, names.peerService];
-  const members = services
+  const memberNames = services
     .flatMap((service) => [`${service}.${namespace}.svc`, `${service}.${namespace}.svc.${domain}`])
     .flatMap((host) => (host.startsWith(names.peerService) ? [host, `*.${host}`] : [host]));
   const client = [
-    ...clientNames(view, members),
+    ...clientNames(view, memberNames),
     ...(spec.tls?.client.extraNames ?? []),
     ...listenerNames(spec, Math.max(spec.replicas, journal.size)),
   ];
-  const server = sourceOf(name, "server", spec.tls?.client.issuer);
-  const peer = sourceOf(name, "peer", spec.tls?.peer.issuer);
+  const serverSource = sourceOf(name, "server", spec.tls?.client.issuer);
+  const peerSource = sourceOf(name, "peer", spec.tls?.peer.issuer);
   const caFrom = spec.tls?.client.issuer.certManager?.caSecretRef?.name ?? null;
   const peerCaFrom = spec.tls?.peer.issuer.certManager?.caSecretRef?.name ?? null;
-  const user = { from: null, trusts: server, caFrom, side: "client", isServer: false } as const;
+  const asClient = {
+    from: null,
+    trusts: serverSource,
+    caFrom,
+    side: "client",
+    isServer: false,
+  } as const;
   return [
     {
       secret: names.serverTls,
       commonName: null,
       names: client,
-      from: server,
-      trusts: server,
+      from: serverSource,
+      trusts: serverSource,
       caFrom,
       side: "client",
       isServer: true,
@@ -84,15 +90,15 @@ export function managedCertificatesOf(
     {
       secret: names.peerTls,
       commonName: null,
-      names: members,
-      from: peer,
-      trusts: peer,
+      names: memberNames,
+      from: peerSource,
+      trusts: peerSource,
       caFrom: peerCaFrom,
       side: "peer",
       isServer: true,
     },
-    { secret: names.clientTls, commonName: null, names: [`${name}.client`], ...user },
-    { secret: names.operatorTls, commonName: "root", names: [], ...user },
+    { secret: names.clientTls, commonName: null, names: [`${name}.client`], ...asClient },
+    { secret: names.operatorTls, commonName: "root", names: [], ...asClient },
   ];
 }
 
@@ -175,8 +181,8 @@ export function bundleOf(observed: ObservedState, leaf: ManagedCertificate): str
   const own = operatorCas(observed);
   if (own.length === 0) return null;
   const given = suppliedCa(observed, leaf);
-  const before = isInUse(observed, leaf) ? null : textOf(secrets.get(leaf.secret), "ca.crt");
-  const others = [given, before].flatMap((part) => splitBundle(part ?? ""));
+  const earlier = isNewestInUse(observed, leaf) ? null : textOf(secrets.get(leaf.secret), "ca.crt");
+  const others = [given, earlier].flatMap((part) => splitBundle(part ?? ""));
   return [...new Set([...own, ...others])].join("");
 }
 
@@ -189,15 +195,14 @@ export function suppliedCa({ secrets }: ObservedState, leaf: ManagedCertificate)
   const given = [leaf.trusts, leaf.caFrom].flatMap((name) =>
     splitBundle(textOf(secrets.get(name ?? ""), "ca.crt") ?? ""),
   );
-  const signer = publicSignerOf(textOf(secrets.get(leaf.trusts), "tls.crt") ?? "", given);
-  // If a public CA has signed the certificate, the members' bundle loses all public CAs, and a client's bundle gets that CA.
-  const known =
-    signer === null
-      ? given
-      : leaf.isServer
-        ? given.filter((pem) => publicCaOf(pem, given) === null)
-        : [...given, signer];
-  return known.length === 0 ? null : known.join("");
+  const publicSigner = publicSignerOf(textOf(secrets.get(leaf.trusts), "tls.crt") ?? "", given);
+  if (publicSigner === null) return joinBundle(given);
+  if (leaf.isServer) return joinBundle(given.filter((pem) => publicCaOf(pem, given) === null));
+  return joinBundle([...given, publicSigner]);
+}
+
+function joinBundle(certificates: readonly string[]): string | null {
+  return certificates.length === 0 ? null : certificates.join("");
 }
 
 /**
@@ -237,10 +242,11 @@ function isAnySilent({ pods, members, now }: ObservedState): boolean {
 }
 
 /** Whether all members already serve with their new certificate on this side, so that older CAs need no longer be trusted. */
-function isInUse(observed: ObservedState, { side, trusts }: ManagedCertificate): boolean {
+function isNewestInUse(observed: ObservedState, { side, trusts }: ManagedCertificate): boolean {
   const { serverTls, peerTls } = clusterNames(observed.cluster.metadata.name);
-  const held = side === "client" ? serverTls : peerTls;
-  const expected = parse(textOf(observed.secrets.get(trusts ?? held), "tls.crt") ?? "");
+  const mounted = side === "client" ? serverTls : peerTls;
+  // The newest certificate is the supplied one if there is one, and otherwise the one in the Secret that the members mount.
+  const expected = parse(textOf(observed.secrets.get(trusts ?? mounted), "tls.crt") ?? "");
   if (expected === null) return false;
   // A copied certificate that the spec no longer asks for is about to be replaced.
   if (trusts === null && !operatorCas(observed).some((pem) => isSignedBy(expected, pem)))
@@ -309,16 +315,20 @@ function isValid(observed: ObservedState, leaf: ManagedCertificate): boolean {
   if (parsed === null || textOf(secret, "tls.key") === null) return false;
   const authority = secrets.get(clusterNames(cluster.metadata.name).authority);
   const current = textOf(authority, "tls.crt");
-  const signs =
+  const isCaUsable =
     textOf(authority, "tls.key") !== null && isTrustedByAll(observed, leaf.side, current);
-  const others = signs ? null : textOf(secret, "ca.crt");
+  const others = isCaUsable ? null : textOf(secret, "ca.crt");
   const signers = [current, others].flatMap((part) => splitBundle(part ?? ""));
   if (!signers.some((pem) => isSignedBy(parsed, pem))) return false;
-  const names = (parsed.subjectAltName ?? "").split(", ").filter((name) => name !== "");
-  const held = new Set(names.map((name) => canonicalName(name.replace(/^[^:]*:/, ""))));
-  if (held.size !== new Set(leaf.names).size) return false;
-  if (!leaf.names.every((name) => held.has(canonicalName(name)))) return false;
-  return now < renewalTime(parsed);
+  return hasExactNames(parsed, leaf.names) && now < renewalTime(parsed);
+}
+
+function hasExactNames(certificate: X509Certificate, wanted: readonly string[]): boolean {
+  // Each entry begins with its type, as in `DNS:localhost, IP Address:127.0.0.1`.
+  const entries = (certificate.subjectAltName ?? "").split(", ").filter((entry) => entry !== "");
+  const held = new Set(entries.map((entry) => canonicalName(entry.replace(/^[^:]*:/, ""))));
+  if (held.size !== new Set(wanted).size) return false;
+  return wanted.every((name) => held.has(canonicalName(name)));
 }
 
 /** Whether the certificate in `pem` has signed `certificate`. False if `pem` is not a certificate. */

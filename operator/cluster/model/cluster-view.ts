@@ -173,21 +173,15 @@ function buildSlot(
     member !== null &&
     pod !== null &&
     !isTerminating(pod) &&
-    // Two kinds of unready pods still count. An impaired member becomes ready as soon as the quorum needs it, and a read replica
-    // whose data is too old is unready although nothing is wrong with the member.
-    (isReady(pod) ||
-      boot?.isImpaired === true ||
-      isOutdatedReplica(observed, journal.pinned.follow)) &&
+    (isReady(pod) || mayBeUnready(observed, journal, boot)) &&
     state !== null &&
     state.memberId === member.id &&
     state.leader !== null &&
     state.appliedIndex + LAG_MAX >= lastIndex &&
-    // The read may fail in two cases: a frozen cluster rejects linearizable reads, and a following cluster needs its
-    // source for them.
-    (found?.linearizableRead.known === true || isFollowing(observed) || isFrozen(observed));
+    (found?.linearizableRead.known === true || mayFailReads(observed));
   // The state in the boot report says whether a quorum can rely on the member. The member knows that several seconds before the
   // kubelet's probes do.
-  const counts = isActive && traitsOf(boot).counts;
+  const isReliable = isActive && traitsOf(boot).counts;
   return {
     ordinal,
     name,
@@ -198,9 +192,22 @@ function buildSlot(
     member,
     boot,
     state,
-    isHealthy: counts && !member.isLearner && !isFencedByUser(journal, name),
+    isHealthy: isReliable && !member.isLearner && !isFencedByUser(journal, name),
     isImpaired: boot?.isImpaired === true,
   };
+}
+
+/**
+ * Whether the member can be healthy with an unready pod. An impaired member becomes ready as soon as the quorum needs it, and a
+ * read replica whose data is too old is unready although nothing is wrong with the member.
+ */
+function mayBeUnready(observed: ObservedState, journal: Journal, boot: BootReport | null): boolean {
+  return boot?.isImpaired === true || isOutdatedReplica(observed, journal.pinned.follow);
+}
+
+/** Whether healthy members can fail linearizable reads. A following cluster needs its source, and a frozen one rejects them. */
+function mayFailReads(observed: ObservedState): boolean {
+  return isFollowing(observed) || isFrozen(observed);
 }
 
 /**
@@ -310,7 +317,8 @@ export function catchUpMs({ slots, leader }: ClusterView, { boot, member }: Memb
   const isBehind =
     member?.isLearner === true ||
     (boot.appliedIndex ?? 0) + LAG_MAX < (leader?.state?.raftIndex ?? 0);
-  if (boot.phase !== "Starting" && (boot.leader === null || !isBehind)) return 0;
+  const isReceivingData = boot.leader !== null && isBehind;
+  if (boot.phase !== "Starting" && !isReceivingData) return 0;
   return 1_000 * copySeconds(Math.max(...slots.map(({ state }) => state?.dbSize ?? 0)));
 }
 

@@ -21,11 +21,11 @@ export function isResizable(before: object, after: object): boolean {
   return next.spec.containers.every((container, at) => {
     const from = old.spec.containers[at]?.resources ?? {};
     const to = container.resources ?? {};
-    const isKept = (["requests", "limits"] as const).every((part) =>
+    const removesNothing = (["requests", "limits"] as const).every((part) =>
       Object.keys(from[part] ?? {}).every((name) => to[part]?.[name] !== undefined),
     );
-    const isSame = digestOf(from) === digestOf(to);
-    return isSame || (isKept && !needsRestart(container, from.limits, to.limits));
+    const isUnchanged = digestOf(from) === digestOf(to);
+    return isUnchanged || (removesNothing && !needsRestart(container, from.limits, to.limits));
   });
 }
 
@@ -46,7 +46,8 @@ function needsRestart(
     return true;
   if (env?.some(({ valueFrom }) => valueFrom?.resourceFieldRef !== undefined) === true) return true;
   if (name !== CONTAINER) return false;
-  return [heapBytes, budgetedBytes].some((size) => size(from["memory"]) !== size(to["memory"]));
+  const [before, after] = [from["memory"], to["memory"]];
+  return heapBytes(before) !== heapBytes(after) || budgetedBytes(before) !== budgetedBytes(after);
 }
 
 /**

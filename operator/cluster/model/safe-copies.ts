@@ -53,21 +53,22 @@ export function awaitReplacement(view: ClusterView, slot: MemberSlot): Wait | nu
   const { voters, journal } = view;
   const isDeleted = isOnDeletedClaim(view, slot);
   // With two voters, the member list is readable only if both answer. So this voter runs, even if other calls to it failed.
-  if (!mayServe(view, slot) && !(isDeleted && voters.length <= 2)) return null;
+  const mustBeRunning = isDeleted && voters.length <= 2;
+  if (!mayServe(view, slot) && !mustBeRunning) return null;
   const { surge } = journal;
-  const extra = view.slots.find(
+  const surgeSlot = view.slots.find(
     ({ ordinal }) => ordinal === surge?.ordinal && ordinal < journal.size,
   );
   // The pod of an abandoned surge member would take the node that this member frees.
-  if (surge?.isOver === true && extra?.member === null)
+  if (surge?.isOver === true && surgeSlot?.member === null)
     return wait(
       "AwaitPodGone",
-      `${slot.name} will not be removed until the pod ${extra.name} is gone`,
+      `${slot.name} will not be removed until the pod ${surgeSlot.name} is gone`,
     );
-  // All needed members must vote, as far as the cluster has pods for them. If this member's claim is being deleted, the cluster
-  // can still grow to three pods. At least two members must vote, so that a copy remains after the removal.
-  const size = isDeleted ? Math.max(journal.size, VOTERS_WITH_SPARE) : journal.size;
-  const needed = Math.max(2, Math.min(size, neededMembers(view)));
+  // If this member's claim is being deleted, the cluster can still grow to three pods.
+  const podsMax = isDeleted ? Math.max(journal.size, VOTERS_WITH_SPARE) : journal.size;
+  // Every needed member that can have a pod must vote. At least two must vote, so that a copy remains after the removal.
+  const needed = Math.max(2, Math.min(podsMax, neededMembers(view)));
   if (voters.length >= needed) return null;
   return wait(
     "AwaitReplacement",

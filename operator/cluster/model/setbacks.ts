@@ -75,13 +75,14 @@ export class Setbacks {
   admit(observed: ObservedState, action: Action): Action {
     if (action.kind === "settled") return action;
     if (action.kind === "wait") this.#attemptsOf(observed, action).wait = action;
-    const waits = partsOf(action).map((part) => this.#waitOf(observed, part));
+    // For each part, why it is set aside, or null if it may run.
+    const waits = partsOf(action).map((part) => this.#noteProposal(observed, part));
     const [first] = waits;
     // Every part is set aside.
     if (first != null && !waits.includes(null)) return first;
-    const isOpen = (_part: unknown, at: number): boolean => waits[at] === null;
-    if (action.kind === "apply") return { ...action, objects: action.objects.filter(isOpen) };
-    if (action.kind === "metadata") return { ...action, changes: action.changes.filter(isOpen) };
+    const mayRun = (_part: unknown, at: number): boolean => waits[at] === null;
+    if (action.kind === "apply") return { ...action, objects: action.objects.filter(mayRun) };
+    if (action.kind === "metadata") return { ...action, changes: action.changes.filter(mayRun) };
     return action;
   }
 
@@ -92,9 +93,11 @@ export class Setbacks {
   end({ now }: ObservedState, isIdle: boolean): void {
     for (const [key, each] of this.#attempts) {
       if (this.#planned.has(each)) continue;
-      // An action that succeeded is remembered for `LASTS_MS`, so that its count continues if another controller undoes it.
-      const isOver = each.failure !== null || each.count === 0 || now - each.lastAt >= LASTS_MS;
-      if ((isIdle && isOver) || now - each.plannedAt > STALLED_AFTER_MS) this.#attempts.delete(key);
+      // A recent success is remembered, so that the action's count continues if another controller undoes it.
+      const hasSucceeded = each.failure === null && each.count !== 0;
+      const mayForget = !hasSucceeded || now - each.lastAt >= LASTS_MS;
+      const isLongUnplanned = now - each.plannedAt > STALLED_AFTER_MS;
+      if ((isIdle && mayForget) || isLongUnplanned) this.#attempts.delete(key);
     }
   }
 
@@ -129,7 +132,7 @@ export class Setbacks {
   }
 
   /** Notes that the current plan has proposed the action. Returns why the action is set aside, or null if it may run. */
-  #waitOf(observed: ObservedState, action: Action): Wait | null {
+  #noteProposal(observed: ObservedState, action: Action): Wait | null {
     const attempts = this.#attempts.get(keyOf(observed, action));
     if (attempts === undefined) return null;
     // Several decisions may write the journal, and so have the same key. The first of them is the most important.

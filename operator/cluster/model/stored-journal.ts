@@ -6,7 +6,7 @@ import { withDefaults } from "../../api/apply-defaults.ts";
 import type { Journal, LastGoodTemplate, Operation } from "./journal.ts";
 import { REMEDIES } from "./remedies.ts";
 
-/** The stored name of a property, and those of the properties inside it. */
+/** For each property, by its name in the code: its stored name, and the same table for the properties inside it. */
 type Names<Name extends string = string> = {
   readonly [Each in Name]?: { readonly stored: string; readonly inside?: Names };
 };
@@ -42,14 +42,13 @@ function translated(
 ): unknown {
   if (names === undefined || value === null || typeof value !== "object") return value;
   const entries = Object.entries(value).map(([key, part]) => {
-    const isKey = ([name, row]: [string, Names[string]]): boolean =>
+    const isRowOfKey = ([name, row]: [string, Names[string]]): boolean =>
       key === (direction === "read" ? row?.stored : name);
     // A property without a row in `names` keeps its key.
-    const [name = key, row] = Object.entries(names).find(isKey) ?? [];
-    return [
-      direction === "read" ? name : (row?.stored ?? key),
-      translated(part, row?.inside, direction),
-    ];
+    const [nameInCode = key, found] = Object.entries(names).find(isRowOfKey) ?? [];
+    const storedName = found?.stored ?? key;
+    const newKey = direction === "read" ? nameInCode : storedName;
+    return [newKey, translated(part, found?.inside, direction)];
   });
   return Object.fromEntries(entries);
 }

@@ -158,6 +158,7 @@ export function nextTransportStep(
     return maySwitch(to, members) ? { kind: "switch", to } : { kind: "roll" };
   }
   const scheme = advertisedBy(wanted);
+  // The members whose peer URLs still have the other scheme.
   const others = members.filter(({ url }) => url !== null && url !== scheme);
   if (others.length === 0) return current === wanted ? { kind: "none" } : { kind: "roll" };
   return others.every((other) => mayMove(other, scheme, current, members))
@@ -171,11 +172,12 @@ export function nextTransportStep(
  */
 export function clientScheme(runs: Transport | null, current: Transport): Scheme {
   const own = runs ?? current;
-  const isFor = (scheme: Scheme): boolean =>
+  const alwaysWorks = (scheme: Scheme): boolean =>
     servesClients(own, scheme) && servesClients(current, scheme);
-  if (isFor("https")) return "https";
+  if (alwaysWorks("https")) return "https";
+  if (alwaysWorks("http")) return "http";
   // If no scheme works both now and after the restart, the scheme that works now is used.
-  return isFor("http") ? "http" : hasCertificates(own) ? "https" : "http";
+  return hasCertificates(own) ? "https" : "http";
 }
 
 /**

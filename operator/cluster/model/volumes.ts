@@ -52,8 +52,10 @@ export function withEarlierVolumes(
   if (quantityOf(storage.size) < quantityOf(size)) {
     storage = { ...storage, size };
     const { quotaBackend: _asked, ...rest } = server;
-    const [wanted, current] = [quotaBackendBytes(asked), quotaBackendBytes(before)];
-    const quotaBackend = wanted > current ? String(wanted) : before.server.quotaBackend;
+    const [askedQuota, earlierQuota] = [quotaBackendBytes(asked), quotaBackendBytes(before)];
+    // A higher quota is not held back.
+    const quotaBackend =
+      askedQuota > earlierQuota ? String(askedQuota) : before.server.quotaBackend;
     server = quotaBackend === undefined ? rest : { ...rest, quotaBackend };
   }
   return { ...asked, server, storage: withClass(storage, storageClassName) };
@@ -94,8 +96,7 @@ export function claimChanges(
 
 /**
  * Returns the claim's new request, or null if the request stays. A request below the spec's size is raised. A larger request is
- * lowered only to take back a size that could not be reached. That is the case if the claim template shows that the operator
- * raised the request for an earlier spec, and the volume has not grown yet.
+ * lowered only to take back an expansion that the operator requested for an earlier spec, and that has not happened.
  */
 function changedSize(
   claim: Claim,
@@ -104,15 +105,16 @@ function changedSize(
 ): string | null {
   const request = claim.spec?.resources?.requests?.storage;
   if (request === undefined) return null;
-  const [asked, wanted] = [quantityOf(request), quantityOf(size)];
-  if (asked < wanted) return String(size);
-  const before = quantityOf(template?.storage ?? 0);
-  // If the operator made the request for an earlier spec, it is above the wanted size, and at most the size in the template.
-  if (asked === wanted || before <= wanted || asked > before) return null;
-  // The lowest request that Kubernetes accepts. If the current request is no higher, the volume has already grown.
-  const least = capacityOf(claim) + LEAST_GROWTH_BYTES;
-  if (least >= asked) return null;
-  return least <= wanted ? String(size) : String(least);
+  const [requestBytes, specBytes] = [quantityOf(request), quantityOf(size)];
+  if (requestBytes < specBytes) return String(size);
+  const templateBytes = quantityOf(template?.storage ?? 0);
+  // A request that the operator made for an earlier spec is above the spec's size, and at most the size in the claim template.
+  if (requestBytes === specBytes || templateBytes <= specBytes || requestBytes > templateBytes)
+    return null;
+  const lowestRequestBytes = capacityOf(claim) + LEAST_GROWTH_BYTES;
+  const hasGrown = lowestRequestBytes >= requestBytes;
+  if (hasGrown) return null;
+  return lowestRequestBytes <= specBytes ? String(size) : String(lowestRequestBytes);
 }
 
 export function templateOf(statefulSet: StatefulSet | null): Claim["spec"] {
@@ -146,18 +148,20 @@ export function withQuota(
   smallest: number | null,
   current: number,
 ): PinnedSettings {
-  const { quotaBytes: _before, ...rest } = pinned;
+  const { quotaBytes: _before, ...withSpecQuota } = pinned;
   const wanted = quotaBackendBytes(spec);
-  if (smallest === null || wanted <= current) return rest;
+  if (smallest === null || wanted <= current) return withSpecQuota;
   const size = Math.min(quantityOf(spec.storage.size), smallest);
-  // The default quota for a volume of this size, which is a fixed share of the volume.
-  const share = quotaBackendBytes({ storage: { size } });
+  // The default quota is a fixed share of the volume.
+  const defaultQuota = quotaBackendBytes({ storage: { size } });
   if (spec.server.quotaBackend === undefined)
-    return share >= wanted ? rest : { ...rest, quotaBytes: Math.max(share, current) };
+    return defaultQuota >= wanted
+      ? withSpecQuota
+      : { ...withSpecQuota, quotaBytes: Math.max(defaultQuota, current) };
   // An explicit quota needs a volume of more than twice its size, because a defragmentation writes a second copy of the database.
   // The CRD has the same rule.
-  if (size > 2 * wanted) return rest;
-  return { ...rest, quotaBytes: current === 0 ? share : current };
+  if (size > 2 * wanted) return withSpecQuota;
+  return { ...withSpecQuota, quotaBytes: current === 0 ? defaultQuota : current };
 }
 
 /** Returns the result of `withQuota` for the volumes and the current quota of a running cluster. */

@@ -50,10 +50,7 @@ export function resizableSlots(view: ClusterView): MemberSlot[] {
     (slot) =>
       slot.pod !== null &&
       revision !== null &&
-      // The pod has the resizable revision, or an earlier rollout was resizing the pod to that revision.
-      [revisionOf(slot.pod), slot.pod.metadata.annotations?.[RESIZING_ANNOTATION]].includes(
-        revision,
-      ) &&
+      hasOrAwaitsRevision(slot.pod, revision) &&
       !isTerminating(slot.pod) &&
       !isDown(slot) &&
       !isAskedToRestart(view.observed, slot.pod) &&
@@ -62,6 +59,11 @@ export function resizableSlots(view: ClusterView): MemberSlot[] {
       mayResize(slot.pod, now),
   );
   return found.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
+}
+
+/** Whether the pod has this revision, or an earlier rollout was resizing the pod to it. */
+function hasOrAwaitsRevision(pod: Pod, revision: string): boolean {
+  return [revisionOf(pod), pod.metadata.annotations?.[RESIZING_ANNOTATION]].includes(revision);
 }
 
 /** Whether an unfinished change for an earlier spec may have added a request or a limit, which Kubernetes cannot remove. */

@@ -43,16 +43,19 @@ function addressOf(
   const scheme = endpoint.startsWith("https:") ? "https" : "http";
   const hasTls = scheme === "https";
   // In the mode `Server`, members do not check client certificates, so root's password is needed.
-  const isRoot = hasTls && tls?.client.mode !== "Server";
+  const isRootByCertificate = hasTls && tls?.client.mode !== "Server";
   // With `ExtraNames`, the members' certificate lacks the Service's name. So the first extra name is expected instead.
-  const [, added] = tls?.client.names === "ExtraNames" ? serverNamesOf(metadata, { tls }) : [];
+  const [, firstExtraName] =
+    tls?.client.names === "ExtraNames" ? serverNamesOf(metadata, { tls }) : [];
   return {
     source: "quorate",
     endpoints: [`${scheme}://${clientService}.${metadata.namespace ?? ""}.svc:${CLIENT_PORT}`],
-    serverName: added ?? null,
+    serverName: firstExtraName ?? null,
     tls: hasTls ? { secretName: operatorTls, hasCertificate: true } : null,
     user:
-      isRoot || auth === undefined ? null : { secretName: auth.rootSecretRef.name, name: "root" },
+      isRootByCertificate || auth === undefined
+        ? null
+        : { secretName: auth.rootSecretRef.name, name: "root" },
   };
 }
 

@@ -86,15 +86,12 @@ function reasonToAbandon(view: ClusterView, operation: Operation<"AddMember">): 
     return "the join of the additional member is taking too long";
   if (surge?.ordinal === ordinal && volumeMove !== undefined && !isMoveWanted(view))
     return "the move to new volumes was canceled";
-  // The cluster no longer needs this ordinal. The join continues anyway if the spec asks for hibernation (zero members), or if
-  // the member fills a gap below a voter with a higher ordinal.
-  if (
-    neededMembers(view, wanted) <= ordinal &&
-    ordinal > 0 &&
-    wanted > 0 &&
-    ordinal >= view.voters.length
-  )
-    return `the spec asks for ${wanted} members now`;
+  const isSurplus = neededMembers(view, wanted) <= ordinal && ordinal > 0;
+  // The join of a surplus member continues if the spec asks for hibernation, or if the member fills a gap below a voter.
+  const wantsHibernation = wanted <= 0;
+  const fillsGap = ordinal < view.voters.length;
+  if (isSurplus && !wantsHibernation && !fillsGap) return `the spec asks for ${wanted} members now`;
+  // Another member that needs to be replaced, and that may be removed without waiting for this join.
   const broken = view.slots.find(
     (slot) =>
       slot.name !== operation.member &&
@@ -161,9 +158,9 @@ function planPromotion(
   if (boot === null || isTerminating(assertDefined(slot.pod, "the slot has a pod")))
     return wait("AwaitStart", `${slot.name} has not started: ${describePod(view, slot)}`);
   if (boot.phase === "AwaitingTicket") {
-    // The pod has an empty disk. If the ticket is already revoked, or the member list has the learner's name, then the learner
-    // has run before.
-    return ticket === null || slot.member?.name !== ""
+    // The pod has an empty disk. Only a learner that has started has its ticket revoked, or its name in the member list.
+    const hasRunBefore = ticket === null || slot.member?.name !== "";
+    return hasRunBefore
       ? proceed(view, operation, {
           step: "Abandon",
           abandoned: "its disk was lost during the join",
@@ -233,8 +230,9 @@ function planJoinRollback(
   }
   const boot = withBootFile(view.journal, operation.member, null);
   if (view.journal.boot[operation.member] !== undefined) return write(view, { boot });
-  const holds = slot?.boot?.memberId ?? null;
-  if (slot !== null && holds !== null && holds === operation.memberId) return wipe(slot);
+  const idOnDisk = slot?.boot?.memberId ?? null;
+  const hasLearnerData = idOnDisk !== null && idOnDisk === operation.memberId;
+  if (slot !== null && hasLearnerData) return wipe(slot);
   return finish(view, "Abandoned", reason);
 }
 

@@ -63,35 +63,37 @@ function planPriorClaims(
   prior: readonly MemberSlot[],
 ): Action | null {
   const { copyOf } = operation;
-  const holding = prior.filter(({ boot }) => boot !== null && boot.memberId !== null);
-  const names = holding.map(({ name }) => name).join(", ");
+  const withData = prior.filter(({ boot }) => boot !== null && boot.memberId !== null);
+  const hasData = withData.length > 0;
+  const names = withData.map(({ name }) => name).join(", ");
   const hasQuorum = view.memberList !== null && view.memberList.length > 0;
-  // The members are this cluster's own if one of them is listed with the peer URL of a pod here. Copies have the URLs of the
-  // original cluster.
-  if (holding.length > 0 && hasQuorum)
-    return view.unknownMembers.length < (view.memberList?.length ?? 0) && copyOf === undefined
+  if (hasData && hasQuorum) {
+    // Copies are listed with the peer URLs of the original cluster, which belong to no pod here.
+    const isAnyPodListed = view.unknownMembers.length < (view.memberList?.length ?? 0);
+    return isAnyPodListed && copyOf === undefined
       ? planJournalRebuild(view, names)
       : wait("AwaitPriorClaims", `the members ${names} are copies, and have not been fenced yet`);
+  }
   // A member that has not reported yet whether its disk has data.
   const silent = prior.find(
     ({ boot }) => boot === null || (boot.memberId === null && boot.phase !== "AwaitingTicket"),
   );
-  if (holding.length === 0 && silent === undefined && copyOf === undefined) return null;
+  if (!hasData && silent === undefined && copyOf === undefined) return null;
   // Records the incarnation of the disks, because a restore, like a recovery, must begin a later one.
   const incarnation = incarnationReached(view);
   if (incarnation > view.journal.incarnation) return write(view, { incarnation });
   const recovery = planRecoveryTask(view) ?? (copyOf === undefined ? null : planCopyRecovery(view));
   if (recovery !== null) return recovery;
   // A copy recovers on its own once all members have reported. So it waits for them until the deadline, even if data was found.
-  const isStarting = copyOf !== undefined && !isLate(view, operation);
-  if (silent !== undefined && (holding.length === 0 || isStarting)) {
+  const isCopyStarting = copyOf !== undefined && !isLate(view, operation);
+  if (silent !== undefined && (!hasData || isCopyStarting)) {
     const claim = silent.claim?.metadata.name ?? "";
     return wait(
       "AwaitPriorClaims",
       `the claim ${claim} is older than the cluster, and the operator does not know yet whether it contains data: ${describePod(view, silent)}`,
     );
   }
-  if (holding.length === 0 && copyOf !== undefined) return emptyCopy(view, copyOf);
+  if (!hasData && copyOf !== undefined) return emptyCopy(view, copyOf);
   const whose = copyOf === undefined ? "an earlier cluster" : `the cluster in namespace ${copyOf}`;
   return stalled(
     "AwaitQuorum",
@@ -170,6 +172,7 @@ function rebuildFromMembers(view: ClusterView): Partial<Journal> | null {
   if (clusters.size !== 1 || clusterId === undefined) return null;
   const incarnations = members.map(({ boot }) => boot?.incarnation ?? 1);
   const incarnation = Math.max(1, ...incarnations);
+  // No member has an empty name, so this copies the boot files unchanged.
   const boot: Record<string, BootFile> = { ...revoked(view, "") };
   for (const { name, member } of view.slots) {
     if (member === null) continue;

@@ -56,7 +56,8 @@ export function planCaRotationStart(view: ClusterView): Action | null {
 
 /** Returns how a rotation is interrupted. If the rotation has not created a new CA yet, its request becomes pending again. */
 export function exitOfCaRotation(view: ClusterView): Exit {
-  const beside = nextRotationPhase(view) === null ? { rotated: null } : {};
+  const hasNewCa = nextRotationPhase(view) !== null;
+  const beside = hasNewCa ? {} : { rotated: null };
   return { yieldsTo: "otherWork", beside };
 }
 
@@ -67,16 +68,19 @@ export function nextRotationPhase(
   const { observed, spec } = view;
   const secret = caSecretOf(view);
   const overlap = durationMs(spec.tls?.authorityOverlap ?? "0s");
-  const after = (pem: string | null): number => {
+  const overlapEndOf = (pem: string | null): number => {
     const certificate = parse(pem ?? "");
     return certificate === null ? 0 : signedAt(certificate) + overlap;
   };
   const next = textOf(secret, "next.crt");
-  if (next !== null) return { step: "SignWithNew", at: after(next) };
+  if (next !== null) return { step: "SignWithNew", at: overlapEndOf(next) };
   if (textOf(secret, "previous.crt") === null) return null;
   // The client certificate was signed when the new CA started to sign.
   const { clientTls } = clusterNames(observed.cluster.metadata.name);
-  return { step: "TrustNewAlone", at: after(textOf(observed.secrets.get(clientTls), "tls.crt")) };
+  return {
+    step: "TrustNewAlone",
+    at: overlapEndOf(textOf(observed.secrets.get(clientTls), "tls.crt")),
+  };
 }
 
 function caSecretOf({ observed }: ClusterView): Secret | undefined {
@@ -141,18 +145,18 @@ function reportsOf(
     .map(({ name, boot }) => ({ name, boot }));
 }
 
-/** Returns a wait until the CAs that every pod reports for both listeners pass the check `holds`, and then null. */
-function awaitTrust(view: ClusterView, what: string, holds: TrustCheck): Action | null {
+/** Returns a wait until the CAs that every pod reports for both listeners pass the check, and then null. */
+function awaitTrust(view: ClusterView, what: string, passes: TrustCheck): Action | null {
   const [server, peer] = managedCertificatesOf(view);
   for (const { name, boot } of reportsOf(view)) {
-    // `asks` is whether the listener asks for client certificates. A listener that does not ask needs to trust no CA.
+    // A listener that does not verify client certificates needs to trust no CA.
     const sides = [
-      { leaf: server, used: boot?.tls.client, asks: view.spec.tls?.client.mode !== "Server" },
-      { leaf: peer, used: boot?.tls.peer, asks: true },
+      { leaf: server, used: boot?.tls.client, verifies: view.spec.tls?.client.mode !== "Server" },
+      { leaf: peer, used: boot?.tls.peer, verifies: true },
     ];
     const isDone = sides.every(
-      ({ leaf, used, asks }) =>
-        !asks || (used != null && leaf !== undefined && holds(used.authorities, leaf)),
+      ({ leaf, used, verifies }) =>
+        !verifies || (used != null && leaf !== undefined && passes(used.authorities, leaf)),
     );
     if (!isDone) return wait("AwaitTrust", `${name} ${what}`, 5_000);
   }

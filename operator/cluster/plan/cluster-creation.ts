@@ -44,13 +44,7 @@ export function planClusterCreation(observed: ObservedState): Action {
   if (size === 0) return { kind: "settled" };
   const unfinished = planUnfinishedCopy(observed);
   if (unfinished !== null) return unfinished;
-  const { accepted: first, pinned: settings } = acceptFirstSpec(observed, generation);
-  const existing = findContainer(existingPod(observed), CONTAINER);
-  const pulled = withPullPolicy(observed, { spec: first.spec, pinned: settings }, existing);
-  const accepted = { ...first, spec: pulled };
-  const volume = smallestVolume(observed.claims.values());
-  const source = { spec: accepted.spec, pinned: settings };
-  const pinned = withQuota(source, volume, templateQuota(observed.statefulSet));
+  const { accepted, pinned } = firstSpecAndSettings(observed, generation);
   const priorClaims = [...observed.claims.values()].map(({ metadata }) => metadata.uid ?? "");
   const start = firstOperation(observed, priorClaims, size);
   const document: Journal = {
@@ -95,9 +89,24 @@ function planUnfinishedCopy({ claims }: ObservedState): Action | null {
   return null;
 }
 
+/** Returns the accepted spec and the pinned settings for a new journal. */
+function firstSpecAndSettings(
+  observed: ObservedState,
+  generation: number,
+): Pick<Journal, "accepted" | "pinned"> {
+  const { accepted, pinned } = acceptFirstSpec(observed, generation);
+  const existing = findContainer(existingPod(observed), CONTAINER);
+  const spec = withPullPolicy(observed, { spec: accepted.spec, pinned }, existing);
+  const volumeBytes = smallestVolume(observed.claims.values());
+  return {
+    accepted: { ...accepted, spec },
+    pinned: withQuota({ spec, pinned }, volumeBytes, templateQuota(observed.statefulSet)),
+  };
+}
+
 /**
- * Returns the accepted spec and the pinned settings for a new journal. After the loss of a journal, the members keep their image,
- * unless the spec asks for a version to which they are allowed to change.
+ * Accepts the spec, and chooses the image. After the loss of a journal, the members keep their image, unless the spec asks for a
+ * version to which they are allowed to change.
  */
 function acceptFirstSpec(
   observed: ObservedState,
@@ -105,21 +114,25 @@ function acceptFirstSpec(
 ): Pick<Journal, "accepted" | "pinned"> {
   const asked = withExistingVolumes(observed);
   const spec = withAccessMode(asked, observed.accessMode ?? asked.storage.accessMode);
-  const wanted = initialSettings(observed);
+  const settings = initialSettings(observed);
   const running = runningImage(observed);
-  if (running === null) return acceptSpec(spec, generation, wanted, null);
+  if (running === null) return acceptSpec(spec, generation, settings, null);
   // The members keep their tag if the spec names no version, that tag, or the version in that tag.
-  const isKept = [undefined, running.version, versionInTag(running.version)].includes(spec.version);
-  const version = isKept ? running.version : wanted.version;
-  const { repository, digest, ...rest } = spec.image;
-  const refusal = refuseVersion(running.version, version, null);
-  // The repository of a rejected version may lack the current version, and the digest would run the rejected version.
+  const keepsTag = [undefined, running.version, versionInTag(running.version)].includes(
+    spec.version,
+  );
+  const version = keepsTag ? running.version : settings.version;
+  const allowedDowngrade = null;
+  const refusal = refuseVersion(running.version, version, allowedDowngrade);
   if (refusal !== null) {
+    // The members keep their repository and digest too. The spec's repository may lack the running version, and the spec's digest
+    // would run the rejected version.
+    const { repository: _rejected, digest, ...rest } = spec.image;
     const image = digest === undefined ? rest : { ...rest, ...runningDigest(observed) };
-    return acceptSpec({ ...spec, image }, generation, { ...wanted, ...running }, refusal);
+    return acceptSpec({ ...spec, image }, generation, { ...settings, ...running }, refusal);
   }
-  const kept = repository === undefined ? running : wanted;
-  return acceptSpec(spec, generation, { ...wanted, repository: kept.repository, version }, null);
+  const repository = spec.image.repository === undefined ? running.repository : settings.repository;
+  return acceptSpec(spec, generation, { ...settings, repository, version }, null);
 }
 
 /**
