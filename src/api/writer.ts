@@ -17,8 +17,8 @@ const APART_BYTES_MIN = 16 * 1024;
 /** The bytes of a field that is kept apart. */
 interface Apart {
   readonly bytes: Uint8Array;
-  /** The number of bytes that had been written to the buffer before these. In the message, they follow these bytes. */
-  readonly before: number;
+  /** How many bytes of the buffer follow these in the message. They were written earlier, since the writer goes backwards. */
+  readonly bytesAfter: number;
 }
 
 const U32 = 0x1_0000_0000;
@@ -66,14 +66,15 @@ export class Writer {
 
   /** Returns the message in parts. Unlike the result of `finish`, they stay valid when the writer is reused. */
   finishParts(): Uint8Array[] {
-    const own = Buffer.from(this.#buffer.subarray(this.#at));
+    const copied = Buffer.from(this.#buffer.subarray(this.#at));
     const parts: Uint8Array[] = [];
     let from = 0;
-    for (const { bytes, before } of this.#apart.toReversed()) {
-      parts.push(own.subarray(from, own.length - before), bytes);
-      from = own.length - before;
+    for (const { bytes, bytesAfter } of this.#apart.toReversed()) {
+      const end = copied.length - bytesAfter;
+      parts.push(copied.subarray(from, end), bytes);
+      from = end;
     }
-    parts.push(own.subarray(from));
+    parts.push(copied.subarray(from));
     return parts.filter(({ length }) => length > 0);
   }
 
@@ -86,7 +87,7 @@ export class Writer {
   raw(bytes: Uint8Array): void {
     const { length } = bytes;
     if (length >= this.#apartBytesMin) {
-      this.#apart.push({ bytes, before: this.#buffer.length - this.#at });
+      this.#apart.push({ bytes, bytesAfter: this.#buffer.length - this.#at });
       this.#apartBytes += length;
       return;
     }

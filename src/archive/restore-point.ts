@@ -3,7 +3,8 @@
  * snapshot. The caller reads that log one segment (file) at a time, and adds each segment to a `RestorePoint`.
  *
  * Entries have no timestamps. The decision relies on marks, each of which says that an entry was the cluster's last one at a
- * certain time. The time of a mark can be unknown, for example because a member was down or a clock was wrong.
+ * certain time. The time of a mark can be unknown, for example because a member was down or a clock was wrong. A pause is
+ * a long time between two marks, which implies that nothing was written in that time.
  */
 import { MARK_DELAY_MS_MAX } from "../api/log-marks.ts";
 import { timeText } from "../base/time-text.ts";
@@ -43,9 +44,9 @@ export class RestorePoint {
   /** The first mark after the target. */
   #after: Mark | null = null;
   /** The last mark without a time between `#before` and `#after`. */
-  #untimed: Mark | null = null;
+  #lastUntimed: Mark | null = null;
   /** The first mark for a later entry than the entry of `#after`. */
-  #next: Mark | null = null;
+  #secondAfter: Mark | null = null;
 
   /** `index` is the last entry in the snapshot, and `revision` its last revision. */
   constructor(target: RestoreTarget, index: number, revision: number) {
@@ -61,11 +62,22 @@ export class RestorePoint {
     for (const mark of marks) {
       // A mark has the exact revision, so only the entries after the mark are still estimated.
       this.#revisionMax = mark.revision + this.#reached - mark.index;
-      if (this.#after !== null) this.#next ??= mark.index > this.#after.index ? mark : null;
-      else if (this.#lacksTime(mark)) this.#untimed = mark;
-      else if (this.#isAfter(mark)) this.#after = mark;
-      else [this.#before, this.#untimed] = [mark, null];
+      this.#classify(mark);
       this.#lastMark = mark;
+    }
+  }
+
+  /** Keeps the mark if it is one of those around the target. */
+  #classify(mark: Mark): void {
+    if (this.#after !== null) {
+      if (mark.index > this.#after.index) this.#secondAfter ??= mark;
+    } else if (this.#lacksTime(mark)) {
+      this.#lastUntimed = mark;
+    } else if (this.#isAfter(mark)) {
+      this.#after = mark;
+    } else {
+      this.#before = mark;
+      this.#lastUntimed = null;
     }
   }
 
@@ -76,11 +88,11 @@ export class RestorePoint {
 
   /**
    * Whether later segments can no longer change `shortfall`. If the target time lies in a pause, that takes one more mark than
-   * `isPassed` does, because `#next` can show that the pause was not real. Once `isPassed` is true, a segment that is damaged or
-   * missing does not prevent the restore.
+   * `isPassed` does, because `#secondAfter` can show that the pause was not real. Once `isPassed` is true, a segment that is
+   * damaged or missing does not prevent the restore.
    */
   get isSettled(): boolean {
-    return this.isPassed && (!this.#hasPause || this.#next !== null);
+    return this.isPassed && (!this.#hasPause || this.#secondAfter !== null);
   }
 
   /** The last mark that is not after the target; null if there is none. */
@@ -115,15 +127,16 @@ export class RestorePoint {
     if (from === null) return { kind: to === null ? "afterEnd" : "beforeSnapshot" };
     if (from.unixMs === unixMs) return null;
     // Entries without a time matter only if they changed the revision. The entries of an election or a restart change no key.
-    if ((this.#untimed?.revision ?? 0) > from.revision) return { kind: "untimed", from, to };
+    const hasUntimedWrites = (this.#lastUntimed?.revision ?? 0) > from.revision;
+    if (hasUntimedWrites) return { kind: "untimed", from, to };
     if (to === null) return { kind: "afterEnd" };
     // When a clock goes back, the archiver raises the time of a mark to that of the mark before it. So if the next mark has the
     // same time as `to`, the clock may have been ahead at `to`, and the pause before `to` may never have happened.
-    const wasAhead = this.#hasPause && this.#next?.unixMs === to.unixMs;
-    return wasAhead ? { kind: "untimed", from, to: null } : null;
+    const mayHaveBeenAhead = this.#hasPause && this.#secondAfter?.unixMs === to.unixMs;
+    return mayHaveBeenAhead ? { kind: "untimed", from, to: null } : null;
   }
 
-  /** Whether the marks around the target time are so far apart that they imply a pause in which nothing was written. */
+  /** Whether the marks around the target time are so far apart that they imply a pause. */
   get #hasPause(): boolean {
     const [before, after] = [this.#before, this.#after];
     if (this.#target.kind !== "time" || before === null || after === null) return false;

@@ -44,6 +44,9 @@ const ID_AT = 8;
 const NONCE_AT = 16;
 const KEY_AT = 28;
 const TAG_AT = 60;
+/** The values of the argument `isLast`. */
+const LAST_BLOCK = true;
+const EARLIER_BLOCK = false;
 
 /**
  * Parses a key file, which has one key per line, in base64 or hexadecimal. Empty lines and lines that begin with # are skipped.
@@ -64,7 +67,7 @@ export function parseSealingKeys(text: string): readonly SealingKey[] {
 /** Seals (encrypts) a file piece by piece. */
 export class Sealer {
   readonly #key = randomBytes(KEY_BYTES);
-  #number = 0;
+  #blockNumber = 0;
   #rest: Buffer = Buffer.alloc(0);
   /** The beginning of the file. */
   readonly head: Buffer;
@@ -89,18 +92,18 @@ export class Sealer {
     let at = 0;
     // A full block is held back until another byte follows, because the last block gets a different nonce.
     for (; all.length - at > BLOCK_BYTES; at += BLOCK_BYTES)
-      sealed.push(...this.#block(all.subarray(at, at + BLOCK_BYTES), false));
+      sealed.push(...this.#block(all.subarray(at, at + BLOCK_BYTES), EARLIER_BLOCK));
     this.#rest = all.subarray(at);
     return Buffer.concat(sealed);
   }
 
   /** Returns the last block. */
   end(): Buffer {
-    return Buffer.concat(this.#block(this.#rest, true));
+    return Buffer.concat(this.#block(this.#rest, LAST_BLOCK));
   }
 
   #block(bytes: Uint8Array, isLast: boolean): readonly Buffer[] {
-    const cipher = createCipheriv(CIPHER, this.#key, nonceOf(this.#number++, isLast));
+    const cipher = createCipheriv(CIPHER, this.#key, nonceOf(this.#blockNumber++, isLast));
     return [cipher.update(bytes), cipher.final(), cipher.getAuthTag()];
   }
 }
@@ -108,7 +111,7 @@ export class Sealer {
 /** Opens a sealed file piece by piece. Every method throws "corruption" if the file was changed or cut off. */
 export class Opener {
   readonly #key: Buffer;
-  #number = 0;
+  #blockNumber = 0;
   #rest: Buffer = Buffer.alloc(0);
 
   /** `head` is the first `SEALED_HEAD_BYTES` of the file. If `keys` lacks the needed key, throws "configuration" with its id. */
@@ -138,15 +141,17 @@ export class Opener {
     const opened: Buffer[] = [];
     const size = BLOCK_BYTES + TAG_BYTES;
     let at = 0;
-    for (; all.length - at > size; at += size)
-      opened.push(open(this.#key, nonceOf(this.#number++, false), all.subarray(at, at + size)));
+    for (; all.length - at > size; at += size) {
+      const nonce = nonceOf(this.#blockNumber++, EARLIER_BLOCK);
+      opened.push(open(this.#key, nonce, all.subarray(at, at + size)));
+    }
     this.#rest = all.subarray(at);
     return Buffer.concat(opened);
   }
 
   /** Returns the last block. */
   end(): Buffer {
-    return open(this.#key, nonceOf(this.#number, true), this.#rest);
+    return open(this.#key, nonceOf(this.#blockNumber, LAST_BLOCK), this.#rest);
   }
 }
 

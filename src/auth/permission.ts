@@ -56,7 +56,7 @@ export class Coverage {
   /** Returns whether every key of the interval is in the set; false for an interval that is empty or ends before it begins. */
   covers({ from, end }: Interval): boolean {
     if (end !== null && from >= end) return false;
-    const at = this.#lastFrom(from);
+    const at = this.#lastBeginningBy(from);
     if (at < 0) return false;
     const reach = this.#end[at] as Key | null;
     return reach === null || (end !== null && end <= reach);
@@ -64,7 +64,7 @@ export class Coverage {
 
   /** Returns whether the key is in the set. */
   has(key: Key): boolean {
-    const at = this.#lastFrom(key);
+    const at = this.#lastBeginningBy(key);
     const reach = this.#end[at];
     return at >= 0 && (reach === null || (reach !== undefined && key < reach));
   }
@@ -74,8 +74,8 @@ export class Coverage {
     return this.#from
       .map((begin, at): Interval => {
         const reach = this.#end[at] as Key | null;
-        const isCut = reach !== null && (end === null || reach < end);
-        return { from: begin > from ? begin : from, end: isCut ? reach : end };
+        const endsEarlier = reach !== null && (end === null || reach < end);
+        return { from: begin > from ? begin : from, end: endsEarlier ? reach : end };
       })
       .filter((part) => part.end === null || part.from < part.end);
   }
@@ -84,16 +84,19 @@ export class Coverage {
   #append(from: Key, end: Key | null): void {
     const last = this.#end.length - 1;
     const reach = this.#end[last];
-    if (last < 0 || (reach !== null && reach !== undefined && reach < from)) {
+    // The last interval has no end, so it already contains the new one.
+    if (reach === null) return;
+    // `reach` is undefined while the set is empty.
+    if (reach === undefined || reach < from) {
       this.#from.push(from);
       this.#end.push(end);
-    } else if (reach !== null && (end === null || (reach !== undefined && reach < end))) {
+    } else if (end === null || reach < end) {
       this.#end[last] = end;
     }
   }
 
   /** Finds the last interval that begins at or before `key`; -1 if there is none. */
-  #lastFrom(key: Key): number {
+  #lastBeginningBy(key: Key): number {
     let low = 0;
     let high = this.#from.length;
     while (low < high) {

@@ -72,6 +72,7 @@ export class Roles {
    */
   #replace(name: string, role: Role, range: KeyRange, added: readonly Permission[]): boolean {
     const { keyPermission } = role;
+    // The permissions are sorted by key, and those in [from, end) have the key of `range`.
     const from = firstAt(keyPermission, (order) => order >= 0, range.key);
     const end = firstAt(keyPermission, (order) => order > 0, range.key);
     const others = keyPermission.slice(from, end).filter((each) => !hasRange(each, range));
@@ -94,7 +95,7 @@ function byKey(a: Permission, b: Permission): number {
   return compareBytes(a.key, b.key);
 }
 
-/** Returns the first position whose key, compared with `key`, gives an order for which `isThere` holds, or else the length. */
+/** Binary search: returns the first position for which `isThere(compareBytes(its key, key))` holds, or else the length. */
 function firstAt(
   sorted: readonly Permission[],
   isThere: (order: number) => boolean,

@@ -314,8 +314,9 @@ export class BackendBuffer implements BucketWriter, BucketReader {
 
   /** Whether a flush is due at the monotonic time `nowMs`. */
   flushDue(nowMs: number): boolean {
-    const idle = this.#flushing !== null || this.#committedIndex === this.#durableIndex;
-    return this.#policy.due(nowMs) && !idle;
+    const isFlushing = this.#flushing !== null;
+    const isAllDurable = this.#committedIndex === this.#durableIndex;
+    return this.#policy.due(nowMs) && !isFlushing && !isAllDurable;
   }
 
   /** Returns a view of the store that contains everything sealed so far, and ends at the end of a log entry. */

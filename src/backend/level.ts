@@ -83,7 +83,7 @@ const MEMTABLE_ENTRY_BYTES = 128;
 const MEMTABLE_WASTE = 1.5;
 /**
  * `mayFlushAfter` expects a flush once batches have filled this share of a memtable. The rest is left for the deletes in `#probe`
- * and `#markTables`, which are not counted.
+ * and `#overlapTables`, which are not counted.
  */
 const MEMTABLE_SHARE_SAFE = 0.9;
 
@@ -129,12 +129,15 @@ export class LevelBackend implements Records {
   #closed: Promise<void> | null = null;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
   #written = false;
-  /** An upper bound of the memtable space that all batches have taken since the store was opened. It only grows. */
+  /**
+   * An upper bound of the memtable space that all batches have taken since the store was opened. It only grows, so its values
+   * also tell which of two events came first.
+   */
   #memtableBytes = 0;
   /** The value of `#memtableBytes` when the last successful flush began. */
-  #flushedBytes = 0;
+  #bytesAtLastFlush = 0;
   /** `#memtableBytes` after the last batch that deleted a revision. Until that is flushed, a table may still have the record. */
-  #deletedAtBytes = 0;
+  #bytesAtLastDelete = 0;
 
   /**
    * Opens the store in `directory`, with the state of its last table, or creates it. Throws QuorateError "corruption" if its
@@ -246,13 +249,13 @@ export class LevelBackend implements Records {
 
   view(): RecordsView {
     // The view may read the table files directly only if all deletes of revisions are flushed.
-    const areTablesCurrent = this.#deletedAtBytes <= this.#flushedBytes;
+    const areTablesCurrent = this.#bytesAtLastDelete <= this.#bytesAtLastFlush;
     return new LevelView(this.#level, this.#gate, areTablesCurrent ? this.#directory : null);
   }
 
   /** LevelDB writes a memtable to a table when the next write finds it full (`MakeRoomForWrite` in db/db_impl.cc). */
   mayFlushAfter(operations: readonly BackendOperation[]): boolean {
-    const bytes = this.#memtableBytes - this.#flushedBytes + memtableBytesOf(operations);
+    const bytes = this.#memtableBytes - this.#bytesAtLastFlush + memtableBytesOf(operations);
     return bytes >= OPTIONS.writeBufferSize * MEMTABLE_SHARE_SAFE;
   }
 
@@ -262,7 +265,7 @@ export class LevelBackend implements Records {
     this.#written = true;
     const bytesAfter = this.#memtableBytes + memtableBytesOf(operations);
     if (operations.some(({ type, key }) => type === "del" && key[0] === Bucket.keys))
-      this.#deletedAtBytes = bytesAfter;
+      this.#bytesAtLastDelete = bytesAfter;
     const batch = this.#batch;
     for (let from = 0; from < operations.length; from += OPERATIONS_PER_TURN) {
       if (from > 0) await new Promise((resolve) => setImmediate(resolve));
@@ -279,7 +282,7 @@ export class LevelBackend implements Records {
   async flush(): Promise<void> {
     const bytes = this.#memtableBytes;
     await withStorageErrors("flush the store", async () => this.#flusher.flush());
-    this.#flushedBytes = Math.max(this.#flushedBytes, bytes);
+    this.#bytesAtLastFlush = Math.max(this.#bytesAtLastFlush, bytes);
   }
 
   async #attemptFlush(): Promise<void> {
@@ -333,7 +336,7 @@ export class LevelBackend implements Records {
     const middle = bytes > this.#sliceBytes ? middleOf(from, end) : null;
     if (middle === null) {
       await pause?.();
-      await this.#markTables(from, end);
+      await this.#overlapTables(from, end);
       await this.#compactRange(from, end);
       return;
     }
@@ -348,13 +351,13 @@ export class LevelBackend implements Records {
    * LevelDB rewrites a table of its last level only if a newer table overlaps it. Without these extra deletes, a record that has
    * reached the last level in the same table as its delete would stay on disk.
    */
-  async #markTables(from: Uint8Array, end: Uint8Array): Promise<void> {
-    const marks = (await readRuns(this.#directory))
+  async #overlapTables(from: Uint8Array, end: Uint8Array): Promise<void> {
+    const impossibleKeys = (await readRuns(this.#directory))
       .flat()
       .map(({ smallest }) => Buffer.concat([smallest.subarray(0, SPLIT_BYTES), NO_SUB_REVISION]))
       .filter((key) => key[0] === Bucket.keys && key.compare(from) >= 0 && key.compare(end) < 0);
     await this.#gate.write(async () =>
-      this.#level.batch(marks.map((key) => ({ type: "del", key }))),
+      this.#level.batch(impossibleKeys.map((key) => ({ type: "del", key }))),
     );
   }
 
@@ -386,7 +389,8 @@ export class LevelBackend implements Records {
     const { writes } = this.#gate;
     const last = this.#measured;
     const repeats = last.writes === writes ? ++last.repeats : 0;
-    if (repeats > STEADY_REPEATS && repeats % IDLE_REPEATS !== 0) return last.bytes;
+    const isIdle = repeats > STEADY_REPEATS;
+    if (isIdle && repeats % IDLE_REPEATS !== 0) return last.bytes;
     const bytes = await this.#measureFiles();
     this.#measured = { bytes, writes, repeats: bytes === last.bytes ? repeats : 0 };
     return bytes;

@@ -161,17 +161,21 @@ export class ValueBackend implements Backend, Values {
     for (let at = 0; at < keys.count && this.isUsed; at++) {
       const position = positionOf(keyAt(keys, at));
       const size = this.sizeOf(position.main, position.sub);
-      if (size >= 0)
-        reads.push({ ...position, into: (found[at] = Buffer.allocUnsafe(size)), at: 0 });
+      const isInValueFile = size >= 0;
+      if (!isInValueFile) continue;
+      const into = Buffer.allocUnsafe(size);
+      found[at] = into;
+      reads.push({ ...position, into, at: 0 });
     }
     if (reads.length === 0) return await this.#getWhole(keys);
-    const rest = [...found.keys()].filter((at) => found[at] === undefined);
-    const bytes = Buffer.concat(rest.map((at) => keyAt(keys, at)));
+    const placesInLevel = [...found.keys()].filter((at) => found[at] === undefined);
+    const bytes = Buffer.concat(placesInLevel.map((at) => keyAt(keys, at)));
+    const count = placesInLevel.length;
     const [whole] = await Promise.all([
-      rest.length === 0 ? [] : this.#getWhole({ ...keys, bytes, count: rest.length }),
+      count === 0 ? [] : this.#getWhole({ ...keys, bytes, count }),
       this.readMany(reads),
     ]);
-    for (const [at, payload] of whole.entries()) found[rest[at] as number] = payload;
+    for (const [at, payload] of whole.entries()) found[placesInLevel[at] as number] = payload;
     return found as Uint8Array[];
   }
 

@@ -106,9 +106,13 @@ class Cursor {
   /** Returns up to `size` rows at or above `from`. Returns none only at the end of the range. */
   async read(from: Uint8Array, size: number): Promise<readonly BackendRow[]> {
     this.#firstPage ??= await this.#load(this.#from, size);
-    const { rows } =
-      [this.#firstPage, this.#lastPage].find((page) => page !== null && covers(page, from)) ??
-      (this.#lastPage = await this.#load(from, size));
+    const kept = [this.#firstPage, this.#lastPage];
+    let page = kept.find((each) => each !== null && covers(each, from)) ?? null;
+    if (page === null) {
+      page = await this.#load(from, size);
+      this.#lastPage = page;
+    }
+    const { rows } = page;
     const at = rows.findIndex(([key]) => compareBytes(key, from) >= 0);
     return rows.slice(at, at + size);
   }
@@ -119,7 +123,10 @@ class Cursor {
    */
   async check(): Promise<void> {
     // An empty range was already read to its end. It is skipped, since in an empty store the seek fails an assertion of LevelDB.
-    if (this.#firstPage?.rows.length !== 0) await this.#load(this.end ?? EMPTY, 1);
+    if (this.#firstPage?.rows.length === 0) return;
+    // The last cursor has no end, so it seeks below its range.
+    const keyOutside = this.end ?? EMPTY;
+    await this.#load(keyOutside, 1);
   }
 
   async close(): Promise<void> {
@@ -136,6 +143,7 @@ class Cursor {
   }
 }
 
+/** Whether a read from `key` can be answered from this page. */
 function covers({ from, rows }: Page, key: Uint8Array): boolean {
   const last = rows.at(-1);
   return compareBytes(from, key) <= 0 && (last === undefined || compareBytes(key, last[0]) <= 0);

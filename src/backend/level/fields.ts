@@ -1,6 +1,18 @@
 /**
  * Turns the records in adjacent blocks of a LevelDB table into consecutive protobuf fields of a long response. The fields are
  * built in the buffer into which the blocks were read, without an object for each record.
+ *
+ * ```
+ * record value = payload | crc(record key + payload)
+ * field        = tag | length of the payload | payload
+ * ```
+ * The CRC that the fields should have follows from the stored CRCs, so one call into zlib checks all records. That uses the
+ * identity `crc(A + B) = shift(crc(A), |B|) ^ crc(B)`, where `+` joins bytes and `shift` is linear. With K for a record key, P
+ * for its payload, and F for all bytes of the fields before that payload, it gives:
+ *
+ * ```
+ * crc(F + P) = shift(crc(F) ^ crc(K), |P|) ^ crc(K + P)
+ * ```
  */
 import { copyBytes } from "../../base/bytes.ts";
 import { crc32 } from "../../base/checksum.ts";
@@ -28,50 +40,48 @@ const reader = new BlockReader();
 /**
  * Returns the payloads of the chunk's keys as fields, or null if one is missing or damaged. Overwrites `bytes`, which contains
  * the blocks of the chunk.
- *
- * The expected CRC of all fields together follows from the CRCs stored with the records, so one call into zlib checks them all.
  */
 export function packFields(
   table: LiveTable,
   bytes: Buffer,
-  { blocks, from, end }: Chunk,
+  { blocks, from: firstKey, end: endKey }: Chunk,
   keys: PackedKeys,
   tag: number,
 ): PackedFields | null {
   const origin = blocks[0]?.offset ?? 0;
   const { keyBytes } = keys;
-  let to = 0;
-  let expected = 0;
-  let at = from;
-  const ends = new Uint32Array(end - from);
+  // The fields so far take the first `written` bytes of the buffer, and should have `expectedCrc`.
+  let written = 0;
+  let expectedCrc = 0;
+  let nextKey = firstKey;
+  const ends = new Uint32Array(endKey - firstKey);
   for (const { offset, size } of blocks) {
     reader.enter(table, bytes, { offset: offset - origin, size });
-    while (at < end && reader.next()) {
-      const order = compareKey(keys, at, reader.key, reader.keyLength);
+    while (nextKey < endKey && reader.next()) {
+      const order = compareKey(keys, nextKey, reader.key, reader.keyLength);
       // The wanted key comes later, so this record was not requested.
       if (order > 0) continue;
       const { valueFrom, valueEnd } = reader;
       const length = valueEnd - valueFrom - CRC_BYTES;
       const isFound = order === 0 && !reader.deleted && length >= 0;
-      // The fields are written at `to`, in the same buffer. A field's tag and length must not overwrite its payload.
-      if (!isFound || to + HEAD_BYTES_MAX > valueFrom) return null;
-      const head = to;
-      bytes[to++] = tag;
-      to = writeVarint(bytes, to, length);
-      // The stored CRC covers the record key and the payload. This replaces the key's contribution with that of all the bytes
-      // before the payload, which gives the CRC of the fields up to the end of this one.
-      const before = shortCrc(bytes, head, to, expected);
-      const keyCrc = shortCrc(keys.bytes, at * keyBytes, (at + 1) * keyBytes);
-      expected = shiftCrc(before ^ keyCrc, length) ^ crcAt(bytes, valueEnd - CRC_BYTES);
-      bytes.copyWithin(to, valueFrom, valueFrom + length);
-      to += length;
-      ends[at++ - from] = to;
+      const mayOverwritePayload = written + HEAD_BYTES_MAX > valueFrom;
+      if (!isFound || mayOverwritePayload) return null;
+      const fieldFrom = written;
+      bytes[written++] = tag;
+      written = writeVarint(bytes, written, length);
+      const crcBeforePayload = shortCrc(bytes, fieldFrom, written, expectedCrc);
+      const keyCrc = shortCrc(keys.bytes, nextKey * keyBytes, (nextKey + 1) * keyBytes);
+      const storedCrc = crcAt(bytes, valueEnd - CRC_BYTES);
+      expectedCrc = shiftCrc(crcBeforePayload ^ keyCrc, length) ^ storedCrc;
+      bytes.copyWithin(written, valueFrom, valueFrom + length);
+      written += length;
+      ends[nextKey++ - firstKey] = written;
     }
   }
-  const fields = bytes.subarray(0, to);
-  if (at < end || crc32(fields) !== expected >>> 0) return null;
-  const isFull = to >= FULL_SHARE * bytes.buffer.byteLength;
-  return { bytes: isFull ? fields : copyBytes(fields), from, ends };
+  const fields = bytes.subarray(0, written);
+  if (nextKey < endKey || crc32(fields) !== expectedCrc >>> 0) return null;
+  const isFull = written >= FULL_SHARE * bytes.buffer.byteLength;
+  return { bytes: isFull ? fields : copyBytes(fields), from: firstKey, ends };
 }
 
 /** Compares the key number `at` with the first `length` bytes of `other`. */

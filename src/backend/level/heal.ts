@@ -52,8 +52,8 @@ export async function planHealing(
   logger: Logger,
 ): Promise<readonly BackendOperation[] | null> {
   try {
-    const mark = await readFile(join(directory, CHECKED)).catch(() => EMPTY);
-    if (equalBytes(mark, await readFile(join(directory, "CURRENT")))) return [];
+    const checked = await readFile(join(directory, CHECKED)).catch(() => EMPTY);
+    if (equalBytes(checked, await readFile(join(directory, "CURRENT")))) return [];
     return await planWrites(directory, logger);
   } catch (error) {
     logger.warn(
@@ -100,7 +100,7 @@ async function planWrites(directory: string, logger: Logger): Promise<BackendOpe
   const { totals } = state;
   const counted = emptyTotals();
   const misplaced = new Set<Key>(splitKeys(runs).map(toKey));
-  const returned: Uint8Array[] = [];
+  const surplusKeys: Uint8Array[] = [];
   for (const bucket of BUCKETS) {
     const [found, expected] = [totalsOf(counted, bucket), totalsOf(totals, bucket)];
     const scan = bucketScan(directory, bucket, (key, value) => countRow(found, key, value));
@@ -114,7 +114,7 @@ async function planWrites(directory: string, logger: Logger): Promise<BackendOpe
         `it should hold ${String(expected)}, it holds ${String(found)}`,
       );
     }
-    returned.push(...surplus);
+    surplusKeys.push(...surplus);
   }
   // Each misplaced key is written again. The new record hides all older ones of its key, and merges then drop those.
   const writes: BackendOperation[] = [];
@@ -122,9 +122,9 @@ async function planWrites(directory: string, logger: Logger): Promise<BackendOpe
     const value = await newestValue(directory, key);
     writes.push(value === null ? { type: "del", key } : { type: "put", key, value });
   }
-  for (const key of returned) writes.push({ type: "del", key });
-  const fields = { misplaced: misplaced.size, returned: returned.length };
-  if (returned.length > 0)
+  for (const key of surplusKeys) writes.push({ type: "del", key });
+  const fields = { misplaced: misplaced.size, returned: surplusKeys.length };
+  if (surplusKeys.length > 0)
     logger.warn(fields, "removing deleted records that LevelDB has brought back");
   else logger.info(fields, "verified the store's tables");
   return writes;
@@ -186,6 +186,7 @@ function bucketScan(directory: string, bucket: Bucket, visit: RecordVisitor): Ta
 
 /** Runs the scan to its end, and closes it. */
 async function finish(scan: TableScan): Promise<void> {
-  const outcome = await scan.run(() => false).finally(async () => scan.close());
+  const isEnough = (): boolean => false;
+  const outcome = await scan.run(isEnough).finally(async () => scan.close());
   if (outcome !== "ended") throw new QuorateError("storage", "A table of the store is missing");
 }

@@ -240,29 +240,31 @@ function planChunks(
 ): Chunk[] {
   const chunks: Chunk[] = [];
   let block = 0;
-  for (let at = from; at < end;) {
-    block = blockOf(bounds, keys, at, block);
+  for (let nextKey = from; nextKey < end;) {
+    block = blockOf(bounds, keys, nextKey, block);
     const first = handles[block];
     if (first === undefined) break;
-    const begin = at;
+    const firstKey = nextKey;
     const firstBlock = block;
-    // The chunk ends at the offset `limit`. It grows to the block of the next key, until it or the gap would get too large.
-    let limit = first.offset + first.size;
+    let endOffset = first.offset + first.size;
+    // Each round skips the keys in the chunk's last block, and extends the chunk to the block of the next key.
     for (;;) {
-      at = firstAbove(keys, bounds[block] as Uint8Array, at);
-      if (at >= end) break;
-      const next = blockOf(bounds, keys, at, block + 1);
-      const handle = handles[next];
+      nextKey = firstAbove(keys, bounds[block] as Uint8Array, nextKey);
+      if (nextKey >= end) break;
+      const nextBlock = blockOf(bounds, keys, nextKey, block + 1);
+      const handle = handles[nextBlock];
       if (handle === undefined) break;
-      const reach = handle.offset + handle.size;
-      if (reach - first.offset > CHUNK_BYTES_MAX || reach - limit > GAP_BYTES_MAX) break;
-      limit = reach;
-      block = next;
+      const newEndOffset = handle.offset + handle.size;
+      const isTooLarge = newEndOffset - first.offset > CHUNK_BYTES_MAX;
+      const isTooFar = newEndOffset - endOffset > GAP_BYTES_MAX;
+      if (isTooLarge || isTooFar) break;
+      endOffset = newEndOffset;
+      block = nextBlock;
     }
-    at = Math.min(at, end);
+    nextKey = Math.min(nextKey, end);
     // The chunk has too few keys for its size, so these keys are left to LevelDB.
-    if (limit - first.offset > (at - begin) * BYTES_PER_KEY_MAX) continue;
-    chunks.push({ blocks: handles.slice(firstBlock, block + 1), from: begin, end: at });
+    if (endOffset - first.offset > (nextKey - firstKey) * BYTES_PER_KEY_MAX) continue;
+    chunks.push({ blocks: handles.slice(firstBlock, block + 1), from: firstKey, end: nextKey });
   }
   return chunks;
 }

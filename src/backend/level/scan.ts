@@ -20,8 +20,9 @@ export async function scanTables(
   visit: RecordVisitor,
 ): Promise<Uint8Array | null> {
   const scan = new TableScan(directory, from, Uint8Array.of(bucket + 1), visit);
+  const isEnough = (): boolean => false;
   try {
-    return (await scan.run(() => false)) === "replaced" ? scan.rest : null;
+    return (await scan.run(isEnough)) === "replaced" ? scan.rest : null;
   } finally {
     await scan.close();
   }
@@ -37,14 +38,14 @@ export class TableScan {
   readonly #end: Uint8Array;
   readonly #visit: RecordVisitor;
   /** The runs that have a current record in the range. */
-  readonly #runs: RunReader[] = [];
+  readonly #activeRuns: RunReader[] = [];
   /** All runs, in the order in which LevelDB searches them for a key; null until they are opened. */
-  #all: readonly RunReader[] | null = null;
+  #allRuns: readonly RunReader[] | null = null;
   /** The key of the last record, visited or deleted. Further records with this key are older. */
   #lastKey = Buffer.alloc(256);
   #lastKeyLength = 0;
   /** Views of `#lastKey`, indexed by length. */
-  #keys: Uint8Array[] = [];
+  #keyViews: Uint8Array[] = [];
   /** The run with the newest record of `#lastKey`. */
   #lastRun: RunReader | null = null;
   /**
@@ -75,14 +76,15 @@ export class TableScan {
    * if a merge has deleted a table that the scan still needs, and the scan cannot continue.
    */
   async run(isEnough: () => boolean): Promise<"paused" | "ended" | "replaced"> {
-    const runs = this.#runs;
+    const runs = this.#activeRuns;
     try {
-      if (this.#all === null) await this.#open();
+      if (this.#allRuns === null) await this.#open();
       for (;;) {
         const [first, second = null] = runs.sort(byKey);
         if (first === undefined) return "ended";
         if (isEnough()) return "paused";
-        if (!(await this.#take(first, second, isEnough))) runs.shift();
+        const hasMore = await this.#visitUntil(first, second, isEnough);
+        if (!hasMore) runs.shift();
       }
     } catch (error) {
       if (codeOf(error) === "ENOENT") return "replaced";
@@ -91,27 +93,33 @@ export class TableScan {
   }
 
   async close(): Promise<void> {
-    for (const run of this.#all ?? []) await run.close();
+    for (const run of this.#allRuns ?? []) await run.close();
   }
 
   async #open(): Promise<void> {
     const runs = await readRuns(this.#directory);
-    this.#all = runs.map((tables) => new RunReader(tables, this.#from));
-    for (const run of this.#all) if (await this.#next(run)) this.#runs.push(run);
+    this.#allRuns = runs.map((tables) => new RunReader(tables, this.#from));
+    for (const run of this.#allRuns)
+      if (await this.#advanceInRange(run)) this.#activeRuns.push(run);
   }
 
   /** Visits the records of `run` that come before the current one of `other`. Returns false at the end of the run. */
-  async #take(run: RunReader, other: RunReader | null, isEnough: () => boolean): Promise<boolean> {
+  async #visitUntil(
+    run: RunReader,
+    other: RunReader | null,
+    isEnough: () => boolean,
+  ): Promise<boolean> {
     do {
       this.#visitIfNewest(run);
-      if (!run.advance()) return await this.#next(run);
+      if (!run.advance()) return await this.#advanceInRange(run);
       if (!isBelow(run, this.#end)) return false;
     } while ((other === null || byKey(run, other) < 0) && !isEnough());
     return true;
   }
 
   /** Moves `run` to its next record in the range; false if there is none. */
-  async #next(run: RunReader): Promise<boolean> {
+  async #advanceInRange(run: RunReader): Promise<boolean> {
+    // `advance` moves within the blocks in memory, and `load` reads the next ones. Records below `#from` are skipped.
     do {
       while (run.advance()) if (!isBelow(run, this.#from)) return isBelow(run, this.#end);
     } while (await run.load());
@@ -125,19 +133,19 @@ export class TableScan {
     this.#lastRun = run;
     if (keyLength > this.#lastKey.length) {
       this.#lastKey = Buffer.alloc(2 * keyLength);
-      this.#keys = [];
+      this.#keyViews = [];
     }
     for (let at = 0; at < keyLength; at++) this.#lastKey[at] = key[at] as number;
     this.#lastKeyLength = keyLength;
     if (run.deleted) return;
-    const view = (this.#keys[keyLength] ??= this.#lastKey.subarray(0, keyLength));
+    const view = (this.#keyViews[keyLength] ??= this.#lastKey.subarray(0, keyLength));
     this.#visit(view, run.bytes.subarray(run.valueFrom, run.valueEnd));
   }
 
   /** Calls `onShadowed` if LevelDB searches `run`, which has an older record of the key, before the run with the newest one. */
   #checkOlder(run: RunReader): void {
-    if (this.onShadowed === null || this.#all === null || this.#lastRun === null) return;
-    if (this.#all.indexOf(run) < this.#all.indexOf(this.#lastRun))
+    if (this.onShadowed === null || this.#allRuns === null || this.#lastRun === null) return;
+    if (this.#allRuns.indexOf(run) < this.#allRuns.indexOf(this.#lastRun))
       this.onShadowed(run.key.subarray(0, run.keyLength));
   }
 }

@@ -30,14 +30,15 @@ interface Chunk {
 export class RunReader extends BlockReader {
   readonly #tables: readonly LiveTable[];
   readonly #from: Uint8Array;
-  #table = 0;
+  #nextTable = 0;
   #file: FileHandle | null = null;
+  /** The positions of the data blocks in `#file`. */
   #handles: readonly BlockHandle[] = [];
   #nextHandle = 0;
   #chunk: Chunk | null = null;
   /** The read of the next chunk, which runs while the caller works on the current one. */
   #ahead: Promise<Chunk | null> | null = null;
-  #block = 0;
+  #nextBlock = 0;
 
   /** Blocks with only keys below `from` are not read. */
   constructor(tables: readonly LiveTable[], from: Uint8Array) {
@@ -55,7 +56,7 @@ export class RunReader extends BlockReader {
   /** Loads the next blocks; false at the end of the run. */
   async load(): Promise<boolean> {
     this.#chunk = await (this.#ahead ?? this.#readChunk());
-    this.#block = 0;
+    this.#nextBlock = 0;
     this.#ahead = null;
     if (this.#chunk === null) return false;
     this.#ahead = this.#readChunk();
@@ -71,25 +72,26 @@ export class RunReader extends BlockReader {
   }
 
   #openBlock(): boolean {
-    const block = this.#chunk?.blocks[this.#block];
+    const block = this.#chunk?.blocks[this.#nextBlock];
     if (this.#chunk === null || block === undefined) return false;
-    this.#block++;
+    this.#nextBlock++;
     this.enter(this.#chunk.table, this.#chunk.bytes, block);
     return true;
   }
 
+  /** Reads the next blocks, from the next table if the current one has no more. Returns null at the end of the run. */
   async #readChunk(): Promise<Chunk | null> {
     while (this.#nextHandle >= this.#handles.length) {
       await this.#file?.close();
       this.#file = null;
-      const table = this.#tables[this.#table];
+      const table = this.#tables[this.#nextTable];
       if (table === undefined) return null;
-      this.#table++;
+      this.#nextTable++;
       this.#file = await open(table.path, "r");
       this.#handles = await readIndex(this.#file, table, this.#from);
       this.#nextHandle = 0;
     }
-    const table = this.#tables[this.#table - 1];
+    const table = this.#tables[this.#nextTable - 1];
     const first = this.#handles[this.#nextHandle];
     if (this.#file === null || table === undefined || first === undefined) return null;
     const blocks: BlockHandle[] = [];
@@ -146,13 +148,16 @@ async function readIndex(
   return await readHandles(file, table, (await readFooter(file, table)).index, from);
 }
 
-/** Returns the handles in an index block, except for blocks that end below `from`. Adds each block's upper bound to `keys`. */
+/**
+ * Returns the handles (offsets and sizes of blocks) in an index block, except for blocks that end below `from`. Adds each block's
+ * upper bound to `bounds`.
+ */
 export async function readHandles(
   file: FileHandle,
   table: LiveTable,
   { offset, size }: BlockHandle,
   from: Uint8Array,
-  keys: Uint8Array[] = [],
+  bounds: Uint8Array[] = [],
 ): Promise<readonly BlockHandle[]> {
   const index = await readPart(file, table, offset, size);
   const fail = (): QuorateError => damaged(table, "cannot read the index");
@@ -161,6 +166,7 @@ export async function readHandles(
   let key = Buffer.alloc(0);
   for (let at = 0; at < end;) {
     // An entry has three lengths: the bytes that its key shares with the previous key, the key's new bytes, and its value.
+    // Each result has the number as `value`, and the offset after the number as `end`.
     const shared = readVarint(index, at, end);
     const fresh = shared === null ? null : readVarint(index, shared.end, end);
     const length = fresh === null ? null : readVarint(index, fresh.end, end);
@@ -172,7 +178,7 @@ export async function readHandles(
     const bound = key.subarray(0, key.length - KEY_TAIL_BYTES);
     if (Buffer.compare(bound, from) >= 0) {
       handles.push(readHandle(index, keyEnd, table));
-      keys.push(bound);
+      bounds.push(bound);
     }
     at = keyEnd + length.value;
   }

@@ -14,20 +14,21 @@ export class LevelView implements RecordsView {
   readonly #level: Level;
   readonly #gate: WriteGate;
   /** The directory of the table files. Null if they must not be read directly, because they may still have deleted revisions. */
-  readonly #tables: string | null;
+  readonly #tableDirectory: string | null;
   readonly #snapshot: Snapshot;
   #cursors: Cursors | null = null;
   /** Whether later reads must still see the data as of the time when the view was taken. Only then does it need cursors. */
-  #keepsMoment = true;
+  #isIsolated = true;
 
-  constructor(level: Level, gate: WriteGate, tables: string | null) {
+  constructor(level: Level, gate: WriteGate, tableDirectory: string | null) {
     this.#level = level;
     this.#gate = gate;
-    this.#tables = tables;
-    this.#snapshot = new Snapshot(level, gate, async () => {
-      if (this.#keepsMoment) this.#cursors ??= new Cursors(this.#snapshot);
+    this.#tableDirectory = tableDirectory;
+    const onWriteWaiting = async (): Promise<void> => {
+      if (this.#isIsolated) this.#cursors ??= new Cursors(this.#snapshot);
       await this.#snapshot.close();
-    });
+    };
+    this.#snapshot = new Snapshot(level, gate, onWriteWaiting);
   }
 
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
@@ -35,10 +36,10 @@ export class LevelView implements RecordsView {
       return new LevelIterator((this.#cursors ?? this.#snapshot).iterator(from, end, options));
     // With `fromTables`, the caller gives up consistency, and deletes records while it reads. So the view does without cursors,
     // which would keep every table on disk that LevelDB replaces meanwhile.
-    this.#keepsMoment = false;
-    if (this.#tables === null || end === null || options.isShort === true)
+    this.#isIsolated = false;
+    if (this.#tableDirectory === null || end === null || options.isShort === true)
       return this.#iterateCurrent(from, end, options);
-    return new TableRows(this.#tables, from, end, (rest) =>
+    return new TableRows(this.#tableDirectory, from, end, (rest) =>
       this.#iterateCurrent(rest, end, options),
     );
   }
@@ -62,7 +63,7 @@ export class LevelView implements RecordsView {
   }
 
   async close(): Promise<void> {
-    this.#keepsMoment = false;
+    this.#isIsolated = false;
     await this.#snapshot.close();
     await this.#cursors?.close();
   }

@@ -68,7 +68,8 @@ export class CacheGuess {
     this.#slowUntilMs = 0;
     read();
     const nowMs = performance.now();
-    const poolMs = this.#poolMsAfter(nowMs - beganMs - bytes / COPIED_BYTES_PER_MS);
+    const delayMs = nowMs - beganMs - bytes / COPIED_BYTES_PER_MS;
+    const poolMs = this.#poolMsAfter(delayMs);
     if (poolMs > 0) this.#slowUntilMs = nowMs + poolMs;
     return true;
   }
@@ -82,9 +83,10 @@ export class CacheGuess {
   /** Accounts for a read on the event loop with this delay. Returns for how long reads now go to the pool; 0 if they do not. */
   #poolMsAfter(delayMs: number): number {
     if (delayMs >= STALL_MS) return Math.min(POOL_FACTOR * delayMs, STALL_POOL_MS_MAX);
-    const debtMs = this.#debtOf(delayMs);
-    this.#waitedMs = (this.#debtMs > 0 ? this.#waitedMs : 0) + (debtMs > 0 ? delayMs : 0);
-    this.#debtMs = Math.max(0, this.#debtMs + debtMs - POOL_COST_MS);
+    const newDebtMs = this.#debtOf(delayMs);
+    if (this.#debtMs === 0) this.#waitedMs = 0;
+    if (newDebtMs > 0) this.#waitedMs += delayMs;
+    this.#debtMs = Math.max(0, this.#debtMs + newDebtMs - POOL_COST_MS);
     if (this.#debtMs < DEBT_MS_MAX) return 0;
     this.#debtMs = 0;
     return Math.min(POOL_FACTOR * this.#waitedMs, POOL_MS_MAX);

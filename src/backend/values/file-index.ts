@@ -7,8 +7,8 @@
  * index   = (main (8) | sub (4) | size of the payload (4) | record CRC (4))* | count (4) | CRC of all this (4) | salt (4)
  * ```
  * `main` and `sub` are the revision of a record, as in etcd. A file is sealed when it takes no more records. Only a file without
- * a valid index needs the headers. Revisions ascend. Numbers are little-endian, and `crcAt` reads any such 32-bit number. A
- * change needs a new version of the store's format.
+ * a valid index needs the headers. Revisions ascend. Numbers are little-endian. A change needs a new version of the store's
+ * format.
  */
 import { readU64, writeU64 } from "../../base/big-endian.ts";
 import { crc32 } from "../../base/checksum.ts";
@@ -27,6 +27,9 @@ const U32 = 0x1_0000_0000;
 const CAPACITY_START = 64;
 /** A search first looks this many records to each side of its guess. */
 const NEAR_RECORDS = 2;
+
+/** Reads a little-endian 32-bit number. */
+const readU32 = crcAt;
 
 /** The revision of a put. */
 export interface Position {
@@ -58,8 +61,8 @@ function writeEntry(bytes: Buffer, at: number, main: number, sub: number, size: 
 }
 
 function readEntry(bytes: Uint8Array, at: number): Position & { readonly size: number } {
-  const main = crcAt(bytes, at) + crcAt(bytes, at + 4) * U32;
-  return { main, sub: crcAt(bytes, at + 8), size: crcAt(bytes, at + 12) };
+  const main = readU32(bytes, at) + readU32(bytes, at + 4) * U32;
+  return { main, sub: readU32(bytes, at + 8), size: readU32(bytes, at + 12) };
 }
 
 export function encodeHeader({ main, sub }: Position, size: number): Buffer {
@@ -71,7 +74,10 @@ export function encodeHeader({ main, sub }: Position, size: number): Buffer {
 
 /** Returns the size of the index that ends with `trailer`, or 0 if these bytes are not a trailer. */
 export function indexBytesOf(trailer: Uint8Array, salt: Uint8Array): number {
-  return crcAt(trailer, 8) === crcAt(salt, 0) ? crcAt(trailer, 0) * ENTRY_BYTES + TRAILER_BYTES : 0;
+  const endsWithSalt = readU32(trailer, 8) === readU32(salt, 0);
+  if (!endsWithSalt) return 0;
+  const count = readU32(trailer, 0);
+  return count * ENTRY_BYTES + TRAILER_BYTES;
 }
 
 /** The records of one file, in parallel arrays: 20 bytes of memory for each. */
@@ -199,14 +205,14 @@ export class FileIndex {
 
   encode(salt: Uint8Array): Buffer {
     const bytes = Buffer.allocUnsafe(this.encodedBytes);
-    let to = 0;
-    for (let at = 0; at < this.count; at++, to += ENTRY_BYTES) {
-      writeEntry(bytes, to, this.mains[at] as number, this.subs[at] as number, this.sizeOf(at));
-      bytes.writeUInt32LE(this.crcs[at] as number, to + 16);
+    let offset = 0;
+    for (let at = 0; at < this.count; at++, offset += ENTRY_BYTES) {
+      writeEntry(bytes, offset, this.mains[at] as number, this.subs[at] as number, this.sizeOf(at));
+      bytes.writeUInt32LE(this.crcs[at] as number, offset + 16);
     }
-    bytes.writeUInt32LE(this.count, to);
-    bytes.writeUInt32LE(crc32(bytes.subarray(0, to + 4)), to + 4);
-    bytes.set(salt, to + 8);
+    bytes.writeUInt32LE(this.count, offset);
+    bytes.writeUInt32LE(crc32(bytes.subarray(0, offset + 4)), offset + 4);
+    bytes.set(salt, offset + 8);
     return bytes;
   }
 }

@@ -35,6 +35,9 @@ const SYNC_BYTES: number = 512 * 1024;
 /** The suffix of a rewritten file's name until the file is complete. */
 export const DRAFT = ".draft";
 
+/** Passed to `check` in place of a payload, to make it throw the error for a damaged record. */
+const DAMAGED = null;
+
 const scratchKey = Buffer.alloc(PUT_KEY_BYTES);
 
 interface Content {
@@ -174,7 +177,7 @@ export class ValueFile {
     } catch (error) {
       this.#onReadFailed(error);
     }
-    if (done < into.length) this.check(at, null);
+    if (done < into.length) this.check(at, DAMAGED);
   }
 
   /** Like `readSync`, but succeeds only if the page cache has all the bytes. */
@@ -187,7 +190,7 @@ export class ValueFile {
     await using _ = this.hold();
     const from = this.index.offsetOf(at) + HEADER_BYTES;
     const done = await readInto(this.#handle, from, into).catch(this.#onReadFailed);
-    if (done < into.length) this.check(at, null);
+    if (done < into.length) this.check(at, DAMAGED);
   }
 
   /**
@@ -223,9 +226,9 @@ export class ValueFile {
       for (let at = from; at < end; at++) {
         const record = bytes.subarray(index.offsetOf(at) - origin, index.offsetOf(at + 1) - origin);
         const header = encodeHeader(index.positionAt(at), index.sizeOf(at));
-        const isFramed =
+        const matchesIndex =
           equalBytes(record.subarray(0, HEADER_BYTES), header) && crcOf(record) === index.crcs[at];
-        this.check(at, isFramed ? record.subarray(HEADER_BYTES, -CRC_BYTES) : null);
+        this.check(at, matchesIndex ? record.subarray(HEADER_BYTES, -CRC_BYTES) : DAMAGED);
       }
       yield bytes.length;
     }

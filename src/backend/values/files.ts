@@ -122,7 +122,8 @@ export class ValueFiles {
   /** Appends records that are newer than `last`. They are durable after `sync`. Must not overlap with itself or `sealActive`. */
   async append(rows: readonly BackendRow[]): Promise<void> {
     await this.#write(async () => {
-      this.#isCreating ||= this.active === null;
+      // This may run again after a full disk. `#isCreating` then stays set, even if the file already exists.
+      if (this.active === null) this.#isCreating = true;
       const file = (this.active ??= await ValueFile.create(this.#nextPath()));
       await file.append(rows);
       this.#unsynced.add(file);
@@ -149,7 +150,7 @@ export class ValueFiles {
   /** Makes all records durable whose `append` has resolved. */
   async sync(): Promise<void> {
     await this.#syncs.run(async () =>
-      this.#orFail("sync a value file", async () => {
+      this.#runUnlessFailed("sync a value file", async () => {
         const [files, hasNewName] = [[...this.#unsynced], this.#hasNewName];
         this.#unsynced.clear();
         this.#hasNewName = false;
@@ -188,7 +189,7 @@ export class ValueFiles {
    */
   async replace(old: readonly ValueFile[], draft: ValueFile | null): Promise<void> {
     if (draft !== null) {
-      await this.#orFail("replace a value file", async () => {
+      await this.#runUnlessFailed("replace a value file", async () => {
         const path = draft.path.slice(0, -DRAFT.length);
         await rename(draft.path, path);
         draft.path = path;
@@ -214,7 +215,9 @@ export class ValueFiles {
       const isSlow = performance.now() - beganMs > SLOW_DELETE_MS;
       if (isSlow && !this.isClosing) await sleep(DELETE_PAUSE_MS);
     }
-    await this.#orFail("sync the store's directory", async () => syncDirectory(this.directory));
+    await this.#runUnlessFailed("sync the store's directory", async () =>
+      syncDirectory(this.directory),
+    );
     this.#leaving = [];
   }
 
@@ -233,7 +236,7 @@ export class ValueFiles {
    * because it puts the same bytes at the same offset.
    */
   #write(work: () => Promise<void>): Promise<void> {
-    return this.#orFail("write a value file", async () => {
+    return this.#runUnlessFailed("write a value file", async () => {
       for (;;) {
         try {
           return await work();
@@ -245,7 +248,7 @@ export class ValueFiles {
   }
 
   /** Runs `work`, unless an earlier write or sync has failed. An error of `work` becomes `#failure`. */
-  async #orFail(action: string, work: () => Promise<void>): Promise<void> {
+  async #runUnlessFailed(action: string, work: () => Promise<void>): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     try {
       await work();

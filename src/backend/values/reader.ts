@@ -26,6 +26,12 @@ const WAVE_BYTES = 512 * 1024;
 
 type Files = readonly ValueFile[];
 
+/** How many reads of a list are done, and whether the next one could not be served from the page cache. */
+interface Progress {
+  done: number;
+  hasMissed: boolean;
+}
+
 export class ValueReader {
   /** The open views of the store. A conversion back to format 1 waits for some of them to close (`tidy.ts`). */
   readonly views: Set<object> = new Set();
@@ -63,9 +69,9 @@ export class ValueReader {
   }
 
   readWhileCached(reads: readonly ValueRead[]): number {
-    const batch = { end: 0, hasMissed: false };
-    while (batch.end < reads.length && !batch.hasMissed) this.#readBatch(reads, batch);
-    return batch.end;
+    const progress: Progress = { done: 0, hasMissed: false };
+    while (progress.done < reads.length && !progress.hasMissed) this.#readBatch(reads, progress);
+    return progress.done;
   }
 
   /**
@@ -73,29 +79,28 @@ export class ValueReader {
    * share one read.
    */
   async readMany(reads: readonly ValueRead[], files?: Files): Promise<void> {
-    const batch = { end: 0, hasMissed: false };
+    const progress: Progress = { done: 0, hasMissed: false };
     let untilMs = performance.now() + SLICE_MS;
-    while (batch.end < reads.length && !batch.hasMissed) {
-      this.#readBatch(reads, batch, files);
+    while (progress.done < reads.length && !progress.hasMissed) {
+      this.#readBatch(reads, progress, files);
       if (performance.now() < untilMs) continue;
       await nextTurn();
       untilMs = performance.now() + SLICE_MS;
     }
-    if (batch.end === reads.length) return;
+    if (progress.done === reads.length) return;
     // The remaining reads are sorted by revision, the order in the files. Neighbors then share a read whatever their keys are.
-    const remaining = reads.slice(batch.end).toSorted((a, b) => a.main - b.main || a.sub - b.sub);
-    // A single read does not queue behind the waves of long lists. It has just missed the cache, so it is not tried again at
-    // once. The exception is a full pool, for which `#tryRead` has not tried it at all.
-    const isLone = remaining.length === 1;
-    const wasTried = isLone && !this.#pool.isFull;
+    const remaining = reads
+      .slice(progress.done)
+      .toSorted((a, b) => a.main - b.main || a.sub - b.sub);
+    const isSingle = remaining.length === 1;
+    // A read that has just missed the cache is not tried again at once. With a full pool, `#tryRead` has not tried it at all.
+    const hasJustMissed = isSingle && !this.#pool.isFull;
     let next = 0;
     // Trying to read uncached bytes makes Linux fetch them, so the disk works on all misses of a wave at once.
     const wave = (): Promise<void> => {
       const missed: Run[] = [];
-      for (
-        let bytes = 0;
-        next < remaining.length && missed.length < WAVE_MISSES && bytes < WAVE_BYTES;
-      ) {
+      let bytes = 0;
+      while (next < remaining.length && missed.length < WAVE_MISSES && bytes < WAVE_BYTES) {
         const run = this.#runAt(remaining, next, files);
         if (run === null) {
           this.#readConverted(remaining[next++] as ValueRead);
@@ -103,12 +108,13 @@ export class ValueReader {
         }
         next += run.count;
         bytes += run.bytes;
-        if (wasTried || !this.#finishIfCached(run)) missed.push(run);
+        if (hasJustMissed || !this.#finishIfCached(run)) missed.push(run);
       }
-      return this.#collect(missed);
+      return this.#finishMissed(missed);
     };
+    // A single read does not queue behind the waves of long lists.
     while (next < remaining.length)
-      await (isLone ? this.#pool.runMiss(wave) : this.#pool.runWave(wave));
+      await (isSingle ? this.#pool.runMiss(wave) : this.#pool.runWave(wave));
   }
 
   /**
@@ -136,7 +142,7 @@ export class ValueReader {
    * Completes the reads that missed the page cache. They are tried again after a turn of the event loop, because a fast disk
    * answers within a busy turn, which saves the trip to the pool.
    */
-  async #collect(missed: readonly Run[]): Promise<void> {
+  async #finishMissed(missed: readonly Run[]): Promise<void> {
     // The files are held open, because they may be rewritten meanwhile.
     const holds = missed.map(({ place }) => place.file.hold());
     try {
@@ -159,6 +165,7 @@ export class ValueReader {
     run.finish();
   }
 
+  /** Returns the run that begins with `reads[from]`, or null if that record is in no value file. */
   #runAt(reads: readonly ValueRead[], from: number, files: Files = this.#files.all): Run | null {
     const { main, sub } = reads[from] as ValueRead;
     const place = findIn(files, main, sub);
@@ -166,28 +173,24 @@ export class ValueReader {
   }
 
   /**
-   * Does the next cached reads, starting at `batch.end`, and advances `batch.end` past them. The system calls follow each other
-   * with little code between them, because some processors forget their branch predictions at each call.
+   * Does the next cached reads, and updates `progress`. The system calls follow each other with little code between them,
+   * because some processors forget their branch predictions at each call.
    */
-  #readBatch(
-    reads: readonly ValueRead[],
-    batch: { end: number; hasMissed: boolean },
-    files?: Files,
-  ): void {
+  #readBatch(reads: readonly ValueRead[], progress: Progress, files?: Files): void {
     const runs: Run[] = [];
-    for (let next = batch.end, bytes = 0; next < reads.length && bytes < BATCH_BYTES;) {
+    for (let next = progress.done, bytes = 0; next < reads.length && bytes < BATCH_BYTES;) {
       const run = this.#runAt(reads, next, files);
       if (run === null) break;
       runs.push(run);
       next += run.count;
       bytes += run.bytes;
     }
-    if (runs.length === 0) return this.#readConverted(reads[batch.end++] as ValueRead);
+    if (runs.length === 0) return this.#readConverted(reads[progress.done++] as ValueRead);
     const missedAt = runs.findIndex(({ place, room }) => !this.#tryRead(place, room));
-    batch.hasMissed = missedAt >= 0;
-    for (const run of batch.hasMissed ? runs.slice(0, missedAt) : runs) {
+    progress.hasMissed = missedAt >= 0;
+    for (const run of progress.hasMissed ? runs.slice(0, missedAt) : runs) {
       run.finish();
-      batch.end += run.count;
+      progress.done += run.count;
     }
   }
 

@@ -25,21 +25,22 @@ export async function recoverFiles(
   fileBytes: number,
 ): Promise<ValueFiles> {
   const names = await readdir(directory);
-  const numbered = names
+  const newestFirst = names
     .filter((name) => VALUE_FILE.test(name))
     .toSorted((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
   const opened: ValueFile[] = [];
+  // The files that stay open. It is set last, so that an error closes all files.
   let kept: ValueFile[] = [];
   try {
-    for (const name of numbered) opened.push(await ValueFile.open(join(directory, name)));
+    for (const name of newestFirst) opened.push(await ValueFile.open(join(directory, name)));
     const newest = await newestRevision(records);
     // The number of records in a file that are not newer than LevelDB's newest revision.
     const needed = (file: ValueFile): number => file.index.countUpTo(newest.main, newest.sub);
     const chosen = withoutReplaced(opened.filter((file) => needed(file) > 0));
     for (const file of opened) {
       // If all readable records of a file are needed, unreadable bytes after them may hide further needed records.
-      if (needed(file) === file.index.count && (await file.hasRest()))
-        await checkRest(file, chosen, records);
+      const isAllNeeded = needed(file) === file.index.count;
+      if (isAllNeeded && (await file.hasRest())) await checkRest(file, chosen, records);
     }
     // Later revisions are cut off, since they may never have been synced. Replaying the log writes them again.
     for (const file of chosen) {
@@ -57,7 +58,8 @@ export async function recoverFiles(
   } finally {
     for (const file of opened) if (!kept.includes(file)) await file.release();
   }
-  return new ValueFiles(directory, kept, Number.parseInt(numbered[0] ?? "0", 10) + 1, fileBytes);
+  const nextNumber = Number.parseInt(newestFirst[0] ?? "0", 10) + 1;
+  return new ValueFiles(directory, kept, nextNumber, fileBytes);
 }
 
 /** Returns the revision of the newest record, or the main revision -1 if there is no record. */

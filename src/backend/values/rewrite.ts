@@ -17,6 +17,8 @@ import type { ValueWriter } from "./writer.ts";
 
 /** Rows that are read or converted in one turn of the event loop. */
 const SLICE_ROWS = 1_000;
+/** Makes `slicesOf` return whole records instead of summaries. */
+const WHOLE_RECORDS = false;
 
 /** The components of a store. `records` is LevelDB. */
 export interface Parts {
@@ -71,10 +73,10 @@ export async function* slicesOf(
 /** Sets `file.deadBytes` to the size of the file's dead records, which are those whose summaries LevelDB no longer has. */
 export async function countDead({ records, writer }: Parts, file: ValueFile): Promise<void> {
   const { index } = file;
-  const { view, count, before } = await writer.between(() => ({
+  const { view, count, deadBytesAtView } = await writer.between(() => ({
     view: records.view(),
     count: index.count,
-    before: file.deadBytes,
+    deadBytesAtView: file.deadBytes,
   }));
   try {
     let deadBytes = 0;
@@ -87,7 +89,7 @@ export async function countDead({ records, writer }: Parts, file: ValueFile): Pr
       }
     }
     // Commits have added their deletes since the view was taken. Those are kept, and only the earlier count is replaced.
-    file.deadBytes += deadBytes - before;
+    file.deadBytes += deadBytes - deadBytesAtView;
     file.isCounted = true;
   } finally {
     await view.close();
@@ -108,10 +110,11 @@ export async function rewrite(
   let convertedBytes = 0;
   let draft: ValueFile | null = null;
   try {
-    for await (const slice of slicesOf(parts, range, false)) {
+    for await (const slice of slicesOf(parts, range, WHOLE_RECORDS)) {
       const large = checkedLarge(slice);
       if (large.length === 0) continue;
-      await (draft ??= await files.createDraft()).append(large);
+      draft ??= await files.createDraft();
+      await draft.append(large);
       if (draft.isSyncDue) await draft.sync();
       const stored = await records.getMany(large.map(([key]) => key));
       for (const [at, [key, value]] of large.entries()) {
@@ -142,7 +145,7 @@ export async function copyBack(parts: Parts, file: ValueFile): Promise<void> {
   const { writer } = parts;
   // Any change of this count makes a later conversion to value files search LevelDB again.
   writer.wholeRecords++;
-  for await (const slice of slicesOf(parts, rangeOf([file]), false)) {
+  for await (const slice of slicesOf(parts, rangeOf([file]), WHOLE_RECORDS)) {
     const large = checkedLarge(slice);
     if (large.length > 0) await writer.convert(large);
   }

@@ -47,7 +47,10 @@ export class Run {
       const order = index.compare(next, read.main, read.sub);
       // The run ends if the walk is already past the wanted revision, or if the gap has become too large.
       if (order > 0 || index.offsetOf(next) - index.offsetOf(last + 1) > gapBytesMax) break;
-      if (order === 0) this.#numbers.push((last = next));
+      if (order === 0) {
+        last = next;
+        this.#numbers.push(next);
+      }
     }
     this.bytes = index.offsetOf(last) - origin + index.sizeOf(last);
     this.room = this.#findRoom();
@@ -71,12 +74,13 @@ export class Run {
     const { file, at: first } = this.place;
     if (this.count === 1) return file.check(first, bytes);
     const { buffer, byteOffset } = bytes;
-    const origin = file.index.offsetOf(first) - byteOffset;
+    // The read began at the first payload. All headers have the same size, so payloads are as far apart as their records.
+    const firstOffset = file.index.offsetOf(first);
     let next = this.#from;
     for (const number of this.#numbers) {
       const payload = new Uint8Array(
         buffer,
-        file.index.offsetOf(number) - origin,
+        byteOffset + file.index.offsetOf(number) - firstOffset,
         file.index.sizeOf(number),
       );
       file.check(number, payload);

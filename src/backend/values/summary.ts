@@ -17,9 +17,14 @@ export const LARGE_VALUE_BYTES = 1024;
 /** Bucket, main revision, and sub revision. The key of a tombstone is longer. */
 export const PUT_KEY_BYTES = 17;
 
+/** The offset of the KeyValue in a summary. */
 const HEAD_AT = 13;
+/** The protobuf tags of the key and the value in a KeyValue. */
 const TAG_KEY = 0x0a;
 const TAG_VALUE = 0x2a;
+
+/** Reads a little-endian 32-bit number. */
+const readU32 = crcAt;
 
 export interface Summary {
   /** The encoded KeyValue without its value. */
@@ -64,12 +69,11 @@ export function summarize(recordKey: Uint8Array, value: Uint8Array): Buffer {
 export function summaryOf(recordKey: Uint8Array, value: Uint8Array): Summary | null {
   if (value[0] !== 0 || value.length < HEAD_AT + CRC_BYTES || !isPutKey(recordKey)) return null;
   if (invertedCrc(recordKey, value) !== crcOf(value)) return null;
-  // `crcAt` reads any little-endian 32-bit number.
   return {
     head: value.subarray(HEAD_AT, value.length - CRC_BYTES),
-    size: crcAt(value, 1),
-    crc: crcAt(value, 5),
-    crc32c: crcAt(value, 9),
+    size: readU32(value, 1),
+    crc: readU32(value, 5),
+    crc32c: readU32(value, 9),
   };
 }
 
@@ -116,8 +120,10 @@ function largeField(value: Uint8Array): Span | null {
       number += (byte & 0x7f) * scale;
     }
     if (tag === TAG_KEY) at += number;
-    if (tag !== TAG_VALUE) continue;
-    return number >= LARGE_VALUE_BYTES && at + number <= limit ? { from, end: at + number } : null;
+    if (tag === TAG_VALUE) {
+      const end = at + number;
+      return number >= LARGE_VALUE_BYTES && end <= limit ? { from, end } : null;
+    }
   }
   return null;
 }

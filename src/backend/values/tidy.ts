@@ -43,6 +43,8 @@ const SMALL_SHARE = 1 / 4;
 const UNCOMPACTED_FILES = 4;
 /** The most slices of records that one step of a conversion searches for large ones. */
 const SEARCH_SLICES = 32;
+/** Makes `slicesOf` return summaries instead of reading the value files. */
+const AS_SUMMARIES = true;
 /** An unreadable file is left alone for this many runs, since a disk can take seconds to give up on a sector. */
 const SKIPPED_RUNS = 60;
 /** The extra size of a record in format 2: a header, an index entry, and a summary with a key of up to about 150 bytes. */
@@ -84,20 +86,19 @@ export class Tidier {
    * The files that existed when a thorough run began. Later files get only the routine effort. Otherwise, steady deletes of old
    * revisions could keep the run from ever ending.
    */
-  #thorough = new WeakSet<ValueFile>();
+  #thoroughFiles = new WeakSet<ValueFile>();
   /**
-   * The key from which LevelDB may still hold whole large records; null if it holds none. This is valid only while
-   * `ValueWriter.wholeRecords` equals `#wholeRecords`.
+   * Where the search for whole large records in LevelDB continues; null if none are left. This is valid only while
+   * `ValueWriter.wholeRecords` equals `#wholeRecordsAtSearch`.
    */
-  #wholeFrom: Uint8Array | null;
+  #searchFrom: Uint8Array | null;
   /**
    * The value of `ValueWriter.wholeRecords`, which counts large records written whole to LevelDB, when the search for them began.
    */
-  #wholeRecords = 0;
+  #wholeRecordsAtSearch = 0;
   /** The key from which LevelDB has not been compacted since its records were converted. */
   #uncompactedFrom: Uint8Array = KEYS.from;
-  /** Whether the file `SEPARATED` exists. */
-  #isMarked: boolean;
+  #hasSeparatedFile: boolean;
   /**
    * During a conversion back to format 1: the file whose records were copied to LevelDB, and the views that may still see their
    * summaries.
@@ -106,14 +107,15 @@ export class Tidier {
 
   constructor(parts: Parts, found: { readonly isMarked: boolean; readonly isEmpty: boolean }) {
     this.#parts = parts;
-    this.#isMarked = found.isMarked;
-    this.#wholeFrom = found.isMarked || found.isEmpty ? null : KEYS.from;
+    this.#hasSeparatedFile = found.isMarked;
+    this.#searchFrom = found.isMarked || found.isEmpty ? null : KEYS.from;
   }
 
   get isConverted(): boolean {
     const { files, writer } = this.#parts;
     if (!writer.separates) return !files.isUsed;
-    const isSearched = this.#wholeFrom === null && this.#wholeRecords === writer.wholeRecords;
+    const isSearched =
+      this.#searchFrom === null && this.#wholeRecordsAtSearch === writer.wholeRecords;
     return isSearched && this.duplicateBytes === 0;
   }
 
@@ -123,7 +125,7 @@ export class Tidier {
     const isThorough = effort === "thorough";
     // A thorough run advances the count so far that it also tries the files that were skipped as unreadable.
     this.#runs += isThorough ? SKIPPED_RUNS : 1;
-    this.#thorough = new WeakSet(isThorough ? files.all : []);
+    this.#thoroughFiles = new WeakSet(isThorough ? files.all : []);
     await files.deleteReplaced();
     await this.#updateSeparatedFile();
     // After a start, the dead records of each file must be counted again. A routine run counts only one file.
@@ -148,14 +150,15 @@ export class Tidier {
    * would fail the next step too, and is thrown.
    */
   async #runStep({ file, work }: Step, readErrors: unknown[]): Promise<void> {
-    const sound = this.#parts.files.all.filter(({ isFaulty }) => !isFaulty);
+    const soundBefore = this.#parts.files.all.filter(({ isFaulty }) => !isFaulty);
     this.isWorking = true;
     try {
       await work();
     } catch (error) {
       if (file === null || !isReadError(error)) throw error;
       // If a file has just turned out to be faulty, the next attempt rewrites it alone, and reads none of its dead records.
-      if (sound.some(({ isFaulty }) => isFaulty)) return;
+      const hasNewFault = soundBefore.some(({ isFaulty }) => isFaulty);
+      if (hasNewFault) return;
       this.#skippedUntil.set(file, this.#runs + SKIPPED_RUNS);
       readErrors.push(error);
     } finally {
@@ -206,7 +209,7 @@ export class Tidier {
   #isDue(file: ValueFile): boolean {
     if (file.isFaulty) return true;
     const { active, fileBytes, shrinking } = this.#parts.files;
-    const effort = this.#thorough.has(file) ? "thorough" : "routine";
+    const effort = this.#thoroughFiles.has(file) ? "thorough" : "routine";
     const isRoutine = effort === "routine";
     // The file with the latest delete is left alone. A compaction of old revisions may still be working through it, and may soon
     // leave nothing to copy.
@@ -232,7 +235,8 @@ export class Tidier {
     const { all, active, fileBytes } = this.#parts.files;
     const group = [file];
     let room = fileBytes - file.liveBytes;
-    const joins = (other: ValueFile | undefined): other is ValueFile => {
+    // Returns whether `other` joins the group, and if so, subtracts its live records from `room`.
+    const admit = (other: ValueFile | undefined): other is ValueFile => {
       // Files are not joined until the conversion is complete, because any number of whole records may lie between two files.
       if (!this.isConverted) return false;
       if (other === undefined || other === active || other.liveBytes > room) return false;
@@ -242,8 +246,8 @@ export class Tidier {
       return true;
     };
     const at = all.indexOf(file);
-    for (let other = at - 1; joins(all[other]); other--) group.unshift(all[other] as ValueFile);
-    for (let other = at + 1; joins(all[other]); other++) group.push(all[other] as ValueFile);
+    for (let other = at - 1; admit(all[other]); other--) group.unshift(all[other] as ValueFile);
+    for (let other = at + 1; admit(all[other]); other++) group.push(all[other] as ValueFile);
     await rewrite(this.#parts, rangeOf(group), group);
   }
 
@@ -251,14 +255,14 @@ export class Tidier {
   async #convertSome(): Promise<void> {
     const { files, records, writer } = this.#parts;
     // More large records were written whole to LevelDB, so the search starts over.
-    if (this.#wholeRecords !== writer.wholeRecords) {
-      this.#wholeRecords = writer.wholeRecords;
-      this.#wholeFrom = this.#uncompactedFrom = KEYS.from;
+    if (this.#wholeRecordsAtSearch !== writer.wholeRecords) {
+      this.#wholeRecordsAtSearch = writer.wholeRecords;
+      this.#searchFrom = this.#uncompactedFrom = KEYS.from;
     }
-    const from = this.#wholeFrom;
-    const hasRoom = !this.isPaused && this.duplicateBytes < UNCOMPACTED_FILES * files.fileBytes;
-    if (from !== null && hasRoom) {
-      this.#wholeFrom = await this.#convertFrom(from);
+    const from = this.#searchFrom;
+    const hasManyDuplicates = this.duplicateBytes >= UNCOMPACTED_FILES * files.fileBytes;
+    if (from !== null && !this.isPaused && !hasManyDuplicates) {
+      this.#searchFrom = await this.#convertFrom(from);
       return;
     }
     const end = from ?? KEYS.end;
@@ -273,12 +277,14 @@ export class Tidier {
     const { found, next } = await this.#search(from);
     if (found === null) return next;
     const { main, sub } = positionOf(found.from);
-    const before = fileUpTo(files.all, main, sub);
+    // The last file that begins at or before the first record found.
+    const previous = fileUpTo(files.all, main, sub);
     // Files must not overlap. If the records begin within the range of an existing file, which happens only after an interrupted
     // conversion, that file is rewritten with them. Otherwise they get a new file, which ends before the following one.
-    const isWithin = before !== undefined && Buffer.compare(found.from, rangeOf([before]).end) < 0;
-    const old = isWithin ? [await this.#ensureSealed(before)] : [];
-    const following = files.all[before === undefined ? 0 : files.all.indexOf(before) + 1];
+    const isWithin =
+      previous !== undefined && Buffer.compare(found.from, rangeOf([previous]).end) < 0;
+    const old = isWithin ? [await this.#ensureSealed(previous)] : [];
+    const following = files.all[previous === undefined ? 0 : files.all.indexOf(previous) + 1];
     const limit = following === undefined ? KEYS.end : rangeOf([following]).from;
     const end = Buffer.compare(found.end, limit) < 0 ? found.end : limit;
     const range = isWithin ? rangeOf(old) : { from: found.from, end };
@@ -296,16 +302,20 @@ export class Tidier {
     let [first, last]: (Uint8Array | undefined)[] = [];
     let [bytes, slices] = [0, 0];
     let next: Uint8Array | null = null;
-    for await (const slice of slicesOf(this.#parts, { from, end: KEYS.end }, true)) {
+    for await (const slice of slicesOf(this.#parts, { from, end: KEYS.end }, AS_SUMMARIES)) {
       for (const [key, value] of slice) {
         if (bytes >= this.#parts.files.fileBytes || !isLarge(key, value)) continue;
         first ??= key;
         last = key;
         bytes += value.length;
       }
-      if (bytes < this.#parts.files.fileBytes && ++slices < SEARCH_SLICES) continue;
-      next = keyAfter(slice.at(-1)?.[0] ?? from);
-      break;
+      slices++;
+      const fillsFile = bytes >= this.#parts.files.fileBytes;
+      if (fillsFile || slices >= SEARCH_SLICES) {
+        const lastSearchedKey = slice.at(-1)?.[0] ?? from;
+        next = keyAfter(lastSearchedKey);
+        break;
+      }
     }
     if (first === undefined || last === undefined) return { found: null, next };
     return { found: { from: first, end: keyAfter(last) }, next };
@@ -315,9 +325,9 @@ export class Tidier {
   async #updateSeparatedFile(): Promise<void> {
     const { files, writer } = this.#parts;
     const isSeparated = writer.separates && this.isConverted;
-    if (isSeparated === this.#isMarked) return;
+    if (isSeparated === this.#hasSeparatedFile) return;
     const path = join(files.directory, SEPARATED);
     await (isSeparated ? writeFile(path, "", { mode: 0o600 }) : rm(path, { force: true }));
-    this.#isMarked = isSeparated;
+    this.#hasSeparatedFile = isSeparated;
   }
 }

@@ -88,7 +88,7 @@ export class ArchiveAgent {
   /** When the archiver last left a member because of its times. */
   #leftAtMs = Number.NEGATIVE_INFINITY;
   /** Since when the member's times have not been trusted; null if they are trusted. */
-  #untimedAtMs: number | null = null;
+  #untimedSinceMs: number | null = null;
 
   constructor(options: AgentOptions) {
     this.#options = options;
@@ -104,7 +104,8 @@ export class ArchiveAgent {
       try {
         // A session returns the member that it has left. The next member is then tried without a pause, so that few entries are
         // written before that member reports their times.
-        for (let left = await this.#session(null); left !== null;) left = await this.#session(left);
+        let leftMember = await this.#session(null);
+        while (leftMember !== null) leftMember = await this.#session(leftMember);
       } catch (thrown) {
         this.#onFailure("log", thrown);
         // Store what has arrived. The cluster may be lost, and these entries are then the only copy.
@@ -129,10 +130,12 @@ export class ArchiveAgent {
       const endpoints = source.endpoints.filter((each) => each !== avoided);
       const { endpoint, name, clusterId } = await chooseSource(client, { ...source, endpoints });
       const archived =
-        this.#archived?.clusterId === clusterId ? this.#archived : await this.#enter(clusterId);
+        this.#archived?.clusterId === clusterId
+          ? this.#archived
+          : await this.#enterHistory(clusterId);
       const reader = await this.#open(client, archived, endpoint);
       this.#reader = reader;
-      const writer = this.#writer ?? (await this.#begin(archived, reader));
+      const writer = this.#writer ?? (await this.#beginHistory(archived, reader));
       logger.info({ member: name, index: writer.nextIndex }, "archiving the log");
       return (await this.#read(client, reader, writer)) === "left" ? endpoint : null;
     } catch (thrown) {
@@ -208,27 +211,29 @@ export class ArchiveAgent {
     const batches = reader[Symbol.asyncIterator]();
     const tick = (): Promise<null> => sleep(time, TICK_MS, signal).then(() => null);
     // Reading begins after the first ping, so that no time is taken from this member before its clock was compared.
-    let coming = watch.answered.then(() => batches.next());
-    let [ticked, storeAtMs] = [tick(), time.now() + intervalMs];
+    let nextBatch = watch.answered.then(() => batches.next());
+    let nextTick = tick();
+    let storeAtMs = time.now() + intervalMs;
     this.#onTick(watch, writer);
     for (;;) {
-      const next = await Promise.race([coming, ticked]);
+      const next = await Promise.race([nextBatch, nextTick]);
       signal.throwIfAborted();
       state.progress.onTurn();
       if (next === null) {
         if (watch.silentMs > PING_MS_MAX) throw noContact(reader.endpoint);
-        if ((watch.silentMs > PING_MS_SLOW || watch.hasWrongClock) && this.#mayLeave())
-          return "left";
+        const hasBadTimes = watch.silentMs > PING_MS_SLOW || watch.hasWrongClock;
+        if (hasBadTimes && this.#tryToLeave()) return "left";
         this.#onTick(watch, writer);
         // No segment is stored after a freeze. The archiver of the cluster that takes over does not start while new objects
         // appear here. The entries are kept in memory, because the freeze may end.
-        const hasEnded = watch.endsAt(writer.markedIndex);
-        if (!hasEnded && time.now() + TICK_MS / 2 >= storeAtMs) {
+        const isStoredUpToFreeze = watch.endsAt(writer.markedIndex);
+        // Adding half a tick starts the upload at the tick that is closest to its time.
+        if (!isStoredUpToFreeze && time.now() + TICK_MS / 2 >= storeAtMs) {
           storeAtMs = time.now() + intervalMs;
           writer.begin();
         }
         upkeep.onTick(writer, watch.isFrozen);
-        ticked = tick();
+        nextTick = tick();
         continue;
       }
       if (next.done === true) return "ended";
@@ -243,8 +248,8 @@ export class ArchiveAgent {
       const isConfirmed = mark === null || watch.confirms(mark);
       // The member flags a mark as late if its time may be much later than its entries. Another member may have a better time for
       // a late or untrusted mark. The first mark of a log is late at every member, so it is no reason to leave.
-      const isOfNoUse = isNew && (!isConfirmed || (mark.isLate && writer.markedIndex > 0));
-      if (isOfNoUse && !watch.isFrozen && this.#mayLeave()) return "left";
+      const isUnusableMark = isNew && (!isConfirmed || (mark.isLate && writer.markedIndex > 0));
+      if (isUnusableMark && !watch.isFrozen && this.#tryToLeave()) return "left";
       writer.add(next.value, isConfirmed);
       if (writer.isFull) {
         // Entries after a freeze are not stored, so the writer cannot be emptied, and the session ends. No new session begins
@@ -253,13 +258,13 @@ export class ArchiveAgent {
         await writer.settle();
         writer.begin();
       }
-      coming = batches.next();
-      coming.catch(() => {}); // thrown when it is awaited
+      nextBatch = batches.next();
+      nextBatch.catch(() => {}); // thrown when it is awaited
     }
   }
 
-  /** Whether the archiver may switch to another member now. If so, records that it does. */
-  #mayLeave(): boolean {
+  /** Returns whether the archiver may switch to another member now, and if so, records the time of the switch. */
+  #tryToLeave(): boolean {
     const { time, source } = this.#options;
     if (source.endpoints.length < 2 || time.now() - this.#leftAtMs < LEAVE_MS) return false;
     this.#leftAtMs = time.now();
@@ -281,18 +286,18 @@ export class ArchiveAgent {
     if (!watch.hasAnswered) return;
     const { obstacle } = watch;
     if (obstacle !== null) {
-      if (this.#untimedAtMs === null) this.#onFailure("time", obstacle);
-      this.#untimedAtMs ??= time.now();
+      if (this.#untimedSinceMs === null) this.#onFailure("time", obstacle);
+      this.#untimedSinceMs ??= time.now();
       return;
     }
     state.onSuccess("time");
-    if (time.now() - (this.#untimedAtMs ?? time.now()) > UNTIMED_MS_MAX)
-      upkeep.onBreak("log timestamps are available again");
-    this.#untimedAtMs = null;
+    const untimedMs = time.now() - (this.#untimedSinceMs ?? time.now());
+    if (untimedMs > UNTIMED_MS_MAX) upkeep.onBreak("log timestamps are available again");
+    this.#untimedSinceMs = null;
   }
 
   /** Finds the history of this cluster in the archive, and the entry after which archiving continues. */
-  async #enter(clusterId: bigint): Promise<Archived> {
+  async #enterHistory(clusterId: bigint): Promise<Archived> {
     const { archive, time, signal, upkeep, state } = this.#options;
     await this.#writer?.flush();
     await this.#writer?.storeTail();
@@ -303,18 +308,21 @@ export class ArchiveAgent {
     const resume = history === null ? null : await findResume(archive, history, signal);
     state.enter(resume?.position.index ?? 0);
     if (resume !== null) state.onStored(resume.position.index, resume.mark);
+    // The last stretch of the archived log that has no gap.
     const run = history === null ? undefined : runsOf(history).at(-1);
-    // `run` is the last stretch of the log without a gap. Only snapshots from the given index on count as recent ones. If the
-    // last segment is damaged, no earlier snapshot counts, because a restore from it cannot get past that segment.
-    if (run !== undefined)
-      await upkeep.enter(history, resume?.isDamaged === true ? run.last + 1 : run.first);
+    if (run !== undefined) {
+      // Only snapshots from this index on count as recent ones. If the last segment is damaged, no earlier snapshot counts,
+      // because a restore from it cannot get past that segment.
+      const intactFromIndex = resume?.isDamaged === true ? run.last + 1 : run.first;
+      await upkeep.enter(history, intactFromIndex);
+    }
     this.#writer = resume === null ? null : this.#writerAfter(archived, resume);
     this.#archived = archived;
     return archived;
   }
 
   /** Begins a history, or continues it after a gap. */
-  async #begin(archived: Archived, reader: LogReader): Promise<LogWriter> {
+  async #beginHistory(archived: Archived, reader: LogReader): Promise<LogWriter> {
     const { archive, cluster, time, signal, upkeep, logger } = this.#options;
     const { firstIndex, version } = reader;
     const { clusterId, folder } = archived;
@@ -399,15 +407,15 @@ export class ArchiveAgent {
     // Another archiver may have stored the missing entries.
     const { history } = await findPlace(archive, archived.clusterId, signal);
     const resume = history === null ? null : await findResume(archive, history, signal);
-    const index = resume?.position.index ?? 0;
-    if (resume !== null && index + 1 >= firstIndex) {
+    const storedIndex = resume?.position.index ?? 0;
+    if (resume !== null && storedIndex + 1 >= firstIndex) {
       this.#writer = this.#writerAfter(archived, resume);
       return;
     }
     this.#writer = null;
-    state.enter(index);
+    state.enter(storedIndex);
     state.gaps++;
-    const missing = { from: index + 1, to: firstIndex - 1 };
+    const missing = { from: storedIndex + 1, to: firstIndex - 1 };
     logger.warn(missing, "entries are missing from the archive: the cluster no longer has them");
   }
 
