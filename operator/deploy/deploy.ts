@@ -70,7 +70,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
   const shell = shellDeployment(kubectl.namespace, image.name);
   const existing = findExisting(kubectl, objects, shell);
   // The fields of `spec.storage` for a new sample; null if the sample exists already.
-  const storage =
+  const newStorage =
     existing.sample === undefined ? chooseStorage(kubectl, options["storage-class"]) : null;
   const hasData = kubectl.get(["persistentvolumeclaims", OF_SAMPLE]).length > 0;
   const progress = new Progress(kubectl, image.name, delivery.advice);
@@ -83,7 +83,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
     await progress.deployment(OPERATOR, NAMESPACE);
   }
 
-  if (storage === null) say(`\nThe cluster ${SAMPLE} already exists, and was not changed.`);
+  if (newStorage === null) say(`\nThe cluster ${SAMPLE} already exists, and was not changed.`);
   else {
     say(
       `\nCreating the cluster ${SAMPLE}${hasData ? ", which continues with the data on its kept volumes" : ""}.`,
@@ -91,13 +91,15 @@ export async function deploy(options: DeployOptions): Promise<void> {
     createMissing(kubectl, [
       { apiVersion: "v1", kind: "Namespace", metadata: { name: kubectl.namespace } },
     ]);
-    kubectl.send(["create"], [sampleCluster(kubectl.namespace, storage)]);
+    kubectl.send(["create"], [sampleCluster(kubectl.namespace, newStorage)]);
   }
   try {
     await progress.sample();
     kubectl.send(["apply", "--server-side"], [shell]);
     await progress.deployment(SHELL, kubectl.namespace);
-    greet(kubectl, !hasData, existing.sample?.spec.auth !== undefined);
+    const isNew = !hasData;
+    const hasAuth = existing.sample?.spec.auth !== undefined;
+    printUsage(kubectl, isNew, hasAuth);
   } finally {
     // The operator has been upgraded even if the sample is not ready, so the members' upgrade is offered in any case.
     offerMemberUpgrades(kubectl, image);
@@ -157,7 +159,7 @@ function createMissing(kubectl: Kubectl, objects: readonly KubeObject[]): void {
 }
 
 /** Prints how to use the cluster. It runs the example put and get only on a new cluster, since an existing one may be in use. */
-function greet(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
+function printUsage(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
   const where = [`--context=${kubectl.name}`, `--namespace=${kubectl.namespace}`];
   // With authentication, the shell pod's certificate belongs to no user. The plugin is used instead, since it logs in as root.
   const ctl = (...words: string[]): Command =>

@@ -101,15 +101,21 @@ function npmSecrets(): Record<"npmrc" | "ca", string> {
   const files = [setting("globalconfig"), setting("userconfig")].map((path) =>
     read(path).replaceAll(/^\s*cafile\s*=.*/gm, ""),
   );
-  const own = read(setting("cafile"));
-  const hasExtra = getCACertificates("extra").length > 0;
-  // npm trusts only its `cafile` if it has one, and otherwise the default CAs of Node.js. The build needs a copy of the default
-  // CAs only if NODE_EXTRA_CA_CERTS has added to them.
-  const trusted = own === "" ? (hasExtra ? getCACertificates("default") : []) : [own];
+  const trusted = casToCopy(read(setting("cafile")));
   const cafile = trusted.length === 0 ? [] : ["cafile=/run/secrets/ca"];
   return {
     npmrc: [...files, `registry=${setting("registry")}`, ...cafile, ""].join("\n"),
     // Docker takes secrets up to 500 KiB, and the extra CAs often repeat those of Node.js.
     ca: `${[...new Set(trusted.map((pem) => pem.trim()))].join("\n")}\n`,
   };
+}
+
+/**
+ * Returns the CAs that the build needs a copy of. npm trusts only its `cafile` if it has one, and otherwise the default CAs of
+ * Node.js. The build has the same default CAs, unless NODE_EXTRA_CA_CERTS has added to them on this machine.
+ */
+function casToCopy(cafileText: string): readonly string[] {
+  const hasExtra = getCACertificates("extra").length > 0;
+  if (cafileText !== "") return [cafileText];
+  return hasExtra ? getCACertificates("default") : [];
 }

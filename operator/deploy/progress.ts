@@ -9,7 +9,7 @@ import { Failure, say, typed } from "./programs.ts";
 
 const POLL_MS = 1_000;
 const WAIT_MINUTES_MAX = 10;
-const NO_IMAGE: ReadonlySet<string> = new Set([
+const PULL_FAILURES: ReadonlySet<string> = new Set([
   "ImagePullBackOff",
   "ErrImagePull",
   "InvalidImageName",
@@ -59,11 +59,11 @@ export function isRolledOut({ metadata, spec, status = {} }: Deployment): boolea
 export function isReady({ metadata, status }: QuorateCluster): boolean {
   return (
     status?.observedGeneration === metadata.generation &&
-    isTrue(status?.conditions, "Ready") !== undefined
+    findTrueCondition(status?.conditions, "Ready") !== undefined
   );
 }
 
-function isTrue(
+function findTrueCondition(
   conditions: readonly Condition[] | undefined,
   wanted: string,
 ): Condition | undefined {
@@ -83,13 +83,13 @@ export class Progress {
   }
 
   async deployment(name: string, namespace: string): Promise<void> {
-    await this.#await(
+    await this.#waitUntilReady(
       `deployment/${name}`,
       namespace,
       `--selector=app.kubernetes.io/name=${name}`,
       (found: Deployment) => {
         if (isRolledOut(found)) return null;
-        const rejected = isTrue(found.status?.conditions, "ReplicaFailure")?.message;
+        const rejected = findTrueCondition(found.status?.conditions, "ReplicaFailure")?.message;
         return (
           rejected ?? `${found.status?.readyReplicas ?? 0} of ${found.spec.replicas} pods are ready`
         );
@@ -98,7 +98,7 @@ export class Progress {
   }
 
   async sample(): Promise<void> {
-    await this.#await(
+    await this.#waitUntilReady(
       `quoratecluster/${SAMPLE}`,
       this.#kubectl.namespace,
       OF_SAMPLE,
@@ -115,7 +115,7 @@ export class Progress {
    * Waits for an object, and prints each change of its state. `stateOf` describes the state, or returns null once the object is
    * ready.
    */
-  async #await<T extends KubeObject>(
+  async #waitUntilReady<T extends KubeObject>(
     object: string,
     namespace: string,
     selector: string,
@@ -129,7 +129,7 @@ export class Progress {
     // kubelet may wait five minutes before it tries the pull again.
     this.#kubectl.send(
       ["delete", "--wait=false"],
-      pods().filter((pod) => this.#missingImage(pod) !== null),
+      pods().filter((pod) => this.#pullError(pod) !== null),
     );
     const end = performance.now() + WAIT_MINUTES_MAX * 60_000;
     let shown = "";
@@ -150,17 +150,17 @@ export class Progress {
   }
 
   /** Returns the kubelet's message, which may be empty, if the pod cannot pull the image of this run. Otherwise returns null. */
-  #missingImage({ spec, status }: Pod): string | null {
+  #pullError({ spec, status }: Pod): string | null {
     const waiting = status?.containerStatuses?.[0]?.state?.waiting;
     const isMissing =
-      spec.containers[0]?.image === this.#image && NO_IMAGE.has(waiting?.reason ?? "");
+      spec.containers[0]?.image === this.#image && PULL_FAILURES.has(waiting?.reason ?? "");
     return isMissing ? (waiting?.message ?? "") : null;
   }
 
   /** Returns why the pod has not started, if that is known. Throws if its node cannot get the image. */
   #problemOf(pod: Pod): string[] {
     const { metadata, status } = pod;
-    const cause = this.#missingImage(pod);
+    const cause = this.#pullError(pod);
     if (cause !== null)
       throw new Failure(
         `The pod ${metadata.name} cannot pull the image ${this.#image}: ${cause}\n${this.#advice}`,

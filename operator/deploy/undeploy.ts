@@ -26,33 +26,37 @@ export function undeploy(target: Target): void {
   );
   checkVersion(kubectl);
   const installed = kubectl.find(operatorObjects().objects);
-  const kinds = installed.filter(isDefinition).map(({ metadata }) => metadata.name);
+  const crdNames = installed.filter(isDefinition).map(({ metadata }) => metadata.name);
+  // The list has the sample cluster, or is empty.
   const samples =
-    kinds.length === 0 ? [] : kubectl.get<QuorateCluster>([`quoratecluster/${SAMPLE}`]);
-  if (
-    samples.some((sample) => isOurs(sample) && sample.spec.storage.retention?.onDelete === "Delete")
-  ) {
+    crdNames.length === 0 ? [] : kubectl.get<QuorateCluster>([`quoratecluster/${SAMPLE}`]);
+  const wouldEraseData = samples.some(
+    (sample) => isOurs(sample) && sample.spec.storage.retention?.onDelete === "Delete",
+  );
+  if (wouldEraseData) {
     throw new Failure(
       `The cluster ${SAMPLE} has storage.retention.onDelete: Delete, so its data would be erased. Nothing was changed.\n` +
         `Set it to Retain, or run \`${typed(kubectl.command(["delete", "quoratecluster", SAMPLE]))}\` first.`,
     );
   }
   remove(kubectl, [...kubectl.get([`deployment/${SHELL}`]), ...samples].filter(isOurs));
-  removeOperator(kubectl, installed, kinds);
-  if (samples.every(isOurs)) tellAboutData(kubectl);
+  removeOperator(kubectl, installed, crdNames);
+  const isSampleGone = samples.every(isOurs);
+  if (isSampleGone) tellAboutData(kubectl);
 }
 
 function removeOperator(
   kubectl: Kubectl,
   installed: readonly KubeObject[],
-  kinds: readonly string[],
+  crdNames: readonly string[],
 ): void {
   if (installed.length === 0) return say("The operator is not installed.");
   if (!installed.every(isOurs))
     return say("The operator stays, because it was installed in another way.");
   // Deleting a CRD would delete all resources of its kind, and break other installations of the operator. So the operator and its
   // CRDs stay as long as such resources or installations exist.
-  const resources = kinds.length === 0 ? [] : kubectl.get([kinds.join(","), "--all-namespaces"]);
+  const resources =
+    crdNames.length === 0 ? [] : kubectl.get([crdNames.join(","), "--all-namespaces"]);
   const operators = kubectl.get(ALL_OPERATORS);
   const dependents = [...resources, ...operators.filter((operator) => !isOurs(operator))];
   if (dependents.length > 0)

@@ -89,31 +89,31 @@ export function describeMemberUpgrades(
   { name, repository, tag }: Image,
 ): string[] {
   const commands: string[] = [];
-  const detours: string[] = [];
+  const explanations: string[] = [];
   for (const { metadata, status } of clusters) {
     if (status?.image === undefined || status.image === name) continue;
     // Without a running member, the status has no version, so the image's tag is used.
     const version = status.version ?? status.image.slice(repositoryOf(status.image).length + 1);
     if (skipsMinor(version, tag)) {
       const [major, minor] = majorMinorOf(version);
-      detours.push(
+      explanations.push(
         `\nThe cluster ${metadata.namespace}/${metadata.name} runs ${version}, and keeps running. Its members cannot skip a minor version, so upgrade them to ${major}.${minor + 1} first (see docs/upgrade.md).`,
       );
       continue;
     }
-    const changes = {
+    const imageChanges = {
       ...(repositoryOf(status.image) === repository ? {} : { repository }),
       // The digest is removed, because it would take precedence over the tag.
       ...(status.image.includes("@") ? { digest: null } : {}),
     };
-    const image = Object.keys(changes).length === 0 ? undefined : changes;
+    const image = Object.keys(imageChanges).length === 0 ? undefined : imageChanges;
     const patch = `--patch=${JSON.stringify({ spec: { version: tag, image } })}`;
     const words = ["patch", "qc", metadata.name, "--type=merge", patch];
     commands.push(typed(kubectl.command(words, metadata.namespace)));
   }
   const purpose =
     "These clusters run another build. To upgrade their members, one at a time (see docs/upgrade.md):";
-  return commands.length === 0 ? detours : [offer(purpose, commands), ...detours];
+  return commands.length === 0 ? explanations : [offer(purpose, commands), ...explanations];
 }
 
 function offer(purpose: string, commands: readonly string[]): string {

@@ -90,7 +90,7 @@ export class KubeClient implements KubeApi, KubeExtras {
     pageItems: number | null,
   ): Promise<ObjectList<T>> {
     const items: T[] = [];
-    let from: string | undefined;
+    let continueToken: string | undefined;
     for (;;) {
       const page = (await this.#transport.call({
         method: "GET",
@@ -98,7 +98,7 @@ export class KubeClient implements KubeApi, KubeExtras {
         query: {
           ...selectors(options),
           limit: pageItems === null ? undefined : String(pageItems),
-          continue: from,
+          continue: continueToken,
         },
         ...metricLabels("list", resource),
       })) as Page;
@@ -108,7 +108,7 @@ export class KubeClient implements KubeApi, KubeExtras {
       }
       const { resourceVersion = "", continue: next = "" } = page.metadata;
       if (next === "") return { items, resourceVersion };
-      from = next;
+      continueToken = next;
     }
   }
 
@@ -119,9 +119,9 @@ export class KubeClient implements KubeApi, KubeExtras {
   ): Promise<T> {
     const path = collectionPath(resource, namespaceOf(resource, object));
     const query = { fieldManager: this.#fieldManager, ...(dryRun ? { dryRun: "All" } : {}) };
-    const verb = metricLabels("create", resource);
+    const labels = metricLabels("create", resource);
     return asObject(
-      await this.#transport.call({ method: "POST", path, query, body: object, ...verb }),
+      await this.#transport.call({ method: "POST", path, query, body: object, ...labels }),
     );
   }
 
@@ -131,9 +131,9 @@ export class KubeClient implements KubeApi, KubeExtras {
     }
     const path = objectPath(resource, refOf(resource, object));
     const query = { fieldManager: this.#fieldManager };
-    const verb = metricLabels("update", resource);
+    const labels = metricLabels("update", resource);
     return asObject(
-      await this.#transport.call({ method: "PUT", path, query, body: object, ...verb }),
+      await this.#transport.call({ method: "PUT", path, query, body: object, ...labels }),
     );
   }
 

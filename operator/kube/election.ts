@@ -86,9 +86,9 @@ export class Elector {
     await this.#loop;
     if (!this.#isLeader) return;
     this.#isLeader = false;
-    const over = new AbortController();
-    await Promise.race([this.#release(), sleep(this.#options.time, RELEASE_MS_MAX, over.signal)]);
-    over.abort();
+    const timer = new AbortController();
+    await Promise.race([this.#release(), sleep(this.#options.time, RELEASE_MS_MAX, timer.signal)]);
+    timer.abort();
   }
 
   async #run(): Promise<void> {
@@ -101,7 +101,7 @@ export class Elector {
     this.#isLeader = true;
     logger.info({ identity }, "became the leader");
     onLeading();
-    const reason = await this.#keep();
+    const reason = await this.#renewUntilLost();
     if (reason === null) return;
     this.#isLeader = false;
     logger.error({ identity, reason }, "lost the leader election lease");
@@ -109,7 +109,7 @@ export class Elector {
   }
 
   /** Renews the lease. Resolves with null after `stop`, or with the reason why the lease is lost. */
-  async #keep(): Promise<string | null> {
+  async #renewUntilLost(): Promise<string | null> {
     const { time, times } = this.#options;
     const { signal } = this.#abort;
     let renewedAt = time.now();
@@ -128,10 +128,10 @@ export class Elector {
   /** Tries to acquire or renew the lease. Resolves with false if that fails or takes longer than `milliseconds`. */
   async #attempt(milliseconds: number): Promise<boolean> {
     const { time, logger } = this.#options;
-    const late = new AbortController();
-    const over = AbortSignal.any([late.signal, this.#abort.signal]);
-    const deadline = sleep(time, milliseconds, over).then(() => false);
-    const attempt = this.#acquire().catch((thrown: unknown) => {
+    const timer = new AbortController();
+    const doneOrStopped = AbortSignal.any([timer.signal, this.#abort.signal]);
+    const deadline = sleep(time, milliseconds, doneOrStopped).then(() => false);
+    const attempt = this.#acquireOrRenew().catch((thrown: unknown) => {
       const reason = thrown instanceof Error ? thrown.message : String(thrown);
       logger.warn({ reason }, "could not acquire the lease, will retry");
       return false;
@@ -139,23 +139,23 @@ export class Elector {
     try {
       return await Promise.race([attempt, deadline]);
     } finally {
-      late.abort();
+      timer.abort();
     }
   }
 
-  async #acquire(): Promise<boolean> {
+  async #acquireOrRenew(): Promise<boolean> {
     const { api, time, times, identity, namespace, name } = this.#options;
     const now = microTime(time.wall());
     const found = await api.get<Lease>(LEASE, { namespace, name });
     if (found === null) {
-      const lease = this.#lease({ acquireTime: now, renewTime: now, leaseTransitions: 0 });
+      const lease = this.#newLease({ acquireTime: now, renewTime: now, leaseTransitions: 0 });
       this.#record(await api.create(LEASE, lease));
       return true;
     }
     this.#record(found);
     const { spec = {} } = found;
     const isOurs = spec.holderIdentity === identity;
-    if (!isOurs && !this.#isExpired(spec.holderIdentity ?? "")) return false;
+    if (!isOurs && !this.#canTakeOver(spec.holderIdentity ?? "")) return false;
     const next = {
       ...found,
       spec: {
@@ -178,13 +178,13 @@ export class Elector {
     this.#holder = spec?.holderIdentity ?? "";
   }
 
-  /** Whether another process may take the lease. A lease without a holder was released, and can be taken at once. */
-  #isExpired(holder: string): boolean {
+  /** Whether this process may take the lease from `holder`. A lease without a holder was released, and can be taken at once. */
+  #canTakeOver(holder: string): boolean {
     const { time, times } = this.#options;
     return holder === "" || (this.#seen !== null && time.now() - this.#seen.at >= times.leaseMs);
   }
 
-  #lease(spec: NonNullable<Lease["spec"]>): Lease {
+  #newLease(spec: NonNullable<Lease["spec"]>): Lease {
     const { identity, namespace, name, times } = this.#options;
     return {
       apiVersion: apiVersion(LEASE),
@@ -215,7 +215,7 @@ export class Elector {
     }
   }
 
-  /** Waits with jitter, so that waiting replicas do not all try at the same moment. */
+  /** Waits for `retryMs` plus up to 20%, so that waiting replicas do not all try at the same moment. */
   #pause(): Promise<void> {
     const { time, random, times } = this.#options;
     return sleep(time, times.retryMs * (1 + random.next() / 5), this.#abort.signal);

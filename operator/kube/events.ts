@@ -35,6 +35,8 @@ const TOKEN_MS = 60_000;
 /** How many series, and how many token buckets, are remembered. */
 const SERIES_MAX = 2_000;
 const QUEUED_MAX = 200;
+/** An event's name begins with the name of its object. This limit leaves room for a suffix within a name's 253 characters. */
+const NAME_PREFIX_MAX = 230;
 
 interface Series {
   readonly name: string;
@@ -52,11 +54,11 @@ interface TokenBucket {
 
 export class Events {
   readonly #options: EventsOptions;
-  readonly #known = new Map<string, Series>();
+  readonly #series = new Map<string, Series>();
   readonly #buckets = new Map<string, TokenBucket>();
   readonly #waiting: (() => Promise<void>)[] = [];
   #sending: Promise<void> | null = null;
-  #made = 0;
+  #eventsBuilt = 0;
 
   constructor(options: EventsOptions) {
     this.#options = options;
@@ -68,7 +70,7 @@ export class Events {
     const text = shortened(note);
     const uid = about.metadata.uid ?? `${about.kind}/${about.metadata.name}`;
     const key = JSON.stringify([uid, type, reason, text]);
-    const known = this.#known.get(key);
+    const known = this.#series.get(key);
     if (known !== undefined && now - known.lastAt < SERIES_MS) {
       this.#repeat(known, now);
       return;
@@ -80,18 +82,18 @@ export class Events {
     const made = this.#build(about, type, reason, text);
     const { name, namespace = "" } = made.metadata;
     const series = { name, namespace, count: 1, lastAt: now, writtenAt: now, writtenCount: 1 };
-    this.#known.delete(key);
-    this.#known.set(key, series);
-    removeOldest(this.#known);
-    this.#send(async () => {
+    this.#series.delete(key);
+    this.#series.set(key, series);
+    removeOldest(this.#series);
+    this.#enqueue(async () => {
       await this.#options.api.create(EVENT, made);
     });
   }
 
   /** Resolves when all recorded events are sent or dropped. */
   async flush(): Promise<void> {
-    for (const series of this.#known.values()) {
-      if (series.count > series.writtenCount) this.#write(series, this.#options.time.now());
+    for (const series of this.#series.values()) {
+      if (series.count > series.writtenCount) this.#writeCount(series, this.#options.time.now());
     }
     await this.#sending;
   }
@@ -99,16 +101,17 @@ export class Events {
   #repeat(series: Series, now: number): void {
     series.count++;
     series.lastAt = now;
-    if (now - series.writtenAt >= HEARTBEAT_MS || series.count === 2) this.#write(series, now);
+    const isFirstRepetition = series.count === 2;
+    if (now - series.writtenAt >= HEARTBEAT_MS || isFirstRepetition) this.#writeCount(series, now);
   }
 
-  #write(series: Series, now: number): void {
+  #writeCount(series: Series, now: number): void {
     const { api, time } = this.#options;
     series.writtenAt = now;
     series.writtenCount = series.count;
     const lastObservedTime = microTime(time.wall());
     const { name, namespace, count } = series;
-    this.#send(async () => {
+    this.#enqueue(async () => {
       await api.mergePatch(EVENT, { namespace, name }, { series: { count, lastObservedTime } });
     });
   }
@@ -133,12 +136,15 @@ export class Events {
     const { time, controller, instance, namespace: fallback } = this.#options;
     const { name, namespace, uid, resourceVersion } = about.metadata;
     const at = time.wall();
-    // A unique name in the same way as client-go: the time in hexadecimal.
-    const suffix = `${Math.floor(at * 1000 + (this.#made++ % 1000)).toString(16)}`;
+    // As in client-go, the time in hexadecimal makes the name unique. A counter takes the place of the microseconds.
+    const suffix = `${Math.floor(at * 1000 + (this.#eventsBuilt++ % 1000)).toString(16)}`;
     const made: KubeObject & Record<string, unknown> = {
       apiVersion: apiVersion(EVENT),
       kind: EVENT.kind,
-      metadata: { name: `${name.slice(0, 230)}.${suffix}`, namespace: namespace ?? fallback },
+      metadata: {
+        name: `${name.slice(0, NAME_PREFIX_MAX)}.${suffix}`,
+        namespace: namespace ?? fallback,
+      },
       eventTime: microTime(at),
       reportingController: controller,
       reportingInstance: instance,
@@ -158,7 +164,7 @@ export class Events {
     return made;
   }
 
-  #send(call: () => Promise<void>): void {
+  #enqueue(call: () => Promise<void>): void {
     if (this.#waiting.length >= QUEUED_MAX) {
       this.#drop();
       return;
@@ -199,7 +205,7 @@ function removeOldest(map: Map<string, unknown>): void {
 function shortened(note: string): string {
   const bytes = Buffer.from(note);
   if (bytes.length <= NOTE_BYTES_MAX) return note;
-  // A character that was cut in two becomes a replacement character, which is removed.
+  // The cut leaves room for the ellipsis. A character that was cut in two becomes a replacement character, which is removed.
   return `${bytes
     .subarray(0, NOTE_BYTES_MAX - 4)
     .toString()

@@ -55,14 +55,13 @@ const KEY_RATE = { burst: 100, everyMs: 500 };
 interface Item {
   /** "waiting": the key waits for a worker. "working": it is being reconciled. An "idle" key may still have a timer. */
   state: "idle" | "waiting" | "working";
-  /** Whether the key was added while it was being reconciled. */
-  again: boolean;
+  wasAddedWhileWorking: boolean;
   failures: number;
   waitingSince: number;
   /** The timer of the next reconcile; null if none is scheduled. */
   scheduled: { readonly at: number; readonly cancel: () => void } | null;
   /** Stops the early check; null if there is none. */
-  endLookout: (() => void) | null;
+  stopEarlyCheck: (() => void) | null;
 }
 
 export class WorkQueue {
@@ -73,7 +72,7 @@ export class WorkQueue {
   readonly #abort = new AbortController();
   readonly #startedAt = new Map<string, number>();
   /** The token bucket of each key, stored as the time at which it will be full again. The least recently used key comes first. */
-  readonly #refilledAt = new Map<string, number>();
+  readonly #keyBucketFullAt = new Map<string, number>();
   #working = 0;
   #started = false;
   /** The tokens in the shared bucket at the time `#tokensAt`. */
@@ -112,7 +111,7 @@ export class WorkQueue {
   add(key: string): void {
     if (this.#abort.signal.aborted) return;
     const item = this.#item(key);
-    if (item.state === "working") item.again = true;
+    if (item.state === "working") item.wasAddedWhileWorking = true;
     if (item.state !== "idle") return;
     const pauseMs = this.#takeKeyToken(key);
     if (pauseMs > 0) return this.addAfter(key, pauseMs);
@@ -150,7 +149,7 @@ export class WorkQueue {
     this.#cancelRefill?.();
     for (const item of this.#items.values()) {
       item.scheduled?.cancel();
-      item.endLookout?.();
+      item.stopEarlyCheck?.();
     }
     this.#items.clear();
     this.#waiting.length = 0;
@@ -163,11 +162,11 @@ export class WorkQueue {
     if (known !== undefined) return known;
     const item: Item = {
       state: "idle",
-      again: false,
+      wasAddedWhileWorking: false,
       failures: 0,
       waitingSince: 0,
       scheduled: null,
-      endLookout: null,
+      stopEarlyCheck: null,
     };
     this.#items.set(key, item);
     return item;
@@ -195,16 +194,16 @@ export class WorkQueue {
     // The result of this reconcile decides when the next one is due.
     item.scheduled?.cancel();
     item.scheduled = null;
-    item.endLookout?.();
-    item.endLookout = null;
+    item.stopEarlyCheck?.();
+    item.stopEarlyCheck = null;
     const began = time.now();
     this.#startedAt.set(key, began);
     observe?.onStart(key, (began - item.waitingSince) / 1000);
     let error: unknown = null;
     let afterMs: number | null = null;
-    let lookout: EarlyCheck | undefined;
+    let earlyCheck: EarlyCheck | undefined;
     try {
-      ({ afterMs, lookout } = await work(key, this.#abort.signal));
+      ({ afterMs, lookout: earlyCheck } = await work(key, this.#abort.signal));
       item.failures = 0;
     } catch (thrown) {
       error = thrown;
@@ -214,13 +213,14 @@ export class WorkQueue {
     this.#startedAt.delete(key);
     observe?.onEnd(key, (time.now() - began) / 1000, error);
     item.state = "idle";
-    if (item.again) {
-      item.again = false;
+    if (item.wasAddedWhileWorking) {
+      item.wasAddedWhileWorking = false;
       // After a failure the key waits for its backoff even if it was added again, so that a busy object does not spin.
       if (error === null) this.add(key);
     }
     if (afterMs !== null) this.addAfter(key, afterMs);
-    if (lookout !== undefined && item.scheduled !== null) this.#startEarlyCheck(key, item, lookout);
+    if (earlyCheck !== undefined && item.scheduled !== null)
+      this.#startEarlyCheck(key, item, earlyCheck);
     if (item.state === "idle" && item.scheduled === null) this.#items.delete(key);
   }
 
@@ -239,7 +239,7 @@ export class WorkQueue {
         isDue().then(onAnswer, () => onAnswer(false));
       });
     };
-    item.endLookout = () => {
+    item.stopEarlyCheck = () => {
       ended = true;
       cancel();
     };
@@ -248,26 +248,26 @@ export class WorkQueue {
 
   #retryMs(failures: number, thrown: unknown): number {
     const { random, backoff = BACKOFF } = this.#options;
-    const own = backoffMs(backoff, failures, random);
-    const asked = thrown instanceof KubeError ? (thrown.retryAfter ?? 0) * 1000 : 0;
-    return Math.max(own, asked);
+    const ownMs = backoffMs(backoff, failures, random);
+    const retryAfterMs = thrown instanceof KubeError ? (thrown.retryAfter ?? 0) * 1000 : 0;
+    return Math.max(ownMs, retryAfterMs);
   }
 
   /** Takes a token from the key's bucket and returns 0, or returns the milliseconds until the bucket has one. */
   #takeKeyToken(key: string): number {
     const now = this.#options.time.now();
     // A full bucket needs no entry.
-    for (const [other, at] of this.#refilledAt) {
+    for (const [other, at] of this.#keyBucketFullAt) {
       if (at > now) break;
-      this.#refilledAt.delete(other);
+      this.#keyBucketFullAt.delete(other);
     }
     // Each token that is taken postpones the time at which the bucket is full by `everyMs`. The bucket has no token left if that
     // time would be more than `burst` such intervals away.
-    const at = Math.max(now, this.#refilledAt.get(key) ?? now) + KEY_RATE.everyMs;
-    const pauseMs = Math.ceil(at - now - KEY_RATE.burst * KEY_RATE.everyMs);
+    const fullAt = Math.max(now, this.#keyBucketFullAt.get(key) ?? now) + KEY_RATE.everyMs;
+    const pauseMs = Math.ceil(fullAt - now - KEY_RATE.burst * KEY_RATE.everyMs);
     if (pauseMs > 0) return pauseMs;
-    this.#refilledAt.delete(key);
-    this.#refilledAt.set(key, at);
+    this.#keyBucketFullAt.delete(key);
+    this.#keyBucketFullAt.set(key, fullAt);
     return 0;
   }
 
@@ -282,7 +282,8 @@ export class WorkQueue {
       this.#tokens--;
       return true;
     }
-    this.#cancelRefill ??= time.after(((1 - this.#tokens) / perSecond) * 1000 + 1, () => {
+    const untilNextTokenMs = ((1 - this.#tokens) / perSecond) * 1000;
+    this.#cancelRefill ??= time.after(untilNextTokenMs + 1, () => {
       this.#cancelRefill = null;
       this.#startNext();
     });

@@ -6,6 +6,8 @@ export const GROUP = "quorate.io";
 export const VERSION = "v1alpha1";
 /** Field manager of the operator in server-side apply, and the label `managed-by` of its objects. */
 export const FIELD_MANAGER = "quorate-operator";
+/** The value of `namespaced` for a kind whose objects belong to no namespace. */
+const CLUSTER_SCOPED = false;
 
 function resource(
   group: string,
@@ -40,13 +42,17 @@ export const PERSISTENT_VOLUME_CLAIM: Resource = core(
   "PersistentVolumeClaim",
   "persistentvolumeclaims",
 );
-export const PERSISTENT_VOLUME: Resource = core("PersistentVolume", "persistentvolumes", false);
+export const PERSISTENT_VOLUME: Resource = core(
+  "PersistentVolume",
+  "persistentvolumes",
+  CLUSTER_SCOPED,
+);
 export const SERVICE: Resource = core("Service", "services");
 export const CONFIG_MAP: Resource = core("ConfigMap", "configmaps");
 export const SECRET: Resource = core("Secret", "secrets");
 export const SERVICE_ACCOUNT: Resource = core("ServiceAccount", "serviceaccounts");
-export const NODE: Resource = core("Node", "nodes", false);
-export const NAMESPACE: Resource = core("Namespace", "namespaces", false);
+export const NODE: Resource = core("Node", "nodes", CLUSTER_SCOPED);
+export const NAMESPACE: Resource = core("Namespace", "namespaces", CLUSTER_SCOPED);
 
 export const STATEFUL_SET: Resource = resource("apps", "v1", "StatefulSet", "statefulsets");
 export const DEPLOYMENT: Resource = resource("apps", "v1", "Deployment", "deployments");
@@ -70,21 +76,21 @@ export const STORAGE_CLASS: Resource = resource(
   "v1",
   "StorageClass",
   "storageclasses",
-  false,
+  CLUSTER_SCOPED,
 );
 export const CSI_DRIVER: Resource = resource(
   "storage.k8s.io",
   "v1",
   "CSIDriver",
   "csidrivers",
-  false,
+  CLUSTER_SCOPED,
 );
 export const CUSTOM_RESOURCE_DEFINITION: Resource = resource(
   "apiextensions.k8s.io",
   "v1",
   "CustomResourceDefinition",
   "customresourcedefinitions",
-  false,
+  CLUSTER_SCOPED,
 );
 
 /**
@@ -134,7 +140,7 @@ export const SECURITY_CONTEXT_CONSTRAINTS: Resource = resource(
   "v1",
   "SecurityContextConstraints",
   "securitycontextconstraints",
-  false,
+  CLUSTER_SCOPED,
 );
 
 /** The value of the field `apiVersion`, such as "v1" or "apps/v1". */

@@ -98,10 +98,10 @@ export class Runner {
   /** Returns an object of the first source as the watch last saw it, or null if the watch has no such object. */
   watched({ namespace, name }: ObjectRef): KubeObject | null {
     const key = namespace === null ? name : `${namespace}/${name}`;
-    const own = this.#reflectors.filter(
+    const primaries = this.#reflectors.filter(
       ({ resource }) => resource === this.#options.sources[0]?.resource,
     );
-    return own.flatMap(({ reflector }) => reflector.objects.get(key) ?? [])[0] ?? null;
+    return primaries.flatMap(({ reflector }) => reflector.objects.get(key) ?? [])[0] ?? null;
   }
 
   /** Starts the watches. Nothing is reconciled before `work` is called. */
@@ -137,7 +137,7 @@ export class Runner {
       namespace,
       onChange: (object) => {
         try {
-          for (const key of keysOf(object, this.#primary())) this.#queue.add(key);
+          for (const key of keysOf(object, this.#primaryObjects())) this.#queue.add(key);
         } catch (thrown) {
           // One malformed object must not end the watch of the others.
           const fields = { resource: source.resource.plural, key: keyOf(object) };
@@ -151,16 +151,17 @@ export class Runner {
     });
   }
 
-  *#primary(): Iterable<KubeObject> {
+  *#primaryObjects(): Iterable<KubeObject> {
     for (const { resource, reflector } of this.#reflectors)
       if (resource === this.#options.sources[0]?.resource) yield* reflector.objects.values();
   }
 
   #scheduleResync(): void {
     const { time, random, resyncMs = RESYNC_MS } = this.#options;
+    // The interval varies at random by up to 10% in either direction.
     const afterMs = resyncMs * (0.9 + random.next() / 5);
     this.#cancelResync = time.after(afterMs, () => {
-      for (const object of this.#primary()) this.#queue.add(keyOf(object));
+      for (const object of this.#primaryObjects()) this.#queue.add(keyOf(object));
       this.#scheduleResync();
     });
   }

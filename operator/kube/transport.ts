@@ -60,7 +60,7 @@ export class Transport {
   async call(outgoing: Outgoing): Promise<unknown> {
     const deadline = new Deadline(outgoing, outgoing.timeoutMs ?? this.#options.timeoutMs);
     try {
-      const response = await this.#send(outgoing, deadline);
+      const response = await this.#sendAuthenticated(outgoing, deadline);
       return parsed(response, await textOf(response.body));
     } catch (thrown) {
       throw deadline.explain(thrown);
@@ -76,7 +76,7 @@ export class Transport {
   async open(outgoing: Outgoing): Promise<Incoming> {
     const deadline = new Deadline(outgoing, outgoing.timeoutMs ?? this.#options.timeoutMs);
     try {
-      const { body } = await this.#send(outgoing, deadline);
+      const { body } = await this.#sendAuthenticated(outgoing, deadline);
       return { body };
     } catch (thrown) {
       throw deadline.explain(thrown);
@@ -104,34 +104,37 @@ export class Transport {
     }
   }
 
-  async #send(outgoing: Outgoing, deadline: Deadline): Promise<Dispatcher.ResponseData> {
+  async #sendAuthenticated(
+    outgoing: Outgoing,
+    deadline: Deadline,
+  ): Promise<Dispatcher.ResponseData> {
     const { credentials } = this.#options;
     const access = await credentials.access();
-    const first = await this.#attempt(outgoing, access, deadline);
+    const first = await this.#sendWithRetry(outgoing, access, deadline);
     if (first.statusCode !== 401) return await assertOk(first);
     await discard(first.body);
     credentials.onRejected(access);
-    return assertOk(await this.#attempt(outgoing, await credentials.access(), deadline));
+    return assertOk(await this.#sendWithRetry(outgoing, await credentials.access(), deadline));
   }
 
   /**
    * Sends a request. A GET is repeated once if the server had closed the reused connection. A write is never repeated, because
    * the server may have executed it.
    */
-  async #attempt(
+  async #sendWithRetry(
     outgoing: Outgoing,
     access: Access,
     deadline: Deadline,
   ): Promise<Dispatcher.ResponseData> {
     try {
-      return await this.#once(outgoing, access, deadline);
+      return await this.#sendOnce(outgoing, access, deadline);
     } catch (thrown) {
       if (outgoing.method !== "GET" || !isClosed(thrown) || deadline.signal.aborted) throw thrown;
-      return await this.#once(outgoing, access, deadline);
+      return await this.#sendOnce(outgoing, access, deadline);
     }
   }
 
-  async #once(
+  async #sendOnce(
     outgoing: Outgoing,
     access: Access,
     deadline: Deadline,

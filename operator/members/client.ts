@@ -1,6 +1,8 @@
 /**
  * Implements `Admin` and `AdminPool`, through which the operator calls the members of a cluster as root. Calls go through the
  * client library, except that `/boot` is read over plain HTTP. port.ts describes each method.
+ *
+ * `client.call` takes the kind of the call: "read", "write", or "local", which a member answers without the leader.
  */
 import { CANARY_KEY } from "../../src/api/impairments.ts";
 import { openAsRoot, firstAccepted } from "../../src/client/passwords.ts";

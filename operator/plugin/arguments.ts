@@ -79,8 +79,10 @@ export function splitPassed(args: readonly string[]): Split | null {
   const words = [...args];
   for (let word = words.shift(); word !== undefined; word = words.shift()) {
     if (word === "--") rest.push(word, ...words.splice(0));
-    else if (isOwn(word)) own.push(word, ...words.splice(0, takesNext(GLOBAL_FLAGS, word) ? 1 : 0));
-    else rest.push(word);
+    else if (isOwn(word)) {
+      const valueWords = takesNext(GLOBAL_FLAGS, word) ? 1 : 0;
+      own.push(word, ...words.splice(0, valueWords));
+    } else rest.push(word);
   }
   const command = COMMANDS.find((each) => each.words === rest[0]);
   return command?.isPassed === true ? { command, own, rest: rest.slice(1) } : null;
@@ -88,6 +90,7 @@ export function splitPassed(args: readonly string[]): Split | null {
 
 function readPassed({ command, own, rest: [cluster = "-", ...rest] }: Split): Arguments {
   // The cluster must come first, because only `quorate ctl` knows whether the word after one of its flags is a value.
+  // A missing cluster defaults to "-", and so gets the same error as a flag in its place.
   if (cluster.startsWith("-"))
     throw usageError(`usage: kubectl quorate ${synopsis(command)} [FLAGS]`);
   const flags = parseFlags(GLOBAL_FLAGS, own, DIALECT).values;
@@ -97,14 +100,15 @@ function readPassed({ command, own, rest: [cluster = "-", ...rest] }: Split): Ar
 
 /** Returns the help of a passed command, adapted from the help of `quorate ctl`. */
 export async function passedHelp({ command: { words }, rest }: Split): Promise<string> {
-  const ask = (...more: string[]): Promise<string> => programOutput(["ctl", words, ...more, "-h"]);
+  const helpOf = (...more: string[]): Promise<string> =>
+    programOutput(["ctl", words, ...more, "-h"]);
   // The word after the cluster may be a subcommand: `lease CLUSTER history` runs `quorate ctl lease history`. So the help is
   // first requested with that word, and without it if that fails.
-  const text = await ask(...rest.slice(1, 2)).catch(() => ask());
-  const own = text
+  const text = await helpOf(...rest.slice(1, 2)).catch(() => helpOf());
+  const adapted = text
     .replace(`quorate ctl ${words}`, `kubectl quorate ${words} CLUSTER`)
     .replace(/\nFlags of all commands: .*\n/, "");
-  return `${own}\nFlags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
+  return `${adapted}\nFlags of all commands:\n${flagLines(GLOBAL_FLAGS)}`;
 }
 
 /** Parses the command line. Throws a `QuorateError` ("configuration") with a message for the user. */
@@ -122,8 +126,8 @@ export function readArguments(args: readonly string[]): Arguments {
   }
   const usage = `usage: kubectl quorate ${synopsis(command)}`;
   // If the command's usage has `--`, the words after `--` are for another program, and are not checked against the usage.
-  const dashes = usage.includes(" -- ") ? line.operandsBeforeDashes : null;
-  if (!fitsUsage(command, line.operands.slice(1, dashes ?? undefined))) throw usageError(usage);
+  const checkedEnd = usage.includes(" -- ") ? line.operandsBeforeDashes : null;
+  if (!fitsUsage(command, line.operands.slice(1, checkedEnd ?? undefined))) throw usageError(usage);
   // Flags of other commands are ignored, except for those in `rejects`, which name something that this command would not act on.
   for (const name of command.rejects ?? []) {
     const value = line.given.get(name);

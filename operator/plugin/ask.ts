@@ -33,7 +33,8 @@ export const ASK_COMMANDS = [
     rejects: ["to", "backup", "at", "revision"],
     async run(session, flags, [cluster]) {
       const { store, claim, path } = flags;
-      if ((store === null) === (claim === null))
+      const hasBothOrNeither = (store === null) === (claim === null);
+      if (hasBothOrNeither)
         throw usageError(
           "specify one destination: --store STORE (a QuorateBackupStore) or --claim CLAIM",
         );
@@ -155,10 +156,10 @@ export const ASK_COMMANDS = [
         );
       }
       const named = members.find((member) => member.name === survivor);
-      const [best] = members;
-      if (named !== undefined && best !== undefined && byNewestLog(best, named) < 0)
+      const [newest] = members;
+      if (named !== undefined && newest !== undefined && byNewestLog(newest, named) < 0)
         session.note(
-          `${best.name} has newer data (${lastEntryOf(best)}) than ${survivor} (${lastEntryOf(named)})`,
+          `${newest.name} has newer data (${lastEntryOf(newest)}) than ${survivor} (${lastEntryOf(named)})`,
         );
       if (!flags["acknowledge-data-loss"])
         throw usageError(
@@ -185,7 +186,7 @@ export const ASK_COMMANDS = [
 
 type Log = Pick<MemberStatus, "raftTerm" | "raftIndex">;
 
-/** Compares logs as Raft does: by the term, then the index of the last entry. Members without a report come last. */
+/** Sorts the newest log first, as in Raft: by the term, then the index of the last entry. Members without a report come last. */
 function byNewestLog(a: Log, b: Log): number {
   return (b.raftTerm ?? -1) - (a.raftTerm ?? -1) || (b.raftIndex ?? -1) - (a.raftIndex ?? -1);
 }

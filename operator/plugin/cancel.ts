@@ -121,13 +121,9 @@ async function awaitEnd(
     } else {
       const ended = history.findLast(isOwn) ?? null;
       if (ended !== null) return ended;
-      // Neither the journal nor the task's status has shown an operation, and it is too late for one to begin.
-      if (
-        !hasBegun &&
-        status?.operationID === undefined &&
-        waitedMs >= Math.min(RECONCILE_MS, timeoutMs)
-      )
-        return null;
+      const hasShownOperation = hasBegun || status?.operationID !== undefined;
+      const isTooLateToBegin = waitedMs >= Math.min(RECONCILE_MS, timeoutMs);
+      if (!hasShownOperation && isTooLateToBegin) return null;
     }
     if (waitedMs >= timeoutMs) break;
     await sleep(time, Math.min(POLL_MS, timeoutMs), signal);

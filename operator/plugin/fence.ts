@@ -12,19 +12,22 @@ import { command, type Globals } from "./command.ts";
 import { type Session, changedCluster, clusterOf, refOf, usageError } from "./session.ts";
 
 const POLL_MS = 1_000;
+/** The values of `shouldFence`. */
+const FENCE = true;
+const UNFENCE = false;
 
 export const FENCE_COMMANDS = [
   command({
     words: "fence",
     usage: "CLUSTER MEMBER",
     help: "stops a member from serving, and keeps its pod and volume for inspection",
-    run: (session, flags, [name, member]) => setFence(session, flags, name, member, true),
+    run: (session, flags, [name, member]) => setFence(session, flags, name, member, FENCE),
   }),
   command({
     words: "unfence",
     usage: "CLUSTER MEMBER",
     help: "lets a fenced member serve again",
-    run: (session, flags, [name, member]) => setFence(session, flags, name, member, false),
+    run: (session, flags, [name, member]) => setFence(session, flags, name, member, UNFENCE),
   }),
 ];
 
@@ -33,21 +36,23 @@ async function setFence(
   flags: Globals,
   name: string,
   member: string,
-  fenced: boolean,
+  shouldFence: boolean,
 ): Promise<void> {
   const cluster = await clusterOf(session, name);
   // The annotation may name a member that is gone, so any name in the annotation can be unfenced.
-  const removesListedName = !fenced && fencedMembers(cluster.metadata.annotations).includes(member);
+  const removesListedName =
+    !shouldFence && fencedMembers(cluster.metadata.annotations).includes(member);
   const isGone = memberOf(cluster, member) === undefined;
   if (isGone && !removesListedName) throw usageError(`${name} has no member ${member}`);
-  await annotate(session, name, member, fenced);
-  if (isGone && !flags["no-wait"]) {
+  await annotate(session, name, member, shouldFence);
+  const waits = !flags["no-wait"];
+  if (isGone && waits) {
     session.out(`${member} is no longer listed as fenced. ${name} has no such member now\n`);
     return;
   }
-  const done = fenced ? "is fenced: its pod and volume are kept" : "serves again";
-  if (!flags["no-wait"]) await awaitMember(session, flags, name, member, fenced);
-  session.out(flags["no-wait"] ? `${member}\n` : `${member} ${done}\n`);
+  const done = shouldFence ? "is fenced: its pod and volume are kept" : "serves again";
+  if (waits) await awaitMember(session, flags, name, member, shouldFence);
+  session.out(waits ? `${member} ${done}\n` : `${member}\n`);
 }
 
 /** Adds the member to the annotation, or removes it. Retries after a conflict, since another client may fence another member. */
@@ -55,12 +60,12 @@ async function annotate(
   session: Session,
   name: string,
   member: string,
-  fenced: boolean,
+  shouldFence: boolean,
 ): Promise<void> {
   for (;;) {
     const { metadata } = await changedCluster(session, name);
     const others = fencedMembers(metadata.annotations).filter((each) => each !== member);
-    const names = fenced ? [...others, member] : others;
+    const names = shouldFence ? [...others, member] : others;
     const annotations = { [FENCE_ANNOTATION]: names.length === 0 ? null : names.join(",") };
     const { resourceVersion } = metadata;
     try {
@@ -79,18 +84,18 @@ async function awaitMember(
   flags: Globals,
   name: string,
   member: string,
-  fenced: boolean,
+  shouldFence: boolean,
 ): Promise<void> {
   const { time, signal } = session;
   const end = time.now() + flags.timeout;
   while (time.now() < end && !signal.aborted) {
     const cluster = await changedCluster(session, name);
     const { phase, ready } = memberOf(cluster, member) ?? {};
-    if (fenced ? phase === "Fenced" : ready === true) return;
-    const refusal = fenced ? refusalOf(cluster, member) : null;
+    if (shouldFence ? phase === "Fenced" : ready === true) return;
+    const refusal = shouldFence ? refusalOf(cluster, member) : null;
     if (refusal !== null) {
       // The request is withdrawn, or the operator would fence the member later, after this command has reported a failure.
-      await annotate(session, name, member, false);
+      await annotate(session, name, member, UNFENCE);
       throw new QuorateError("aborted", refusal);
     }
     await sleep(time, POLL_MS, signal);

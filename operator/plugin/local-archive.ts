@@ -35,13 +35,16 @@ export async function archiveAccess(
   const path = archivePath(archive.path, session.namespace);
   const keys = archive.encryptionKeySecretRef?.name ?? null;
   try {
-    const namesStore = isGiven(/^--(store|store-dir|\w+-bucket|azure-container)(=|$)/);
-    const store = namesStore ? [] : [await attachStore(session, archive.storeRef?.name)];
+    const userNamesStore = isGiven(/^--(store|store-dir|\w+-bucket|azure-container)(=|$)/);
+    const store = userNamesStore ? [] : [await attachStore(session, archive.storeRef?.name)];
     const attached = [...store, ...attachArchive(path, metadata.name, keys)];
     const parts = await Promise.all(attached.map(async (each) => localize(session, each, folder)));
     return {
       args: parts.flatMap(({ args }) => args),
-      env: parts.reduce((all, { env }) => ({ ...all, ...env }), namesStore ? {} : WITHOUT_PROFILE),
+      env: parts.reduce(
+        (all, { env }) => ({ ...all, ...env }),
+        userNamesStore ? {} : WITHOUT_PROFILE,
+      ),
     };
   } catch (thrown) {
     const why = thrown instanceof Error ? thrown.message : String(thrown);
@@ -60,7 +63,8 @@ async function attachStore(session: Session, name: string | undefined): Promise<
   const ref = refOf(session, name);
   const store = await session.api.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, ref);
   if (store === null) throw usageError(`there is no QuorateBackupStore ${name}`);
-  const attached = attachStorage(bucketOf(store), true);
+  const readOnly = true;
+  const attached = attachStorage(bucketOf(store), readOnly);
   const { s3, gcs, azure } = store.spec;
   if ((s3 ?? gcs ?? azure)?.credentialsSecretRef !== undefined) return attached;
   // The error suggests the store's flags, without those that only work in a Job's pod.
@@ -94,6 +98,7 @@ async function localize(session: Session, attached: Attached, folder: string): P
     if (secret === undefined || key === undefined) continue;
     const encoded = (await dataOf(secret))[key];
     if (encoded === undefined && !optional) throw usageError(`the Secret ${secret} has no ${key}`);
+    // If an optional key is missing, `undefined` unsets this machine's variable of that name.
     env[name] = encoded && Buffer.from(encoded, "base64").toString();
   }
   return { args, env };

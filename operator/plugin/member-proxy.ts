@@ -81,6 +81,7 @@ export class MemberProxy {
       if (head.length > 0) stream.write(head);
       this.#silent.add(pod);
       stream.once("data", () => this.#silent.delete(pod));
+      // Copies in both directions: from the member to the client, and back.
       pipeline(stream, client, stream, (error) => this.#record(error));
     } catch (thrown) {
       this.#record(thrown);
@@ -125,14 +126,17 @@ export class MemberProxy {
         () => true,
         () => false,
       );
-      const late = sleep(time, PATIENCE_MS, signal).then(() => false);
-      if (await Promise.race([opened, late])) break;
+      const timedOut = sleep(time, PATIENCE_MS, signal).then(() => false);
+      const isConnected = await Promise.race([opened, timedOut]);
+      if (isConnected) break;
     }
     try {
       const first = await Promise.any(attempts);
       for (const attempt of attempts) {
         void attempt.then(
-          (other) => void (other === first || other.stream.destroy()),
+          (other) => {
+            if (other !== first) other.stream.destroy();
+          },
           () => {},
         );
       }
@@ -142,7 +146,7 @@ export class MemberProxy {
     }
   }
 
-  /** Returns the names of the pods in the order in which to try them. */
+  /** Returns the names of the pods in the order in which to try them: ready pods first, and among equals the silent ones last. */
   async #candidates(): Promise<string[]> {
     const { api, namespace } = this.#session;
     const labels = Object.entries(selectorOf(this.#cluster));

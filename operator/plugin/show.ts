@@ -20,6 +20,9 @@ import { type Session, clusterOf } from "./session.ts";
 import { troublesOf } from "./troubles.ts";
 import { age, columns, size } from "../../src/base/columns.ts";
 
+/** The default of `spec.replicas`. */
+const DEFAULT_REPLICAS = 3;
+
 export const SHOW_COMMANDS = [
   command({
     words: "status",
@@ -88,7 +91,7 @@ async function listClusters(session: Session, flags: Globals): Promise<void> {
 
 /** Returns the number of members to show. During a surge or a scale-in, there are more pods than the spec asks for. */
 function memberCount({ spec, status }: QuorateCluster): number {
-  return Math.max(spec.replicas ?? 3, status?.replicas ?? 0);
+  return Math.max(spec.replicas ?? DEFAULT_REPLICAS, status?.replicas ?? 0);
 }
 
 /**
@@ -116,12 +119,13 @@ function isRunning(task: QuorateTask | undefined): boolean {
 /** The state of a cluster in a word or two. */
 function headline({ metadata, spec, status }: QuorateCluster, hasNoOperator: boolean): string {
   if (hasNoOperator) return "Unknown: no operator";
-  const is = (type: string): Condition | undefined =>
+  const trueCondition = (type: string): Condition | undefined =>
     status?.conditions?.find((each) => each.type === type && each.status === "True");
-  if (is("QuorumLost") !== undefined) return "QuorumLost";
+  if (trueCondition("QuorumLost") !== undefined) return "QuorumLost";
   if (spec.paused === true) return "Paused";
   if ((status?.observedGeneration ?? 0) < (metadata.generation ?? 0)) return "SpecNotSeenYet";
-  if (is("Stalled") !== undefined) return `Stalled: ${is("Stalled")?.reason ?? ""}`;
+  if (trueCondition("Stalled") !== undefined)
+    return `Stalled: ${trueCondition("Stalled")?.reason ?? ""}`;
   const ready = findCondition(status?.conditions, "Ready");
   // A hibernating cluster, which is scaled to 0 members, can be Ready too, but is shown as Hibernating.
   if (ready?.status === "True" && ready.reason !== "Hibernating") return "Ready";
@@ -166,7 +170,7 @@ async function describeCluster(session: Session, cluster: QuorateCluster): Promi
 }
 
 function membersText(cluster: QuorateCluster): string {
-  const { replicas = 3 } = cluster.spec;
+  const { replicas = DEFAULT_REPLICAS } = cluster.spec;
   const { readyReplicas = 0, leader = "unknown" } = cluster.status ?? {};
   const count = memberCount(cluster);
   const desired = count === replicas ? "" : ` (spec.replicas is ${replicas})`;

@@ -177,8 +177,9 @@ export function ownImage({ operatorImage, repository }: OperatorConfig, version:
 }
 
 /**
- * Returns the default image tag for members. That is the tag of the operator's own image, which may add a commit and a digest to
- * `version`. If the operator's image is in another repository than the members', or has another version, it is `version`.
+ * Returns the default image tag for members. That is the tag of the operator's own image, which may add a commit and a hash of
+ * the sources to `version`. Returns `version` itself if the operator's image is in another repository than the members', or has
+ * another version.
  */
 export function ownTag({ operatorImage, repository }: OperatorConfig, version: string): string {
   const [name = ""] = (operatorImage ?? "").split("@");

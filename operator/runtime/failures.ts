@@ -42,8 +42,8 @@ export function reportingFailures(options: FailureOptions, reconcile: Reconcile)
       const result = await reconcile(ref, signal);
       failing.delete(key);
       const seen: Reported | null = watched(ref);
-      if (!(seen?.status?.conditions ?? []).some((each) => isReport(conditions, each)))
-        return result;
+      const hasReport = (seen?.status?.conditions ?? []).some((each) => isReport(conditions, each));
+      if (!hasReport) return result;
       await withdraw(options, ref);
       // Reconcile again at once, so that the controller writes its own conditions in place of the withdrawn ones.
       return { afterMs: 0 };
@@ -77,6 +77,7 @@ async function report(options: FailureOptions, ref: ObjectRef, thrown: unknown):
   recorder.event(object, "Warning", RECONCILE_FAILED, message);
   // A backup that has already failed gets only the event, so that its conditions keep the reason for that failure.
   if (before.some(({ type, status }) => type === "Failed" && status === "True")) return;
+  // A report may add the condition Stalled. It sets the other conditions only if the object already has them.
   const observations = Object.entries(conditions)
     .filter(([type]) => type === "Stalled" || before.some((each) => each.type === type))
     .map(([type, status]) => ({ type, status, reason: RECONCILE_FAILED, message }) as const);

@@ -27,8 +27,8 @@ export interface CertificateSources {
 }
 
 /**
- * Returns the user's certificate if it is still good, or else issues a new one. Returns null if there is no usable certificate
- * and the CA cannot sign at the moment.
+ * Returns the user's certificate, or issues a new one if that certificate is unusable, is from another CA than the current
+ * signer, or is due for renewal. While the CA cannot sign, returns the user's certificate if it is usable, and otherwise null.
  * @param commonName The user's name. Null if the user logs in with a password, so that the certificate names no user.
  */
 export function certificateFor(
@@ -36,8 +36,8 @@ export function certificateFor(
   commonName: string | null,
   now: number,
 ): Pair | null {
-  const pair = pairIn(held);
-  const parsed = parse(pair?.certificate ?? "");
+  const heldPair = pairIn(held);
+  const parsed = parse(heldPair?.certificate ?? "");
   const trusted = splitBundle(textOf(clientTls, "ca.crt") ?? "");
   const isUsable =
     parsed !== null &&
@@ -45,8 +45,9 @@ export function certificateFor(
     now < Date.parse(parsed.validTo) &&
     trusted.some((pem) => isSignedBy(parsed, pem));
   const signer = signerOf(authority, clientTls);
-  if (signer === null) return isUsable ? pair : null;
-  if (isUsable && isSignedBy(parsed, signer.certificate) && now < renewalTime(parsed)) return pair;
+  if (signer === null) return isUsable ? heldPair : null;
+  if (isUsable && isSignedBy(parsed, signer.certificate) && now < renewalTime(parsed))
+    return heldPair;
   return signer.issue({
     commonName,
     organizations: ["quorate"],

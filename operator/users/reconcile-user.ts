@@ -77,11 +77,11 @@ export async function reconcileUser(
     userName: spec.userName ?? name,
     secretName: spec.secretName ?? name,
   };
-  const at = { namespace, name: spec.clusterRef.name };
-  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, at);
+  const clusterRef = { namespace, name: spec.clusterRef.name };
+  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, clusterRef);
   const hasFinalizer = finalizers.includes(FINALIZER);
   if (deletionTimestamp !== undefined)
-    return hasFinalizer ? await release(context, subject, cluster) : NOTHING_MORE;
+    return hasFinalizer ? await finalize(context, subject, cluster) : NOTHING_MORE;
   if (!hasFinalizer && spec.deletionPolicy === "Delete") {
     await setFinalizer(kube, QUORATE_USER, user, FINALIZER, true);
     return { afterMs: 0 };
@@ -119,7 +119,7 @@ async function provide(
   const { endpoint, clusterID } = cluster.status ?? {};
   if (endpoint === undefined || clusterID === undefined)
     return waiting("ClusterNotReady", `the cluster ${name} has not started yet`);
-  const login = await loginFor(context, subject, cluster, endpoint);
+  const login = await ensureSecret(context, subject, cluster, endpoint);
   // Only an `Outcome` has a reason.
   if ("reason" in login) return login;
   // A cluster that is scaled to 0 members keeps its users, so the user stays ready. Otherwise tools that wait for the user would
@@ -131,21 +131,21 @@ async function provide(
   // If a user of this name was deleted earlier, the name has to leave the record of deleted users before the user is recreated.
   await forgetDeletion(kube, cluster, userName);
   const credentialID = `${login.password?.id ?? BY_CERTIFICATE}/${clusterID}`;
-  const enforced = await setUser(admin, storeUser(subject, login), {
-    known: user.status?.credentialID ?? "",
+  const result = await setUser(admin, storeUser(subject, login), {
+    inStatus: user.status?.credentialID ?? "",
     wanted: credentialID,
   });
-  // A call has failed, and `enforced` is the `Outcome`.
-  if (typeof enforced !== "boolean") return enforced;
-  if (!enforced && cluster.spec.auth !== undefined)
+  if (typeof result !== "boolean") return result;
+  const isAuthEnabled = result;
+  if (!isAuthEnabled && cluster.spec.auth !== undefined)
     return waiting(
       "ClusterNotReady",
       `the cluster ${name} does not have authentication enabled yet`,
     );
   return {
     status: "True",
-    reason: enforced ? "CanLogIn" : NOT_ENFORCED,
-    message: enforced
+    reason: isAuthEnabled ? "CanLogIn" : NOT_ENFORCED,
+    message: isAuthEnabled
       ? `applications log in as ${userName} with the Secret ${subject.secretName}`
       : `the cluster ${name} has authentication disabled, so every client has full access: set spec.auth of the QuorateCluster`,
     needsUser: false,
@@ -158,21 +158,22 @@ async function provide(
 async function setUser(
   admin: Admin,
   user: StoreUser,
-  credentialID: { readonly known: string; readonly wanted: string },
+  credentialID: { readonly inStatus: string; readonly wanted: string },
 ): Promise<boolean | Outcome> {
   try {
     // A user that was added without a password can never get one, so the user is recreated.
-    if (user.password !== null && credentialID.known.startsWith(BY_CERTIFICATE))
+    if (user.password !== null && credentialID.inStatus.startsWith(BY_CERTIFICATE))
       await admin.removeUser(user);
-    await admin.setUser(user, credentialID.known !== credentialID.wanted);
+    const renewsCredential = credentialID.inStatus !== credentialID.wanted;
+    await admin.setUser(user, renewsCredential);
     return await admin.authEnabled();
   } catch (thrown) {
-    return refused(thrown);
+    return outcomeOfError(thrown);
   }
 }
 
 /** Turns an error of the members into an outcome. Rethrows errors of the Kubernetes API. */
-function refused(thrown: unknown): Outcome {
+function outcomeOfError(thrown: unknown): Outcome {
   if (!(thrown instanceof Error) || thrown instanceof KubeError) throw thrown;
   return waiting("MembersRefused", `could not update the cluster's users: ${thrown.message}`);
 }
@@ -180,7 +181,7 @@ function refused(thrown: unknown): Outcome {
 /**
  * Writes the Secret unless it is up to date. Resolves to the login in the Secret, or to the outcome that describes an obstacle.
  */
-async function loginFor(
+async function ensureSecret(
   { kube, wall }: UserContext,
   subject: Subject,
   cluster: QuorateCluster,
@@ -190,9 +191,9 @@ async function loginFor(
   const { namespace = "" } = user.metadata;
   const read = async (name: string): Promise<Secret | null> =>
     await kube.get<Secret>(SECRET, { namespace, name });
-  const held = await read(secretName);
-  const isOwned = held !== null && isOwnedBy(held, user);
-  if (held !== null && !isOwned && !isOrphanOfUser(held, cluster, userName))
+  const existing = await read(secretName);
+  const isOwned = existing !== null && isOwnedBy(existing, user);
+  if (existing !== null && !isOwned && !isOrphanOfUser(existing, cluster, userName))
     return blocked(
       "ForeignObject",
       `the Secret ${secretName} belongs to another owner: delete it, or set spec.secretName`,
@@ -204,29 +205,26 @@ async function loginFor(
       "NoCertificates",
       `the cluster ${cluster.metadata.name} does not request client certificates: set credential to Password`,
     );
-  const given = spec.passwordSecretRef?.name;
-  // Reads the password from `passwordSecretRef`. The password in use is passed too, so that it stays the same if an earlier
-  // release has decoded that Secret in another way.
-  const { password: chosen, problem } = givenPassword(
-    given === undefined ? undefined : ((await read(given)) ?? undefined),
-    held === null ? [] : [verbatimPassword(held) ?? ""],
-  );
-  if (given !== undefined && chosen === null)
+  const passwordSecretName = spec.passwordSecretRef?.name;
+  const passwordSecret = passwordSecretName === undefined ? null : await read(passwordSecretName);
+  // The password in use is kept if it came from that Secret, which an earlier release may have decoded in another way.
+  const inUse = existing === null ? [] : [verbatimPassword(existing) ?? ""];
+  const { password: given, problem } = givenPassword(passwordSecret ?? undefined, inUse);
+  if (passwordSecretName !== undefined && given === null)
     return blocked(
       "SecretNotFound",
-      problem ?? `there is no Secret ${given} with the key password: create it`,
+      problem ?? `there is no Secret ${passwordSecretName} with the key password: create it`,
     );
-  const password = byCertificate ? null : passwordFor(held, chosen);
+  const password = byCertificate ? null : passwordFor(existing, given);
   const names = clusterNames(cluster.metadata.name);
   let issued: Login["tls"] = null;
   if (tls !== undefined) {
     const clientTls = await read(names.clientTls);
     const ca = textOf(clientTls ?? undefined, "ca.crt");
-    const sources = { authority: await read(names.authority), held };
+    const sources = { authority: await read(names.authority), held: existing };
+    const commonName = byCertificate ? userName : null;
     const pair =
-      clientTls === null
-        ? null
-        : certificateFor({ ...sources, clientTls }, byCertificate ? userName : null, wall());
+      clientTls === null ? null : certificateFor({ ...sources, clientTls }, commonName, wall());
     if (ca === null || pair === null)
       return waiting("NotIssued", "the certificate authority of the cluster cannot sign yet");
     issued = { certificate: pair.certificate, key: pair.key, ca };
@@ -235,9 +233,9 @@ async function loginFor(
   const secret = buildSecret(user, secretName, login, cluster.spec.inheritedMetadata);
   const isCurrent =
     isOwned &&
-    isSameJson(held?.data ?? {}, secret.data ?? {}) &&
-    isSameJson(held?.metadata.labels ?? {}, secret.metadata.labels ?? {}) &&
-    isSameJson(held?.metadata.annotations ?? {}, secret.metadata.annotations ?? {});
+    isSameJson(existing?.data ?? {}, secret.data ?? {}) &&
+    isSameJson(existing?.metadata.labels ?? {}, secret.metadata.labels ?? {}) &&
+    isSameJson(existing?.metadata.annotations ?? {}, secret.metadata.annotations ?? {});
   if (!isCurrent) await kube.apply(SECRET, secret);
   await deleteFormerSecret(kube, subject);
   return login;
@@ -287,7 +285,7 @@ function isOlder({ metadata: one }: QuorateUser, { metadata: other }: QuorateUse
 }
 
 /** Removes the user from the cluster, unless the user is retained or another QuorateUser names it. Then removes the finalizer. */
-async function release(
+async function finalize(
   context: UserContext,
   subject: Subject,
   cluster: QuorateCluster | null,
@@ -324,6 +322,6 @@ async function removeUser(admin: Admin | null, userName: string): Promise<Outcom
     await admin.removeUser({ name: userName, ownRole: roleOf(userName) });
     return null;
   } catch (thrown) {
-    return refused(thrown);
+    return outcomeOfError(thrown);
   }
 }

@@ -42,6 +42,7 @@ export async function completePlugin(
   const commands = [{ words: "", help: "", flags: {} }, ...COMMANDS].map((each) =>
     commandWords({ ...each, flags: { ...GLOBAL_FLAGS, ...each.flags } }),
   );
+  // `found.kind` says what belongs in the place of the word that is being typed.
   const found = completeCommand(commands, words);
   const typed = words.at(-1) ?? "";
   const offer = (names: readonly string[]): string =>
@@ -51,11 +52,11 @@ export async function completePlugin(
       .join("") + NO_FILES;
   // Commands such as `history` are passed on to `quorate ctl`. Once the cluster is named, `quorate ctl` therefore completes their
   // words, except for the value of one of the plugin's global flags.
-  const passed = splitPassed(words.slice(0, -1));
+  const split = splitPassed(words.slice(0, -1));
   const isOwnValue = found.kind === "value" && found.flag in GLOBAL_FLAGS;
-  if (passed !== null && passed.rest.length > 0 && !isOwnValue) {
-    const theirs = await completeCtl([passed.command.words, ...passed.rest.slice(1), typed]);
-    return (found.kind === "words" ? linesOf(found.candidates) : "") + theirs + FILES;
+  if (split !== null && split.rest.length > 0 && !isOwnValue) {
+    const ctlLines = await completeCtl([split.command.words, ...split.rest.slice(1), typed]);
+    return (found.kind === "words" ? linesOf(found.candidates) : "") + ctlLines + FILES;
   }
   switch (found.kind) {
     case "words":
@@ -69,11 +70,13 @@ export async function completePlugin(
       if (found.command === CANCEL_COMMAND.words)
         return offer((await tasksOf(connect(), cluster)).map(({ metadata }) => metadata.name));
       // For the other commands, every operand after the cluster is a member.
-      const { max } = operandsOf(COMMANDS.find((each) => each.words === found.command) ?? {});
-      return offer(max > 1 ? await memberNames(connect(), cluster) : []);
+      const { max: operandsMax } = operandsOf(
+        COMMANDS.find((each) => each.words === found.command) ?? {},
+      );
+      return offer(operandsMax > 1 ? await memberNames(connect(), cluster) : []);
     }
     default: {
-      // The value of a flag.
+      // The value of a flag. `prefix` is the part of the word before the value, and `before` has the earlier operands.
       const { flag, prefix, before } = found;
       const { placeholder = "" } = ALL_FLAGS[flag] ?? {};
       const resource = NAMED[placeholder];

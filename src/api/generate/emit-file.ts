@@ -59,12 +59,14 @@ function emitEnum(type: EnumType): string[] {
 }
 
 export function emitMethods(schema: Schema): string {
-  const names = new Map<string, Set<string>>();
+  const usedTypesByFile = new Map<string, Set<string>>();
   const services: string[] = [];
-  const all: string[] = [];
+  const serviceNames: string[] = [];
   for (const file of schema.files) {
     for (const { name, rpcs } of file.services) {
-      const methods = rpcs.map((rpc) => emitMethod(schema, `${file.package}.${name}`, rpc, names));
+      const methods = rpcs.map((rpc) =>
+        emitMethod(schema, `${file.package}.${name}`, rpc, usedTypesByFile),
+      );
       services.push(
         `export const ${name}: {`,
         ...methods.map(({ type }) => type),
@@ -73,10 +75,10 @@ export function emitMethods(schema: Schema): string {
         "};",
         "",
       );
-      all.push(name);
+      serviceNames.push(name);
     }
   }
-  const imports = [...names].toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const imports = [...usedTypesByFile].toSorted(([a], [b]) => (a < b ? -1 : 1));
   return [
     "/** Every RPC of every service. */",
     NOTICE,
@@ -85,8 +87,8 @@ export function emitMethods(schema: Schema): string {
     "",
     ...services,
     "export const SERVICES: {",
-    ...all.map((name) => `  readonly ${name}: typeof ${name};`),
-    `} = { ${all.join(", ")} };`,
+    ...serviceNames.map((name) => `  readonly ${name}: typeof ${name};`),
+    `} = { ${serviceNames.join(", ")} };`,
     "",
     "export const METHODS: readonly AnyMethod[] = Object.values(SERVICES).flatMap((methods) => Object.values<AnyMethod>(methods));",
     "",
@@ -101,22 +103,23 @@ function emitMethodImport(file: string, types: readonly string[]): string[] {
   ];
 }
 
+/** Emits the type and the value of one method. Adds its request and response to `usedTypesByFile`, so that they are imported. */
 function emitMethod(
   schema: Schema,
   service: string,
   rpc: Rpc,
-  names: Map<string, Set<string>>,
+  usedTypesByFile: Map<string, Set<string>>,
 ): { readonly type: string; readonly value: string } {
   const use = (type: string): string => {
     const { file, type: found } = resolve(schema, type, "");
-    const used = names.get(file) ?? new Set();
-    names.set(file, used.add(found.name));
+    const used = usedTypesByFile.get(file) ?? new Set();
+    usedTypesByFile.set(file, used.add(found.name));
     return found.name;
   };
   const request = use(rpc.request);
   const response = use(rpc.response);
   if (rpc.requestStream && !rpc.responseStream) throw new Error(`${rpc.name}: client streams`);
-  const kind = rpc.requestStream ? "bidiStream" : rpc.responseStream ? "serverStream" : "unary";
+  const kind = methodKindOf(rpc);
   const value = [
     `  ${camel(rpc.name)}: {`,
     `    path: "/${service}/${rpc.name}",`,
@@ -136,6 +139,11 @@ function emitMethod(
     type: `  readonly ${camel(rpc.name)}: MethodSpec<${request}, ${response}, "${kind}">;`,
     value,
   };
+}
+
+function methodKindOf(rpc: Rpc): string {
+  if (rpc.requestStream) return "bidiStream";
+  return rpc.responseStream ? "serverStream" : "unary";
 }
 
 export function emitRegistry(schema: Schema): string {
@@ -182,7 +190,9 @@ export function emitRegistry(schema: Schema): string {
 function emitSpec(schema: Schema, type: MessageType): string {
   const fields = type.fields.map((field) => {
     const { property, message, enumeration } = planField(schema, type, field);
-    const kind = message !== null ? "message" : enumeration !== null ? "enum" : field.type;
+    let kind: string = field.type;
+    if (message !== null) kind = "message";
+    else if (enumeration !== null) kind = "enum";
     return `    ${JSON.stringify({
       name: field.name,
       property,

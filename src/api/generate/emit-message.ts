@@ -18,6 +18,11 @@ import type { PlannedField } from "./field.ts";
 import { camel } from "./model.ts";
 import type { MessageType, Schema } from "./model.ts";
 
+/** The wire type of a packed list, which has a single tag and a length before all its elements. */
+const LENGTH_DELIMITED = 2;
+/** Passed as `existing` to `emitReadInto` if there is no message to merge into. */
+const NO_EXISTING = "null";
+
 export function emitMessage(schema: Schema, type: MessageType): string[] {
   const fields = type.fields.map((field) => planField(schema, type, field));
   return [
@@ -115,13 +120,12 @@ function emitWrite(planned: PlannedField): string[] {
   }
   const loop = `for (let at = ${value}.length - 1; at >= 0; at--)`;
   const element = `${value}[at] as ${planned.elementType}`;
-  // A packed list has a single tag, with the wire type 2 (length-delimited).
   if (planned.packable) {
     return [
       `  if (${value}.length > 0) {`,
       "    const before = w.size;",
       `    ${loop} ${writePacked(planned, planned.elementType === "boolean" ? `(${element})` : element)}`,
-      `    w.wrap(${tagOf(planned, 2)}, before);`,
+      `    w.wrap(${tagOf(planned, LENGTH_DELIMITED)}, before);`,
       "  }",
     ];
   }
@@ -145,6 +149,7 @@ function emitDecoder(type: MessageType, fields: readonly PlannedField[]): string
     "",
     `export function merge${name}(r: Reader, m: ${name}): ${name} {`,
   ];
+  // Each repeated field gets a variable for the decoder's own copy of the list, which `appended` creates for the first element.
   for (const { field, property, elementType } of fields) {
     if (field.repeated) lines.push(`  let ${property}List: ${elementType}[] | null = null;`);
   }
@@ -166,6 +171,7 @@ function emitDecoder(type: MessageType, fields: readonly PlannedField[]): string
   return lines;
 }
 
+/** Emits the cases for one field in the decoder's `switch` over tags. */
 function emitRead(planned: PlannedField): string[] {
   const { field, property } = planned;
   const indent = "        ";
@@ -173,10 +179,10 @@ function emitRead(planned: PlannedField): string[] {
   if (field.repeated) {
     const add = (value: string): string =>
       `m.${property} = ${property}List = appended(${property}List, m.${property}, ${value});`;
-    lines.push(...emitReadInto(planned, "null", add));
+    lines.push(...emitReadInto(planned, NO_EXISTING, add));
     // A sender may write such a list packed or not, so the decoder gets a second case for the packed form.
     if (planned.packable) {
-      lines.push(`${indent}break;`, "      }", `      case ${tagOf(planned, 2)}: {`);
+      lines.push(`${indent}break;`, "      }", `      case ${tagOf(planned, LENGTH_DELIMITED)}: {`);
       lines.push(`${indent}const outer = r.enter();`);
       lines.push(`${indent}while (r.at < r.end) ${add(readScalar(planned))}`);
       lines.push(`${indent}r.leave(outer);`);
@@ -185,10 +191,10 @@ function emitRead(planned: PlannedField): string[] {
     lines.push(...emitReadInto(planned, `m.${property}`, (value) => `m.${property} = ${value};`));
   } else {
     const oneof = `m.${camel(field.oneof)}`;
-    const same = `${oneof}?.kind === "${property}" ? ${oneof}.value : null`;
+    const existing = `${oneof}?.kind === "${property}" ? ${oneof}.value : null`;
     const assign = (value: string): string =>
       `${oneof} = { kind: "${property}", value: ${value} };`;
-    lines.push(...emitReadInto(planned, same, assign));
+    lines.push(...emitReadInto(planned, existing, assign));
   }
   lines.push(`${indent}break;`, "      }");
   return lines;
@@ -207,7 +213,7 @@ function emitReadInto(
   if (planned.message === null) return [indent + assign(readScalar(planned))];
   const { message } = planned;
   const created = `${factory(message)}()`;
-  const target = existing === "null" ? created : `(${existing}) ?? ${created}`;
+  const target = existing === NO_EXISTING ? created : `(${existing}) ?? ${created}`;
   return [
     `${indent}const outer = r.enter();`,
     indent + assign(`merge${message}(r, ${target})`),
