@@ -224,7 +224,7 @@ class ReadProgress {
   readonly #uri: string;
   #version: string | undefined;
   /** The size of the whole object. */
-  #bytes: number | undefined;
+  #totalBytes: number | undefined;
   #checksum: Checksum | undefined;
   #isReplaced = false;
   /** The number of bytes that were passed to the caller. */
@@ -235,7 +235,7 @@ class ReadProgress {
   }
 
   get isComplete(): boolean {
-    return this.offset === this.#bytes;
+    return this.offset === this.#totalBytes;
   }
 
   /**
@@ -254,31 +254,35 @@ class ReadProgress {
       );
   }
 
+  /** Yields the bytes of a response that the caller has not received yet. Throws if the response does not complete the object. */
   async *continueWith(
     { version, contentLength, contentRange = "", checksum }: Download,
     chunks: AsyncIterable<Uint8Array>,
   ): AsyncGenerator<Uint8Array, void, undefined> {
-    // A store or proxy that ignores the range sends the whole object.
+    // The range looks like `bytes 100-199/200`. A store or proxy that ignores the requested range sends the whole object instead.
     const [, start = 0, total = contentLength] = /(\d+)-\d+\/(\d+)/.exec(contentRange) ?? [];
     if (this.offset === 0) {
       [this.#version, this.#checksum] = [version, checksum];
-      this.#bytes = total === undefined ? undefined : Number(total);
+      this.#totalBytes = total === undefined ? undefined : Number(total);
     }
     this.#isReplaced = version !== this.#version;
     if (this.#isReplaced)
       throw new StoreError("failed", `${this.#uri} was replaced while it was read`);
-    let at = Number(start);
-    if (at > this.offset)
+    let chunkOffset = Number(start);
+    if (chunkOffset > this.offset)
       throw new StoreError("failed", `${this.#uri}: byte ${this.offset} is not in ${contentRange}`);
     for await (const chunk of chunks) {
-      const fresh = chunk.subarray(this.offset - at);
-      at += chunk.length;
+      const fresh = chunk.subarray(this.offset - chunkOffset);
+      chunkOffset += chunk.length;
       this.offset += fresh.length;
       this.#checksum?.update(fresh);
       if (fresh.length > 0) yield fresh;
     }
-    this.#bytes ??= at;
+    this.#totalBytes ??= chunkOffset;
     if (!this.isComplete)
-      throw networkError("ECONNRESET", `the response ended at byte ${at} of ${this.#bytes}`);
+      throw networkError(
+        "ECONNRESET",
+        `the response ended at byte ${chunkOffset} of ${this.#totalBytes}`,
+      );
   }
 }

@@ -216,22 +216,24 @@ class GcsDriver implements StoreDriver {
       url ??= await this.#createUpload(key, marks, signal);
       const { index, offset, bytes } = part;
       const end = offset + bytes.length;
-      // `stored` is the number of bytes of the object that Google has. If this part was begun before, any number of its bytes may
-      // have arrived, so an empty request with the range `*/*` asks for that number.
-      let stored = index < partsBegun ? await this.#put(url, "*/*", null, {}, signal) : offset;
+      // `stored` is the number of bytes of the object that Google has. An earlier try may have delivered any amount of this part.
+      const isRetry = index < partsBegun;
+      let stored = isRetry ? await this.#askStored(url, signal) : offset;
       if (index === partsBegun) checksum.update(asBuffer(bytes));
       partsBegun = index + 1;
       // The last part states the total size and the checksum, with which Google rejects a damaged upload.
-      const [total, headers] = isLast
-        ? [end, { "x-goog-hash": `crc32c=${checksum.toString()}` }]
-        : ["*", {}];
+      const total: number | "*" = isLast ? end : "*";
+      const headers: Request["headers"] = isLast
+        ? { "x-goog-hash": `crc32c=${checksum.toString()}` }
+        : {};
       // Google may accept only some of the bytes. Send the rest until it has the whole part, or for the last part, until it
-      // reports the upload as complete. Each request must make progress beyond `before`.
-      for (let before = offset - 1; stored !== "all" && (isLast || stored !== end);) {
-        if (stored <= before || stored > end)
+      // reports the upload as complete.
+      let storedMin = offset;
+      while (stored !== "all" && (isLast || stored !== end)) {
+        if (stored < storedMin || stored > end)
           throw new Error(`the upload has ${stored} bytes after ${end} were sent`);
-        before = stored;
-        const range = `${stored === end ? "*" : `${stored}-${end - 1}`}/${total}`;
+        storedMin = stored + 1; // each request must make progress
+        const range = contentRangeOf(stored, end, total);
         stored = await this.#put(url, range, bytes.subarray(stored - offset), headers, signal);
       }
       if (stored === "all" && !isLast) throw new Error("the store ended the upload early");
@@ -257,6 +259,11 @@ class GcsDriver implements StoreDriver {
     await readText(data);
     if (headers["location"] === undefined) throw new Error("the response has no upload URL");
     return headers["location"];
+  }
+
+  /** Asks how much of an upload Google has, with an empty request. Resolves like `#put`. */
+  #askStored(url: string, signal: AbortSignal): Promise<number | "all"> {
+    return this.#put(url, "*/*", null, {}, signal);
   }
 
   /** Sends a range of an upload. Resolves with the number of bytes that Google has, or with "all" once the upload is complete. */
@@ -335,6 +342,11 @@ class GcsDriver implements StoreDriver {
       ...libraryCredentials(credentials),
     });
   }
+}
+
+/** Formats the bytes from `start` up to `end` for a Content-Range header. A star stands for no bytes, or for an unknown total. */
+function contentRangeOf(start: number, end: number, total: number | "*"): string {
+  return start === end ? `*/${total}` : `${start}-${end - 1}/${total}`;
 }
 
 function asBuffer({ buffer, byteOffset, length }: Uint8Array): Buffer {

@@ -103,7 +103,6 @@ export async function openS3(settings: S3Settings, limits?: StoreLimits): Promis
 function configOf(settings: S3Settings): S3.S3ClientConfig {
   const { endpoint, ca, credentials } = settings;
   const checksums = settings.checksums === "WhenRequired" ? "WHEN_REQUIRED" : "WHEN_SUPPORTED";
-  const { sessionToken, ...keys } = credentials ?? { sessionToken: null };
   // `proxyEnv` makes the agents honor HTTPS_PROXY, HTTP_PROXY, and NO_PROXY.
   const agent = { keepAlive: true, proxyEnv: process.env };
   return {
@@ -119,10 +118,16 @@ function configOf(settings: S3Settings): S3.S3ClientConfig {
       httpAgent: new HttpAgent(agent),
     },
     ...(endpoint === null ? {} : { endpoint }),
-    ...("accessKeyId" in keys
-      ? { credentials: { ...keys, ...(sessionToken === null ? {} : { sessionToken }) } }
-      : {}),
+    ...(credentials === null ? {} : { credentials: sdkCredentials(credentials) }),
   };
+}
+
+function sdkCredentials({ sessionToken, ...keys }: S3Credentials): {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+} {
+  return { ...keys, ...(sessionToken === null ? {} : { sessionToken }) };
 }
 
 class S3Driver implements StoreDriver {
@@ -177,6 +182,7 @@ class S3Driver implements StoreDriver {
       Prefix: prefix || undefined,
       MaxKeys: objectsMax,
     };
+    // `Marker` is the key after which version 1 continues; null if version 2 is used.
     const Marker = token?.startsWith(AFTER) === true ? token.slice(AFTER.length) : null;
     const page: S3.ListObjectsV2Output =
       Marker === null
@@ -194,10 +200,10 @@ class S3Driver implements StoreDriver {
       owner: null,
       modifiedMs: LastModified?.getTime() ?? null,
     }));
-    const after = `${AFTER}${objects.at(-1)?.key ?? Marker ?? ""}`;
+    const ownToken = `${AFTER}${objects.at(-1)?.key ?? Marker ?? ""}`;
     return {
       objects,
-      next: page.IsTruncated === true ? page.NextContinuationToken || after : null,
+      next: page.IsTruncated === true ? page.NextContinuationToken || ownToken : null,
     };
   }
 

@@ -86,7 +86,8 @@ export class Attempt {
       // Detects a response that was cut short. Google's library never notices that, and Azure's reports it as an abort. Error
       // responses are exempt, because the libraries close those themselves.
       response.once("close", () => {
-        if (!response.complete && (response.statusCode ?? 0) < 300 && !this.#isFinished)
+        const isSuccess = (response.statusCode ?? 0) < 300;
+        if (!response.complete && isSuccess && !this.#isFinished)
           this.abandon(networkError("ECONNRESET", "the connection broke during the response"));
       });
     });
@@ -110,10 +111,12 @@ export class Attempt {
   #watchProgress(): NodeJS.Timeout {
     const { connectMs, idleMs } = this.#deadlines;
     const everyMs = Math.min(connectMs, idleMs) / CHECKS;
-    let [before, quietMs] = [this.#bytes(), 0];
+    let lastBytes = this.#bytes();
+    let quietMs = 0;
     return setInterval(() => {
       const bytes = this.#bytes();
-      [before, quietMs] = [bytes, bytes === before ? quietMs + everyMs : 0];
+      quietMs = bytes === lastBytes ? quietMs + everyMs : 0;
+      lastBytes = bytes;
       const isConnecting = [...this.#requests].some(({ socket }) => socket?.connecting === true);
       const [limitMs, missing] = isConnecting ? [connectMs, "connection"] : [idleMs, "progress"];
       if (quietMs >= limitMs)

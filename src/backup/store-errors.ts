@@ -106,16 +106,17 @@ function statusOf({ $metadata, statusCode, status, response, code }: ErrorLike):
   return $metadata?.httpStatusCode ?? statusCode ?? status ?? response?.status ?? Number(code);
 }
 
+/** Describes a thrown value as "title: message: inner errors", and leaves out whatever is empty, generic, or repeated. */
 export function describeError(thrown: unknown): string {
   if (!isErrorLike(thrown)) return String(thrown);
   const { name = "Error", code } = thrown;
-  const parts = thrown instanceof AggregateError ? thrown.errors.map(describeError).join(", ") : "";
+  const inner = thrown instanceof AggregateError ? thrown.errors.map(describeError).join(", ") : "";
   // Errors of Azure have their name in the code, and the id and the time of the request in the message.
   const title = name === "RestError" && typeof code === "string" && code !== "" ? code : name;
   const [message = ""] = messageOf(thrown).split("\nRequestId:");
-  const text = [message, parts].filter((part) => part !== "" && part !== title).join(": ");
-  const isNamed = title !== "Error" && title !== "AggregateError" && !text.startsWith(title);
-  if (isNamed) return [title, text].filter((part) => part !== "").join(": ");
+  const text = [message, inner].filter((part) => part !== "" && part !== title).join(": ");
+  const needsTitle = title !== "Error" && title !== "AggregateError" && !text.startsWith(title);
+  if (needsTitle) return [title, text].filter((part) => part !== "").join(": ");
   if (text !== "") return text;
   const status = statusOf(thrown);
   return Number.isNaN(status) ? "no reason was given" : `the response has status ${status}`;

@@ -43,11 +43,11 @@ export function completeCommand(
   const typed = words.at(-1) ?? "";
   const before: string[] = [];
   let command = "";
-  let valueOf: FlagWords | null = null;
+  let flagAwaitingValue: FlagWords | null = null;
   for (const [at, word] of words.slice(0, -1).entries()) {
-    if (valueOf !== null) valueOf = null;
+    if (flagAwaitingValue !== null) flagAwaitingValue = null;
     else if (word === "--") return { kind: "passed", command, words: words.slice(at + 1) };
-    else if (word.startsWith("-")) valueOf = flagWithValue(commands, command, word);
+    else if (word.startsWith("-")) flagAwaitingValue = flagWithValue(commands, command, word);
     else {
       const next = `${command} ${word}`.trim();
       const isCommand = before.length === 0 && commands.some(({ name }) => isWithin(name, next));
@@ -55,7 +55,8 @@ export function completeCommand(
       else before.push(word);
     }
   }
-  if (valueOf !== null) return { kind: "value", flag: valueOf.name, prefix: "", before };
+  if (flagAwaitingValue !== null)
+    return { kind: "value", flag: flagAwaitingValue.name, prefix: "", before };
   const [, prefix = "", flag = ""] = /^(--([^=]+)=)/.exec(typed) ?? [];
   if (prefix !== "") return { kind: "value", flag, prefix, before };
   if (typed.startsWith("-"))
@@ -106,7 +107,9 @@ function nextNames(commands: readonly CommandWords[], command: string): Candidat
   for (const { name, help } of commands) {
     if (name === "" || !name.startsWith(start)) continue;
     const [word = "", ...more] = name.slice(start.length).split(" ");
-    if (more.length === 0 || !found.has(word)) found.set(word, more.length === 0 ? help : "");
+    // A word that only leads to subcommands has no help text.
+    if (more.length === 0) found.set(word, help);
+    else if (!found.has(word)) found.set(word, "");
   }
   return Array.from(found, ([word, help]) => ({ word, help }));
 }

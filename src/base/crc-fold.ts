@@ -15,7 +15,10 @@ declare const WebAssembly: {
 
 interface Exports {
   readonly memory: { readonly buffer: ArrayBuffer };
-  /** For each `n` up to `end - at`, rounded up to a step: `byte[to + n] ^= byte[at + n + exponent]`, for each exponent. */
+  /**
+   * Computes `byte[to + n] ^= byte[at + n + exponent]` for each exponent except the highest. `n` ascends from 0 up to `end - at`,
+   * which is rounded up to a multiple of `STEP_BYTES`.
+   */
   readonly add: (to: number, at: number, end: number) => void;
 }
 
@@ -36,11 +39,18 @@ const NO_STATE = 0xffff_ffff;
 const CODE = {
   get: (local: number): number[] => [0x20, local],
   set: (local: number): number[] => [0x21, local],
-  constant: (value: number): number[] => [0x41, ...short(value)],
+  constant: (value: number): number[] => [0x41, ...leb128(value)],
   add: [0x6a],
   lessThan: [0x49],
-  load: (local: number, offset: number): number[] => [0x20, local, 0xfd, 0x00, 0, ...short(offset)],
-  store: (offset: number): number[] => [0xfd, 0x0b, 0, ...short(offset)],
+  load: (local: number, offset: number): number[] => [
+    0x20,
+    local,
+    0xfd,
+    0x00,
+    0,
+    ...leb128(offset),
+  ],
+  store: (offset: number): number[] => [0xfd, 0x0b, 0, ...leb128(offset)],
   xor: [0xfd, 0x51],
   loop: [0x03, 0x40],
   repeatIf: [0x0d, 0],
@@ -84,7 +94,7 @@ class Folder {
   readonly #buffer: Buffer;
   readonly #words: DataView;
   /** The shortened message. Its length is the degree, the highest of the exponents. */
-  readonly #rest: Uint8Array;
+  readonly #shortened: Uint8Array;
 
   constructor([degree, ...lower]: readonly [number, ...number[]]) {
     const { memory, add } = new WebAssembly.Instance(new WebAssembly.Module(assemble(lower)))
@@ -93,28 +103,29 @@ class Folder {
     this.#memory = new Uint8Array(memory.buffer);
     this.#buffer = Buffer.from(memory.buffer);
     this.#words = new DataView(memory.buffer);
-    this.#rest = new Uint8Array(memory.buffer, 0, degree);
+    this.#shortened = new Uint8Array(memory.buffer, 0, degree);
   }
 
   /** Returns the shortened chunk, with the CRC `before` mixed in. The result is valid until the next call. */
   fold(chunk: Uint8Array, before: number): Uint8Array {
     const memory = this.#memory;
-    const degree = this.#rest.length;
+    const degree = this.#shortened.length;
     const end = CHUNK_AT + chunk.length;
-    const restAt = end - degree;
+    const tailAt = end - degree;
     // `set` has the least overhead, but it copies from shared memory one byte at a time.
     if (chunk.buffer instanceof SharedArrayBuffer) this.#buffer.fill(chunk, CHUNK_AT, end);
     else memory.set(chunk, CHUNK_AT);
     // Continuing from an earlier CRC is the same as XORing its register into the first four bytes.
     this.#words.setInt32(CHUNK_AT, this.#words.getInt32(CHUNK_AT, true) ^ ~before, true);
-    // The last `degree` bytes become the shortened message. The first `#add` folds the bytes before them forward within the
-    // chunk, and the second one folds the result into the shortened message.
-    memory.copyWithin(0, restAt, end);
-    this.#add(CHUNK_AT, CHUNK_AT - degree, restAt - degree);
-    // The bytes of the shortened message must not be XORed into each other, so they are zeroed in the chunk.
-    memory.fill(0, restAt, end);
-    this.#add(0, restAt - degree, restAt);
-    return this.#rest;
+    // The shortened message starts as a copy of the chunk's last `degree` bytes.
+    memory.copyWithin(0, tailAt, end);
+    // Fold the bytes before those forward: each byte takes in the bytes that lie `degree - exponent` before it. The first bytes
+    // read the zeros before the chunk.
+    this.#add(CHUNK_AT, CHUNK_AT - degree, tailAt - degree);
+    // Fold the result into the shortened message. Its bytes must not be XORed into each other, so they are zeroed in the chunk.
+    memory.fill(0, tailAt, end);
+    this.#add(0, tailAt - degree, tailAt);
+    return this.#shortened;
   }
 }
 
@@ -131,7 +142,10 @@ function assemble(exponents: readonly number[]): Uint8Array {
   const offsets = Array.from({ length: STEP_BYTES / VECTOR_BYTES }, (_, n) => n * VECTOR_BYTES);
   const advance = [to, at].flatMap((local) => [get(local), constant(STEP_BYTES), add, set(local)]);
   const step = [...offsets.map(vectorAt), ...advance, get(at), get(end), lessThan, repeatIf];
-  const body = [[0], loop, ...step, close, close].flat();
+  const noLocals = [0];
+  const body = [noLocals, loop, ...step, close, close].flat();
+  // Each section has its ID, its size, the number of its items, and the items. The module exports one function, which takes three
+  // i32 (0x7f) and returns nothing, and one memory with a fixed size of one page.
   const sections = {
     types: [1, ...sized([1, 0x60, 3, 0x7f, 0x7f, 0x7f, 0])],
     functions: [3, ...sized([1, 0])],
@@ -147,10 +161,10 @@ function named(name: string): number[] {
 }
 
 function sized(bytes: readonly number[]): number[] {
-  return [...short(bytes.length), ...bytes];
+  return [...leb128(bytes.length), ...bytes];
 }
 
-/** A number below 2^13 in LEB128. */
-function short(value: number): number[] {
+/** Encodes a number below 2^13 in LEB128, always with two bytes. */
+function leb128(value: number): number[] {
   return [0x80 | (value & 0x7f), value >> 7];
 }

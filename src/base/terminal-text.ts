@@ -43,10 +43,9 @@ function fitLine(line: string, columns: number): string[] {
   const rest = line.slice(lead.length);
   const indented = (indent: string): string[] =>
     breakLines(rest, columns - indent.length).map((part) => indent + part);
-  if (
-    lead.length <= EXPLANATION_INDENT.length ||
-    columns - lead.length >= EXPLANATION_COLUMNS_MIN
-  ) {
+  const staysBesideLead =
+    lead.length <= EXPLANATION_INDENT.length || columns - lead.length >= EXPLANATION_COLUMNS_MIN;
+  if (staysBesideLead) {
     const [first = "", ...more] = indented(" ".repeat(lead.length));
     return [lead + first.slice(lead.length), ...more];
   }
@@ -69,8 +68,11 @@ function breakLines(text: string, columns: number): string[] {
       lines.push(line.trimEnd());
       line = "";
     }
-    for (line += word; line.trimEnd().length > width; line = line.slice(width))
+    line += word;
+    while (line.trimEnd().length > width) {
       lines.push(line.slice(0, width));
+      line = line.slice(width);
+    }
   }
   return [...lines, line.trimEnd()];
 }
@@ -97,23 +99,29 @@ export function fitTable(
   if (columns === null) return [{ head: [titles], body: rows }];
   const upright = narrowed([titles, ...rows], columns, gap, longestWord);
   if (upright !== null) return [upright];
-  const turned = (some: readonly Row[]): Row[] =>
+  const transposed = (some: readonly Row[]): Row[] =>
     titles.map((title, at) => [title, ...some.map((row) => row[at] ?? "")]);
   const tables: Table[] = [];
   // Each table takes as many of the rows as fit. If even one row does not fit, its words are broken. If that fails too, the table
   // stays too wide.
   for (let from = 0, count = 1; from < rows.length; from += count) {
-    const of = (length: number): Table | null =>
-      narrowed(turned(rows.slice(from, from + length)), columns, gap, longestWord);
+    const tableOfNext = (length: number): Table | null =>
+      narrowed(transposed(rows.slice(from, from + length)), columns, gap, longestWord);
     count = 1;
-    while (from + count < rows.length && of(count + 1) !== null) count++;
-    const single = turned(rows.slice(from, from + 1));
-    const table = of(count) ?? narrowed(single, columns, gap, () => 1);
+    while (from + count < rows.length && tableOfNext(count + 1) !== null) count++;
+    const single = transposed(rows.slice(from, from + 1));
+    const table = tableOfNext(count) ?? narrowed(single, columns, gap, oneCharacter);
     tables.push(table ?? { head: single.slice(0, 1), body: single.slice(1) });
   }
   return tables;
 }
 
+/** The minimum width of a cell whose words may be broken. */
+function oneCharacter(): number {
+  return 1;
+}
+
+/** The minimum width of a cell whose words must stay whole. */
 function longestWord(cell: string): number {
   return Math.max(...wordsOf(cell).map((word) => word.trimEnd().length));
 }
@@ -131,14 +139,15 @@ function narrowed(
   const [titles = [], ...others] = rows;
   const widthsBy = (width: (cell: string) => number): number[] =>
     titles.map((_, at) => Math.max(...rows.map((row) => width(row[at] ?? ""))));
-  const [widths, least] = [widthsBy((cell) => cell.length), widthsBy(widthMin)];
-  // `over` is the number of characters by which the table is too wide. Each step takes one from the widest column that is still
-  // above its `least` width.
-  for (let over = widths.reduce((sum, width) => sum + gap + width) - columns; over > 0; over--) {
-    const spare = widths.map((width, at) => (width > (least[at] ?? 0) ? width : 0));
-    const widest = Math.max(...spare);
+  const widths = widthsBy((cell) => cell.length);
+  const widthsMin = widthsBy(widthMin);
+  const tableWidth = widths.reduce((sum, width) => sum + gap + width);
+  // Each step takes one character from the widest column that is still above its minimum.
+  for (let excess = tableWidth - columns; excess > 0; excess--) {
+    const shrinkable = widths.map((width, at) => (width > (widthsMin[at] ?? 0) ? width : 0));
+    const widest = Math.max(...shrinkable);
     if (widest === 0) return null;
-    widths[spare.indexOf(widest)] = widest - 1;
+    widths[shrinkable.indexOf(widest)] = widest - 1;
   }
   const linesOf = (row: Row): Row[] => {
     const cells = row.map((cell, at) => breakLines(cell, widths[at] ?? 0));

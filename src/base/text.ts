@@ -79,30 +79,30 @@ export class LineDecoder {
   readonly #where: string;
   #encoding: Encoding | null = null;
   /** The input that is not decoded yet. */
-  #bytes: Buffer = Buffer.alloc(0);
-  /** Holds `#bytes` at the end of its filled part. It grows by doubling, so that a long line is not copied for each piece. */
-  #buffer: Buffer = this.#bytes;
+  #pending: Buffer = Buffer.alloc(0);
+  /** Holds `#pending` at the end of its filled part. It grows by doubling, so that a long line is not copied for each piece. */
+  #buffer: Buffer = this.#pending;
   #filled = 0;
-  /** Length of the start of `#bytes` that is known to contain no newline. */
+  /** Length of the start of `#pending` that is known to contain no newline. */
   #searched = 0;
   /** Decoded lines that are not returned yet, in reverse order. There are several if only carriage returns separate them. */
   #decoded: string[] = [];
   /** The number of lines that were returned, for error messages. */
-  #number = 0;
+  #lineCount = 0;
 
   constructor(where: string) {
     this.#where = where;
   }
 
   add(bytes: Uint8Array): void {
-    const length = this.#bytes.length + bytes.length;
+    const length = this.#pending.length + bytes.length;
     if (this.#filled + bytes.length > this.#buffer.length) {
-      this.#buffer = Buffer.alloc(length + this.#bytes.length);
-      this.#filled = this.#bytes.copy(this.#buffer);
+      this.#buffer = Buffer.alloc(length + this.#pending.length);
+      this.#filled = this.#pending.copy(this.#buffer);
     }
     this.#buffer.set(bytes, this.#filled);
     this.#filled += bytes.length;
-    this.#bytes = this.#buffer.subarray(this.#filled - length, this.#filled);
+    this.#pending = this.#buffer.subarray(this.#filled - length, this.#filled);
   }
 
   /** Returns the next line without its ending, or null if it is not complete yet. `isLoose` decodes like `decodeLoosely`. */
@@ -112,26 +112,26 @@ export class LineDecoder {
       if (end < 0) return null;
       this.#decoded = this.#decode(end, isLoose).split("\n").slice(0, -1).reverse();
     }
-    this.#number++;
+    this.#lineCount++;
     return this.#decoded.pop() ?? null;
   }
 
   /** Returns the text after the last line feed. Call it at the end of the input, once `next` returns null. */
   last(isLoose = false): string {
-    return this.#decode(this.#bytes.length, isLoose);
+    return this.#decode(this.#pending.length, isLoose);
   }
 
   /** Removes bytes that were not decoded, and returns them as they are. */
-  take(count: number = this.#bytes.length): Buffer {
-    const taken = this.#bytes.subarray(0, count);
-    this.#bytes = this.#bytes.subarray(count);
+  take(count: number = this.#pending.length): Buffer {
+    const taken = this.#pending.subarray(0, count);
+    this.#pending = this.#pending.subarray(count);
     this.#searched = 0;
     return taken;
   }
 
   /** The offset after the next line feed, or -1. */
   #endOfLine(): number {
-    const bytes = this.#bytes;
+    const bytes = this.#pending;
     // It takes two bytes to detect the encoding. Until then assume UTF-8: a terminal sends an empty line as a single byte.
     if (bytes.length >= 2) this.#encoding ??= encodingOf(bytes);
     const newline = NEWLINES[this.#encoding ?? "utf-8"];
@@ -142,7 +142,7 @@ export class LineDecoder {
     if (bytes.length > LINE_BYTES_MAX)
       throw new QuorateError(
         "configuration",
-        `${this.#where}: line ${this.#number + 1} is longer than 128 MiB`,
+        `${this.#where}: line ${this.#lineCount + 1} is longer than 128 MiB`,
       );
     this.#searched = Math.max(0, bytes.length - 1);
     return -1;
@@ -156,11 +156,11 @@ export class LineDecoder {
       // UTF-32 and binary data often decode without an error.
       if (isLoose || !text.includes("\0")) return normalize(text);
     } catch {
-      // See below.
+      // Invalid bytes get the error below.
     }
     throw new QuorateError(
       "configuration",
-      `${this.#where} is neither UTF-8 nor UTF-16, see line ${this.#number + 1}: save it as UTF-8`,
+      `${this.#where} is neither UTF-8 nor UTF-16, see line ${this.#lineCount + 1}: save it as UTF-8`,
     );
   }
 }

@@ -10,16 +10,24 @@ const TIME =
  * the flag or field, for the "configuration" error that says how to write it.
  */
 export function parseTime(name: string, text: string): number {
-  const [, date = "", minutes = "", seconds = ":00", fraction = "", zone, hours, rest = "00"] =
-    TIME.exec(text.trim()) ?? [];
+  const [
+    ,
+    date = "",
+    hourAndMinute = "",
+    seconds = ":00",
+    fraction = "",
+    utc,
+    offsetHours,
+    offsetMinutes = "00",
+  ] = TIME.exec(text.trim()) ?? [];
   const example =
     "write it as 2026-12-19T10:14:59Z, or with another offset as 2026-12-19T11:14:59+01:00";
   const isTime = date !== "" && isDay(date);
-  if (isTime && zone === undefined && hours === undefined)
+  if (isTime && utc === undefined && offsetHours === undefined)
     throw new QuorateError("configuration", `${name}=${text} has no time zone: ${example}`);
-  const offset = hours === undefined ? "Z" : `${hours}:${rest}`;
+  const offset = offsetHours === undefined ? "Z" : `${offsetHours}:${offsetMinutes}`;
   const unixMs = isTime
-    ? Date.parse(`${date}T${minutes}${seconds}${fraction}${offset}`)
+    ? Date.parse(`${date}T${hourAndMinute}${seconds}${fraction}${offset}`)
     : Number.NaN;
   if (Number.isNaN(unixMs))
     throw new QuorateError("configuration", `${name}=${text} is not a time: ${example}`);
@@ -65,6 +73,7 @@ const UNITS = [
 export function span(ms: number): string {
   const [, unitMs, unit] = UNITS.find(([fromMs]) => ms >= fromMs) ?? [];
   if (unitMs !== undefined) return `${Math.round(ms / unitMs)} ${unit}`;
+  // From 999.5 ms on, the text would otherwise be "1000 ms".
   if (ms >= 999.5) return `${Math.round(ms / 100) / 10} s`;
   const decimals = ms < 1 ? 2 : ms < 10 ? 1 : 0;
   return `${Number(Math.max(0, ms).toFixed(decimals))} ms`;

@@ -49,8 +49,9 @@ function parseAsGo(text: string): HostUrl | null {
   const [, name = host, port = ""] = /^(.*):(\d*)$/s.exec(host) ?? [];
   const isAddress = name.startsWith("[");
   // Outside brackets, a name may contain a colon only if a port follows it, and only in schemes other than HTTP and HTTPS.
-  if (!isAddress && name.includes(":") && (name === host || isHttp(protocol))) return null;
-  // A browser finds a host in `http:/host` and `http:///host`.
+  const lacksPort = name === host;
+  if (!isAddress && name.includes(":") && (lacksPort || isHttp(protocol))) return null;
+  // `http:/host` and `http:///host` are left to `parseAsBrowser`, which finds a host in them.
   if (host === "" && isHttp(protocol)) return null;
   const hostname = isAddress ? normalAddress(name) : normalName(name);
   return hostname === null ? null : { protocol, hostname, port, host, path };
@@ -58,11 +59,11 @@ function parseAsGo(text: string): HostUrl | null {
 
 function parseAsBrowser(text: string): HostUrl | null {
   if (!URL.canParse(text)) return null;
-  const { protocol, hostname, port: other, pathname } = new URL(text);
+  const { protocol, hostname, port: nonDefaultPort, pathname } = new URL(text);
   // Earlier releases required the port at the end. It is read from the text, because `URL` drops a scheme's default port.
-  const last = isHttp(protocol) ? /:(\d+)\/?$/.exec(text)?.[1] : "";
-  if (last === undefined) return null;
-  const port = other || last;
+  const portAtEnd = isHttp(protocol) ? /:(\d+)\/?$/.exec(text)?.[1] : "";
+  if (portAtEnd === undefined) return null;
+  const port = nonDefaultPort || portAtEnd;
   const host = port === "" ? hostname : `${hostname}:${port}`;
   return { protocol, hostname, port, host, path: pathname };
 }

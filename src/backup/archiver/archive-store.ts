@@ -58,7 +58,8 @@ export class ArchiveStore {
     const head = (): Promise<ObjectInfo | null> => this.objects.head(key, signal);
     if ((await head()) !== null) return;
     const put = (): Promise<void> => this.#put(key, bytes, signal);
-    await (clocks?.during(put, async () => (await head())?.modifiedMs ?? null) ?? put());
+    if (clocks === undefined) await put();
+    else await clocks.during(put, async () => (await head())?.modifiedMs ?? null);
   }
 
   /**

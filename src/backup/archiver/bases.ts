@@ -47,7 +47,7 @@ export class Bases {
   /** The last snapshot after which no log is missing; null if there is none. */
   #last: Last | null = null;
   /** Counts the calls of `replace`. If it changes while a snapshot is being stored, yet another snapshot is due. */
-  #breaks = 0;
+  #replaceCalls = 0;
 
   constructor(options: BasesOptions) {
     this.#options = options;
@@ -81,7 +81,7 @@ export class Bases {
   /** Makes a new snapshot due. */
   replace(): void {
     this.#last = null;
-    this.#breaks++;
+    this.#replaceCalls++;
   }
 
   /** Makes a new snapshot due if the last one was created at or before `unixMs`. Returns whether it did. */
@@ -95,7 +95,8 @@ export class Bases {
   async make(history: string, clusterId: bigint, atMs: number): Promise<number> {
     const { archive, cluster, signal, now, log } = this.#options;
     const store = archive.objects;
-    const [createdMs, breaks] = [now(), this.#breaks];
+    const createdMs = now();
+    const replaceCallsAtStart = this.#replaceCalls;
     const source = await openSource({ ...this.#options.source, signal });
     try {
       if (source.clusterId !== clusterId.toString(16))
@@ -121,7 +122,8 @@ export class Bases {
       const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
       await verifyUpload(store, `${folder}/${manifest.file}`, expected, signal, log);
       await archive.create(manifestKey(folder), encodeManifest(manifest), signal);
-      if (breaks === this.#breaks) this.#last = { index, createdMs, atMs };
+      const isAnotherDue = this.#replaceCalls !== replaceCallsAtStart;
+      if (!isAnotherDue) this.#last = { index, createdMs, atMs };
       return index;
     } finally {
       source.close();
@@ -164,7 +166,7 @@ export class Bases {
       await verifySnapshot(archive.objects, `${base.folder}/${manifest.file}`, expected, signal);
       return true;
     } catch (thrown) {
-      nullIfDamaged(thrown);
+      nullIfDamaged(thrown); // rethrows every error except damage
       log(`${archive.objects.uri(base.folder)} is damaged, so the previous snapshot is kept`);
       return false;
     }

@@ -6,6 +6,8 @@ import type { Time } from "../../process/time.ts";
 
 /** Clocks that differ by no more than this agree. */
 export const SKEW_MS_MAX = 10_000;
+/** A clock that gains or loses more than this between two readings has jumped. */
+const DRIFT_MS_MAX = SKEW_MS_MAX / 2;
 /**
  * After a clock has jumped, its new time is trusted only once this much time has passed. Until then the clock may be set back,
  * and its wrong times would spoil the later ones.
@@ -28,8 +30,11 @@ class SteadyClock {
 
   onRead(unixMs: number, atMs: number): void {
     const offsetMs = unixMs - atMs;
-    const hasJumped = Math.abs(offsetMs - (this.#offsetMs ?? offsetMs)) > SKEW_MS_MAX / 2;
-    if (hasJumped && atMs - (this.#jumpedAtMs ??= atMs) < SETTLE_MS) return;
+    const hasJumped = this.#offsetMs !== null && Math.abs(offsetMs - this.#offsetMs) > DRIFT_MS_MAX;
+    if (hasJumped) {
+      this.#jumpedAtMs ??= atMs;
+      if (atMs - this.#jumpedAtMs < SETTLE_MS) return;
+    }
     this.#offsetMs = offsetMs;
     this.#jumpedAtMs = null;
   }

@@ -92,6 +92,7 @@ export async function checkRestore(
     () => verifySnapshot(archive.objects, key, expected, signal),
     log,
   );
+  // Reading the log also checks it, so the files can be discarded.
   for await (const _ of logAfter(found, options));
   return { ...read, uri: archive.objects.uri(key) };
 }
@@ -112,13 +113,13 @@ async function* logAfter(
 ): AsyncGenerator<LogFile, void, undefined> {
   const { span, base, manifest } = found;
   const { archive, target, signal, log } = options;
-  const path = pathFromSnapshot(span.run.segments, base.index);
+  const ranges = pathFromSnapshot(span.run.segments, base.index);
   const chain = new SegmentChain(base.index, manifest.term ?? 0);
   // `point` follows the log as it is read. It `isPassed` once the log is beyond the target. It `isSettled` once later segments
   // can no longer cast doubt on the times around the target, which may take a little more of the log.
   const point = new RestorePoint(target, base.index, manifest.revision);
-  for (let at = 0; at < path.length && !point.isSettled; at += PARALLEL) {
-    const downloads = path.slice(at, at + PARALLEL).map((range) => {
+  for (let at = 0; at < ranges.length && !point.isSettled; at += PARALLEL) {
+    const downloads = ranges.slice(at, at + PARALLEL).map((range) => {
       const key = segmentKey(span.history.folder, range);
       const reading = retryIfDamaged(() => archive.segmentFile(key, signal), log);
       reading.catch(() => {}); // thrown when it is awaited, if the segment is needed
@@ -132,20 +133,20 @@ async function* logAfter(
       const file = await (isNeeded ? reading : reading.catch(nullIfDamaged));
       if (file === null && point.isPassed) return checkReached(point, options);
       if (file === null) continue;
-      point.add(continued(chain, file, archive.objects.uri(key)));
+      point.add(addToChain(chain, file, archive.objects.uri(key)));
       yield { name: segmentName(range), bytes: file.bytes };
     }
   }
   const tail = point.isPassed ? null : await archive.tail(span.history, span.run.last, signal);
   if (tail !== null) {
-    point.add(continued(chain, tail, archive.objects.uri(span.history.folder)));
+    point.add(addToChain(chain, tail, archive.objects.uri(span.history.folder)));
     yield { name: TAIL_NAME, bytes: tail.bytes };
   }
   checkReached(point, options);
 }
 
 /** Adds a segment to the chain, and returns what is new in it. Throws "SnapshotDamaged" if it does not continue the chain. */
-function continued(chain: SegmentChain, { segment }: SegmentFile, uri: string): Continuation {
+function addToChain(chain: SegmentChain, { segment }: SegmentFile, uri: string): Continuation {
   try {
     return chain.add(segment);
   } catch (thrown) {
@@ -159,14 +160,10 @@ function continued(chain: SegmentChain, { segment }: SegmentFile, uri: string): 
 
 /** Throws "NotFound" if the log that was read cannot restore the target. */
 function checkReached(point: RestorePoint, wanted: Wanted): void {
-  const shortfall = point.shortfall(false);
+  const hasGap = false;
+  const shortfall = point.shortfall(hasGap);
   if (shortfall === null) return;
-  throw lacking(
-    wanted,
-    shortfall.kind === "untimed"
-      ? untimedText(shortfall)
-      : shortfall.kind === "afterEnd"
-        ? "its log ends before that"
-        : "no snapshot before that can be read",
-  );
+  if (shortfall.kind === "untimed") throw lacking(wanted, untimedText(shortfall));
+  if (shortfall.kind === "afterEnd") throw lacking(wanted, "its log ends before that");
+  throw lacking(wanted, "no snapshot before that can be read");
 }

@@ -58,45 +58,46 @@ export async function findRestore(wanted: Wanted): Promise<Found> {
   const all = await archive.inventory(signal);
   const histories = isOwnOnly ? all.filter((history) => history.clusterId === clusterId) : all;
   const spans = await findSpans(archive, histories, clusterId, signal);
-  const holding = spans.filter((each) => contains(each, target));
-  const span = holding.at(-1);
-  if (span === undefined) throw whatThereIs(wanted, spans, histories);
+  const containing = spans.filter((each) => contains(each, target));
+  const span = containing.at(-1);
+  if (span === undefined) throw outsideSpansError(wanted, spans, histories);
   // Clusters that were archived at the same time are unrelated, so the user has to choose one.
-  const rivals = rivalsOf(span, holding);
+  const rivals = rivalsOf(span, containing);
   if (rivals.length > 0)
     throw lacking(
       wanted,
       `the clusters ${[span.history.clusterId, ...rivals].join(" and ")} were archived there at the same time: ${NAME_ONE}`,
     );
-  // If the log goes on after the last span, the end of that span is not the newest state.
-  if (target.kind === "end" && (await goesOn(wanted, span, histories)))
+  // If the log continues after the last span, the end of that span is not the newest state.
+  if (target.kind === "end" && (await hasNewerLog(wanted, span, histories)))
     throw lacking(
       wanted,
       `its newest log has no snapshot yet. The earlier history ends at ${timeText(span.toMs)} with revision ${span.revision}: specify that revision to restore it`,
     );
+  // Take the newest snapshot that is known to precede the target. If there is none, the loop ends with the oldest one. The target
+  // may lie between that snapshot and its first timestamp, and only the restore itself can tell.
   let found: Found | null = null;
   for (const base of span.run.bases.toReversed()) {
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
     if (manifest === null) continue;
     found = { span, base, manifest };
-    if (await isBefore(found, wanted)) break;
+    if (await precedesTarget(found, wanted)) break;
   }
-  // If no snapshot is known to precede the target, the oldest one is used. The target may lie between that snapshot and its first
-  // timestamp, and only the restore itself can tell.
   if (found === null) throw lacking(wanted, "its snapshots were deleted in the meantime");
   return found;
 }
 
 /** Returns the error for a target that cannot be restored. */
 export function lacking({ archive, target }: Wanted, reason: string): TransferError {
-  const what =
-    target.kind === "time"
-      ? `the time ${timeText(target.unixMs)}`
-      : target.kind === "revision"
-        ? `revision ${target.revision}`
-        : "the newest state";
+  const what = targetText(target);
   const where = archive.objects.uri(archive.folder);
   return new TransferError("NotFound", `${where} does not have ${what}: ${reason}`);
+}
+
+function targetText(target: RestoreTarget): string {
+  if (target.kind === "time") return `the time ${timeText(target.unixMs)}`;
+  if (target.kind === "revision") return `revision ${target.revision}`;
+  return "the newest state";
 }
 
 function contains(span: Span, target: RestoreTarget): boolean {
@@ -111,7 +112,7 @@ function contains(span: Span, target: RestoreTarget): boolean {
 }
 
 /** Whether the archive has log that is newer than its last span: after a gap, or from a cluster that has replaced this one. */
-async function goesOn(
+async function hasNewerLog(
   { archive, clusterId = null, signal }: Wanted,
   span: Span,
   histories: readonly History[],
@@ -132,7 +133,7 @@ async function goesOn(
 }
 
 /** Whether the snapshot is known to precede the target, by the first mark (a time with its revision) in the log after it. */
-async function isBefore(
+async function precedesTarget(
   { span: { history, run }, base, manifest }: Found,
   { archive, target, signal }: Wanted,
 ): Promise<boolean> {
@@ -144,7 +145,7 @@ async function isBefore(
 }
 
 /** Returns the error for a target that no span contains. The message lists what can be restored instead. */
-function whatThereIs(
+function outsideSpansError(
   wanted: Wanted,
   spans: readonly Span[],
   histories: readonly History[],
@@ -155,12 +156,7 @@ function whatThereIs(
       "NotFound",
       `${archive.objects.uri(archive.folder)} has nothing to restore yet: it needs a snapshot and the log after it`,
     );
-  // Adding 999 ms rounds the beginning up, since the text has no fractions of a second.
-  const ranges = spans.map((span) =>
-    target.kind === "time" && span.isTimed
-      ? `${timeText(span.fromMs + 999)} to ${timeText(span.toMs)}`
-      : `${target.kind === "time" ? "without times, the revisions " : ""}${span.firstRevision} to ${span.revision}`,
-  );
+  const ranges = spans.map((span) => spanText(span, target));
   const known = new Set([clusterId, ...spans.map(({ history }) => history.clusterId)]);
   const others = [...new Set(histories.map((each) => each.clusterId))].filter(
     (id) => !known.has(id),
@@ -170,4 +166,13 @@ function whatThereIs(
       ? ""
       : `. It also has clusters that are not predecessors of this one (${others.join(", ")}): to restore those, ${NAME_ONE}`;
   return lacking(wanted, `it has ${ranges.join(", and ")}${more}`);
+}
+
+/** Describes a span by its times if the target is a time and the span has times, and otherwise by its revisions. */
+function spanText(span: Span, target: RestoreTarget): string {
+  const revisions = `${span.firstRevision} to ${span.revision}`;
+  if (target.kind !== "time") return revisions;
+  if (!span.isTimed) return `without times, the revisions ${revisions}`;
+  // Adding 999 ms rounds the beginning up, since the text has no fractions of a second.
+  return `${timeText(span.fromMs + 999)} to ${timeText(span.toMs)}`;
 }

@@ -26,6 +26,12 @@ import { Timeline } from "./timeline.ts";
 
 /** A segment is closed at this size, so that archiver and restore need little memory. */
 const SEGMENT_BYTES = 8 * 1024 * 1024;
+/** Tells the timeline that the time of some entries is unknown. */
+const UNKNOWN_MS = 0;
+/** The time of a mark that has lost its real time. It is earlier than any real time. */
+const PLACEHOLDER_MS = 1;
+/** A `SegmentBuilder` raises the times of marks to a lower bound. This bound raises none. */
+const NO_LOWER_BOUND_MS = 0;
 
 export interface LogWriterOptions extends Resume {
   readonly archive: ArchiveStore;
@@ -59,10 +65,10 @@ export class LogWriter {
     this.#stored = position;
     this.#markedIndex = mark?.index ?? 0;
     this.#timeline = new Timeline(mark);
-    this.#builder = new SegmentBuilder(clusterId, position, 0);
-    this.#note(options.tailMarks);
-    // Without an earlier mark, it is unknown how old the first entries are. The time 0 stands for unknown.
-    if (mark === null) this.#timeline.onMissed(0);
+    this.#builder = new SegmentBuilder(clusterId, position, NO_LOWER_BOUND_MS);
+    this.#addMarks(options.tailMarks);
+    // Without an earlier mark, it is unknown how old the first entries are.
+    if (mark === null) this.#timeline.onMissed(UNKNOWN_MS);
   }
 
   get folder(): string {
@@ -112,26 +118,28 @@ export class LogWriter {
   add({ firstIndex, entries, mark }: LogBatch, isConfirmed: boolean): void {
     const added = entries.slice(this.nextIndex - firstIndex);
     if (added.length > 0) {
-      // If the last entry has its mark, the new entries end an idle period. Record how long that period lasted.
-      if (this.unmarkedIndex === this.nextIndex) {
+      const isLastEntryMarked = this.unmarkedIndex === this.nextIndex;
+      if (isLastEntryMarked) {
+        // The new entries end an idle period. Record how long that period lasted.
         this.#repeatLastMark();
-        this.#note(this.#timeline.endPause());
+        this.#addMarks(this.#timeline.endPause());
       }
       this.#builder.add(Math.max(firstIndex, this.nextIndex), added, null);
     }
     if (mark === null || mark.index <= (this.#timeline.last?.index ?? 0)) return;
     // A segment can hold marks only for its own entries and for the entry before them. The mark of an older entry is dropped, and
-    // the timeline learns only its time, or 0 if that time is unreliable.
-    if (mark.index >= this.#builder.lastIndex - this.#builder.entryCount)
-      this.#note(this.#timeline.accept(mark, isConfirmed, this.#options.time.now()));
-    else this.#timeline.onMissed(isConfirmed && !mark.isLate ? mark.unixMs : 0);
+    // the timeline learns only its time, if that time is reliable.
+    const indexBeforeSegment = this.#builder.lastIndex - this.#builder.entryCount;
+    if (mark.index >= indexBeforeSegment)
+      this.#addMarks(this.#timeline.accept(mark, isConfirmed, this.#options.time.now()));
+    else this.#timeline.onMissed(isConfirmed && !mark.isLate ? mark.unixMs : UNKNOWN_MS);
   }
 
   /**
    * Notes that the times of the entries from `unmarkedIndex` up to `nextIndex` will stay unknown: no member has them any more.
    */
   onTimesGone(): void {
-    this.#timeline.onMissed(0);
+    this.#timeline.onMissed(UNKNOWN_MS);
   }
 
   /** Notes that `index` was still the cluster's last entry at `unixMs`, which must be a trusted time. */
@@ -143,19 +151,27 @@ export class LogWriter {
   /** Begins to store what was added, unless a segment is being stored already. */
   begin(): void {
     if (this.#storing !== null || this.#builder.entryCount === 0) return;
-    const { clusterId, time, onBreak } = this.#options;
+    const { time } = this.#options;
     const first = this.#builder.lastIndex - this.#builder.entryCount + 1;
     const segment = this.#builder.build();
     this.#storing = this.#store(first, segment).finally(() => {
       this.#storing = null;
     });
     this.#storing.catch(() => {}); // thrown by `settle`
-    // If a wrong clock has put the stored times in the future, the timeline restarts here, since times may go back only between
-    // two segments. The last mark then loses its time. It gets the placeholder 1, which is earlier than any real time.
-    if (!this.#timeline.isAhead(time.now())) return;
+    if (this.#timeline.isAhead(time.now())) this.#restartTimeline(segment.last);
+  }
+
+  /**
+   * Starts a new timeline after a wrong clock has put the stored times in the future. The last mark loses its time. Times may go
+   * back only between two segments, so `segmentEnd` must be the last entry of the segment that was just closed.
+   */
+  #restartTimeline(segmentEnd: LogPosition): void {
+    const { clusterId, onBreak } = this.#options;
     const { last } = this.#timeline;
-    this.#builder = new SegmentBuilder(clusterId, segment.last, 0);
-    this.#timeline = new Timeline(last === null ? null : { ...last, unixMs: 1, isUntimed: true });
+    this.#builder = new SegmentBuilder(clusterId, segmentEnd, NO_LOWER_BOUND_MS);
+    this.#timeline = new Timeline(
+      last === null ? null : { ...last, unixMs: PLACEHOLDER_MS, isUntimed: true },
+    );
     onBreak("the archive has timestamps in the future");
   }
 
@@ -187,9 +203,9 @@ export class LogWriter {
     const [last, idle] = [this.#stored, this.#timeline.idleMark];
     const marks = [...this.#builder.marks, ...(idle === null ? [] : [idle])];
     const mark = marks.at(-1) ?? null;
-    // A member's time is trusted only if another clock agrees, such as that of the object store, which shows in the time of a new
-    // object. A tail is named after its last trusted time, so without that clock the name might never change, and no new object
-    // would be created. A random suffix therefore forces a new object until the clock is known.
+    // Until the object store's clock is known, a random suffix forces a new object, whose modification time reveals that clock.
+    // The name might otherwise never change: it contains the last trusted time, and a member's time is trusted only if another
+    // clock agrees with it.
     const uid = clocks.knowsStore ? "" : randomBytes(4).toString("hex");
     const key = tailKey(folder, last.index, mark?.unixMs ?? 0, uid);
     await archive.create(key, encodeSegment(clusterId, last, [], marks), signal, clocks);
@@ -210,10 +226,10 @@ export class LogWriter {
   #repeatLastMark(): void {
     const { last } = this.#timeline;
     const isEmpty = this.#builder.entryCount === 0 && this.#builder.marks.length === 0;
-    if (last !== null && isEmpty) this.#note([last]);
+    if (last !== null && isEmpty) this.#addMarks([last]);
   }
 
-  #note(marks: readonly Mark[]): void {
+  #addMarks(marks: readonly Mark[]): void {
     for (const mark of marks) this.#builder.add(this.nextIndex, [], mark);
   }
 
@@ -223,7 +239,8 @@ export class LogWriter {
     const key = segmentKey(folder, { first, last: last.index });
     await retry(async () => {
       // The segment is read back, because the cluster forgets these entries once they are acknowledged.
-      if (!(await archive.createSegment(key, segment, signal, clocks)))
+      const isIntact = await archive.createSegment(key, segment, signal, clocks);
+      if (!isIntact)
         onBreak(`${archive.objects.uri(key)} is damaged, and the store does not replace it`);
     });
     this.#stored = last;

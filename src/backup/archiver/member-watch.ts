@@ -22,23 +22,25 @@ export interface MemberWatchOptions {
 
 /** The most pings that are remembered. `confirms` checks the times of marks against them, and drops the old ones. */
 const PINGS_MAX = 1_000;
+/** The time of a member that does not report its clock. */
+const NOT_REPORTED = 0;
 
 export class MemberWatch {
   readonly #options: MemberWatchOptions;
   /** For each index that a ping has returned, when the last such ping was sent. Later entries were committed after that time. */
   #pings: Omit<Seen, "unixMs">[] = [];
   /** The index at which the cluster was last asked whether it is frozen; 0 before the first answer. */
-  #askedIndex = 0;
+  #freezeCheckedIndex = 0;
   /** The entry at which the cluster was found frozen; null if it is not. */
   #frozenIndex: number | null = null;
   /** The errors in the member's last status. */
   #errors: readonly string[] = [];
   /** What the member's clock showed at the last ping, if no other clock agreed; otherwise null. */
-  #wrongMs: number | null = null;
+  #wrongClockMs: number | null = null;
 
   /** When the first ping was sent that has no answer yet; null if all have one. */
-  #askedAtMs: number | null = null;
-  #isAsking = false;
+  #silentSinceMs: number | null = null;
+  #isPinging = false;
   readonly #answered = deferred<void>();
 
   constructor(options: MemberWatchOptions) {
@@ -51,12 +53,12 @@ export class MemberWatch {
   }
 
   get hasAnswered(): boolean {
-    return this.#askedIndex > 0;
+    return this.#freezeCheckedIndex > 0;
   }
 
   /** How long the member has left a ping unanswered; 0 if no ping is waiting. */
   get silentMs(): number {
-    return this.#askedAtMs === null ? 0 : this.#options.time.now() - this.#askedAtMs;
+    return this.#silentSinceMs === null ? 0 : this.#options.time.now() - this.#silentSinceMs;
   }
 
   get isFrozen(): boolean {
@@ -69,7 +71,7 @@ export class MemberWatch {
   }
 
   get hasWrongClock(): boolean {
-    return this.#wrongMs !== null;
+    return this.#wrongClockMs !== null;
   }
 
   /** The reason why current changes cannot be restored by their time; null if they can. */
@@ -80,27 +82,27 @@ export class MemberWatch {
         "ClusterUnavailable",
         "the cluster is frozen, so its archive ends here: archive the cluster that has taken over from it",
       );
-    if (this.#wrongMs === null) return null;
+    if (this.#wrongClockMs === null) return null;
     return new TransferError(
       "Misconfigured",
-      `the clock of ${reader.endpoint} shows ${timeText(this.#wrongMs)} and that of the archiver ${timeText(time.wall())}, or one of them just jumped by more than ${SKEW_MS_MAX / 2000} s: until they agree, changes can be restored only by revision`,
+      `the clock of ${reader.endpoint} shows ${timeText(this.#wrongClockMs)} and that of the archiver ${timeText(time.wall())}, or one of them just jumped by more than ${SKEW_MS_MAX / 2000} s: until they agree, changes can be restored only by revision`,
     );
   }
 
   /** Pings, unless the last ping is still on its way. */
   maybePing(onSeen: (seen: Seen) => void): void {
-    if (this.#isAsking) return;
-    this.#isAsking = true;
-    this.#askedAtMs ??= this.#options.time.now();
+    if (this.#isPinging) return;
+    this.#isPinging = true;
+    this.#silentSinceMs ??= this.#options.time.now();
     const onAnswer = (seen: Seen): void => {
-      this.#askedAtMs = null;
+      this.#silentSinceMs = null;
       onSeen(seen);
       this.#answered.resolve();
     };
     // A failed ping is ignored here. `silentMs` keeps growing, and the archiver eventually leaves the member.
     void this.#ping()
       .then(onAnswer, () => {})
-      .finally(() => (this.#isAsking = false));
+      .finally(() => (this.#isPinging = false));
   }
 
   /** Whether the time of a mark can be trusted. Marks must be passed in order. */
@@ -110,7 +112,7 @@ export class MemberWatch {
     const before = this.#pings.findLastIndex((ping) => ping.index < index);
     const sinceMs = this.#pings[before]?.atMs ?? Number.NEGATIVE_INFINITY;
     this.#pings = this.#pings.slice(Math.max(0, before));
-    const isAfterFreeze = index > (this.#frozenIndex ?? index);
+    const isAfterFreeze = this.#frozenIndex !== null && index > this.#frozenIndex;
     return !isAfterFreeze && !this.hasWrongClock && this.#options.clocks.confirms(unixMs, sinceMs);
   }
 
@@ -119,19 +121,20 @@ export class MemberWatch {
     const { reader, clocks, time } = this.#options;
     const atMs = time.now();
     const index = await reader.ping();
-    // The time on the member's clock, or 0 if the member does not report it.
-    const toldMs = reader.unixMs;
-    this.#wrongMs = toldMs === 0 || clocks.confirms(toldMs, atMs) ? null : toldMs;
+    const memberMs = reader.unixMs;
+    const isClockWrong = memberMs !== NOT_REPORTED && !clocks.confirms(memberMs, atMs);
+    this.#wrongClockMs = isClockWrong ? memberMs : null;
     // If the index has not changed, this ping replaces the previous one in the list.
     const isIdle = this.#pings.at(-1)?.index === index;
     this.#pings = [...this.#pings.slice(-PINGS_MAX, isIdle ? -1 : undefined), { index, atMs }];
     const isFirst = !this.hasAnswered;
     // The log does not show a freeze: it stands still, or grows by logins and rejected writes. So ask whenever the index changes.
-    if (this.#askedIndex !== index) await this.#askIfFrozen(index);
+    if (this.#freezeCheckedIndex !== index) await this.#askIfFrozen(index);
     // Only the first ping and those of an idle cluster get a wall time. It is the member's time, or else the time on which the
     // archiver and the object store agree.
     const isTimed = (isIdle || isFirst) && this.obstacle === null;
-    return { index, atMs, unixMs: !isTimed ? null : toldMs === 0 ? clocks.agreedAt(atMs) : toldMs };
+    if (!isTimed) return { index, atMs, unixMs: null };
+    return { index, atMs, unixMs: memberMs === NOT_REPORTED ? clocks.agreedAt(atMs) : memberMs };
   }
 
   async #askIfFrozen(index: number): Promise<void> {
@@ -140,11 +143,10 @@ export class MemberWatch {
     const status = await client.maintenance.status({ endpoint: reader.endpoint, signal });
     const { errors, raftAppliedIndex } = status;
     const isFrozen = reportsFreeze(errors);
-    // Each freeze has its own error text, so a text that was also in the previous status means that the same freeze lasts. Only
-    // then is `#frozenIndex` kept. Between two freezes, the cluster may have accepted writes.
-    if (!reportsFreeze(errors.filter((text) => this.#errors.includes(text))))
-      this.#frozenIndex = isFrozen ? Math.max(index, raftAppliedIndex) : null;
+    // Each freeze has its own error text. A new freeze gets a new index, because the cluster may have accepted writes in between.
+    const isSameFreeze = reportsFreeze(errors.filter((text) => this.#errors.includes(text)));
+    if (!isSameFreeze) this.#frozenIndex = isFrozen ? Math.max(index, raftAppliedIndex) : null;
     this.#errors = errors;
-    this.#askedIndex = index;
+    this.#freezeCheckedIndex = index;
   }
 }

@@ -51,7 +51,7 @@ export async function proveArchive(
   options: ProveOptions,
 ): Promise<Omit<ArchiveProveResult, "seconds">> {
   const { archive, source, time, log } = options;
-  const expected = await hashOf(source);
+  const expected = await hashOfMember(source);
   const { revision, clusterId } = expected;
   log(`restoring revision ${revision}`);
   const folder = await mkdtemp(join(options.folder, "prove-"));
@@ -79,7 +79,7 @@ export async function proveArchive(
   }
 }
 
-async function hashOf(source: SourceOptions): Promise<Hashed> {
+async function hashOfMember(source: SourceOptions): Promise<Hashed> {
   const client = await openClient(source);
   try {
     const { endpoint, clusterId } = await chooseSource(client, source);
@@ -109,11 +109,11 @@ async function hashOfArchive(
     log,
   };
   const end = time.now() + CATCH_UP_MS;
-  const fetched = join(folder, "archive");
+  const fetchDir = join(folder, "archive");
   // The archive lags behind the cluster, so it may not have the revision yet.
   let files = null;
   while (files === null) {
-    files = await fetchArchive(wanted, fetched).catch((thrown: unknown) => {
+    files = await fetchArchive(wanted, fetchDir).catch((thrown: unknown) => {
       const isEarly = thrown instanceof TransferError && thrown.reason === "NotFound";
       if (!isEarly || time.now() > end) throw thrown;
       return null;
@@ -122,11 +122,15 @@ async function hashOfArchive(
     signal.throwIfAborted();
   }
   const dataDir = join(folder, "data");
-  const restore = [files.base, `--log=${files.log}`, `--to-revision=${revision}`];
-  const at = `--data-dir=${dataDir}`;
-  await runQuorate(quorate, ["snapshot", "restore", ...restore, at, "--write-out=json"], signal);
+  const sourceArgs = [files.base, `--log=${files.log}`, `--to-revision=${revision}`];
+  const dataDirFlag = `--data-dir=${dataDir}`;
+  await runQuorate(
+    quorate,
+    ["snapshot", "restore", ...sourceArgs, dataDirFlag, "--write-out=json"],
+    signal,
+  );
   // The hash must use the member's compact revision, because the cluster may have compacted after `revision`.
   const compacted = compactRevision > 0 ? [`--compact-revision=${compactRevision}`] : [];
-  const hash = ["hashkv", at, `--rev=${revision}`, ...compacted, "--write-out=json"];
-  return (JSON.parse(await runQuorate(quorate, hash, signal)) as { hash: number }).hash;
+  const hashArgs = ["hashkv", dataDirFlag, `--rev=${revision}`, ...compacted, "--write-out=json"];
+  return (JSON.parse(await runQuorate(quorate, hashArgs, signal)) as { hash: number }).hash;
 }

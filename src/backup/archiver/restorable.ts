@@ -31,6 +31,8 @@ export interface Span {
  * The most segments that are read in search of a mark. After a longer stretch without times, the archiver takes a new snapshot.
  */
 const SEARCHED_MAX = 32;
+/** A mark with this time or an earlier one has no real time. */
+const PLACEHOLDER_MS = 1;
 
 /** Returns the spans of these histories, the oldest first. Reads a few segments for each. */
 export async function restorableSpans(
@@ -65,18 +67,18 @@ export async function firstMark(
   signal: AbortSignal,
   needed: "time" | "revision" = "time",
 ): Promise<Mark | null> {
-  const isFirst = (mark: Mark): boolean =>
+  const isWanted = (mark: Mark): boolean =>
     mark.index >= index && (needed === "revision" || mark.isUntimed !== true);
   const path = pathFromSnapshot(run.segments, index);
   for (const range of path.slice(0, SEARCHED_MAX)) {
     const segment = await archive.segment(history.folder, range, signal).catch(nullIfDamaged);
     // A damaged segment that ends with the snapshot is harmless, because a restore needs none of its entries.
     if (segment === null && range.last > index) return null;
-    const mark = segment?.marks.find(isFirst);
+    const mark = segment?.marks.find(isWanted);
     if (mark !== undefined) return mark;
   }
   if (path.length > SEARCHED_MAX) return null;
-  return (await archive.tail(history, run.last, signal))?.segment.marks.find(isFirst) ?? null;
+  return (await archive.tail(history, run.last, signal))?.segment.marks.find(isWanted) ?? null;
 }
 
 /**
@@ -95,13 +97,14 @@ async function spanOf(
   for (const base of run.bases) {
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
     if (manifest === null || base.index > end.index) continue;
-    const ms = untimedMs(Date.parse(manifest.created), base.modifiedMs, end.unixMs);
+    const createdMs = estimateCreatedMs(Date.parse(manifest.created), base.modifiedMs, end.unixMs);
     const { revision } = end;
+    // The oldest usable snapshot provides the first revision, even if the times begin with a later snapshot.
     untimed ??= {
       history,
       run,
-      fromMs: ms,
-      toMs: ms,
+      fromMs: createdMs,
+      toMs: createdMs,
       isTimed: false,
       firstRevision: manifest.revision,
       revision,
@@ -117,10 +120,11 @@ async function spanOf(
 /**
  * Estimates when a snapshot without timed marks was made, which decides the order of its cluster among others. Some clock was
  * wrong at that time, so the result is the median of the archiver's time, the object store's time, and the log's last time. If
- * the log never had a time (`logMs` is 1 or less), the object store's time is used.
+ * the log never had a time, the object store's time is used.
  */
-function untimedMs(archiverMs: number, storeMs: number | null, logMs: number): number {
-  if (storeMs === null || logMs <= 1) return storeMs ?? archiverMs;
+function estimateCreatedMs(archiverMs: number, storeMs: number | null, logMs: number): number {
+  if (storeMs === null) return archiverMs;
+  if (logMs <= PLACEHOLDER_MS) return storeMs;
   return [archiverMs, storeMs, logMs].toSorted((a, b) => a - b)[1] ?? storeMs;
 }
 
@@ -133,9 +137,8 @@ async function lastMark(
   let mark = (await archive.tail(history, run.last, signal))?.segment.marks.at(-1);
   for (const range of run.segments.toSorted((a, b) => b.last - a.last)) {
     if (mark !== undefined) break;
-    mark = (await archive.segment(history.folder, range, signal).catch(nullIfDamaged))?.marks.at(
-      -1,
-    );
+    const segment = await archive.segment(history.folder, range, signal).catch(nullIfDamaged);
+    mark = segment?.marks.at(-1);
   }
   return mark ?? null;
 }

@@ -13,6 +13,8 @@ import { SETTLE_MS } from "./clocks.ts";
 
 /** Two members' marks for the same moment can differ by this much. A mark that goes back by no more counts as simultaneous. */
 const BACK_MS_MAX = 1_000;
+/** A mark is late if it covers entries that got no mark of their own and that existed more than this long before it. */
+const MISSED_AGE_MS_MAX = MARK_DELAY_MS_MAX / 2;
 
 export class Timeline {
   /** The last mark; null if there is none yet. */
@@ -69,22 +71,21 @@ export class Timeline {
   accept(told: LogMark, isConfirmed: boolean, nowMs: number): readonly Mark[] {
     const { index, revision, unixMs } = told;
     const lastMs = this.#last?.unixMs ?? 0;
-    // A mark is late if its entries may be much older than its time. Either the member says so, or entries that got no mark of
-    // their own existed long before. If their time is unknown (0), the mark is always late.
-    const isLate = told.isLate || unixMs - (this.#missedMs ?? unixMs) > MARK_DELAY_MS_MAX / 2;
+    // A mark is late if its entries may be much older than its time. Missed entries of unknown time (0) always make it late.
+    const missedAgeMs = unixMs - (this.#missedMs ?? unixMs);
+    const isLate = told.isLate || missedAgeMs > MISSED_AGE_MS_MAX;
     this.#missedMs = null;
-    const untimed = (ms: number): Mark =>
+    const addUntimed = (ms: number): Mark =>
       this.#add({ index, revision, unixMs: ms, isUntimed: true });
-    const timed = (ms: number): Mark =>
-      this.#add({ index, revision, unixMs: Math.max(unixMs, ms) });
-    if (!isConfirmed) return [untimed(lastMs + 1)];
+    const addTimed = (earliestMs: number): Mark =>
+      this.#add({ index, revision, unixMs: Math.max(unixMs, earliestMs) });
+    if (!isConfirmed) return [addUntimed(lastMs + 1)];
     // The clock has gone back. Repeating the last time tells a restore that the earlier mark may be wrong as well.
-    if (this.#isBehind(unixMs, nowMs)) return [untimed(lastMs)];
+    if (this.#isBehind(unixMs, nowMs)) return [addUntimed(lastMs)];
+    if (!isLate) return [addTimed(lastMs + 1)];
     // A late mark becomes two marks. The untimed one says that it is unknown when the entries were written, and the timed one
     // says that they existed at `unixMs`.
-    return isLate
-      ? [untimed(Math.max(unixMs - 1, lastMs + 1)), timed(lastMs + 2)]
-      : [timed(lastMs + 1)];
+    return [addUntimed(Math.max(unixMs - 1, lastMs + 1)), addTimed(lastMs + 2)];
   }
 
   /** Whether a confirmed time is clearly earlier than the last mark. Also tracks since when that has been so, for `isAhead`. */

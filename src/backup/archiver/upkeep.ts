@@ -38,6 +38,10 @@ const PROOF_MS = 60_000;
  * A failed deletion waits this many times as long as other chores before a retry, because it begins by reading a whole snapshot.
  */
 const DELETION_PATIENCE = 30;
+/** The pause of a chore that runs whenever it is due. */
+const NO_PAUSE_MS = 0;
+/** An index that every log has reached, so that a review after it is due at once. */
+const AT_ONCE = 0;
 
 type Chore = Exclude<Work, "log" | "store" | "time">;
 
@@ -47,8 +51,8 @@ export class Upkeep {
   readonly #failures = new Map<Chore, number>();
   /** A chore does not begin before this time. */
   readonly #notBeforeMs = new Map<Chore, number>();
-  /** A review is due once the log is stored up to one of these indexes. Index 0 makes it due at once. */
-  #reviewAfter = new Set([0]);
+  /** A review is due once the log is stored up to one of these indexes. */
+  #reviewAfter = new Set<number>([AT_ONCE]);
   #isDeletionDue = false;
   /**
    * Whether old files were deleted since the last snapshot. Once per snapshot is enough. A bucket's retention policy keeps
@@ -68,7 +72,7 @@ export class Upkeep {
    */
   async enter(history: History | null, firstIndex: number): Promise<void> {
     await this.#options.bases.open(history, firstIndex, this.#options.time.now());
-    this.#reviewAfter = new Set([0]);
+    this.#reviewAfter = new Set([AT_ONCE]);
     this.#hasDeleted = false;
     this.#notBeforeMs.clear();
   }
@@ -86,10 +90,10 @@ export class Upkeep {
   onTick(writer: LogWriter, isFrozen: boolean): void {
     const { time, bases } = this.#options;
     if (!isFrozen && bases.isDue(writer.storedIndex, time.now()))
-      this.#maybeRun("snapshot", 0, () => this.#storeSnapshot(writer));
+      this.#maybeRun("snapshot", NO_PAUSE_MS, () => this.#storeSnapshot(writer));
     if ([...this.#reviewAfter].some((index) => index <= writer.markedIndex))
-      this.#maybeRun("review", 0, () => this.#review(writer));
-    if (this.#isDeletionDue) this.#maybeRun("deletion", 0, () => this.#delete(writer));
+      this.#maybeRun("review", NO_PAUSE_MS, () => this.#review(writer));
+    if (this.#isDeletionDue) this.#maybeRun("deletion", NO_PAUSE_MS, () => this.#delete(writer));
     // If the time of the last entry arrived after that entry was stored, only a tail can record it. Store that tail at once,
     // unless the chore is waiting after a failure.
     if (writer.hasLateMark && !this.#failures.has("tail")) this.#notBeforeMs.delete("tail");
@@ -150,7 +154,7 @@ export class Upkeep {
       state.onSpans(spans, isCurrent);
       this.#isDeletionDue = isCurrent && !this.#hasDeleted;
     } catch (thrown) {
-      this.#reviewAfter.add(0);
+      this.#reviewAfter.add(AT_ONCE);
       throw thrown;
     }
   }
@@ -162,7 +166,7 @@ export class Upkeep {
     this.#hasDeleted = true;
     if (deleted === 0) return;
     logger.info({ objects: deleted }, "deleted what is older than the window");
-    this.#reviewAfter.add(0);
+    this.#reviewAfter.add(AT_ONCE);
   }
 
   async #storeTail(writer: LogWriter): Promise<void> {
@@ -171,7 +175,7 @@ export class Upkeep {
     if (mark === null) return;
     state.onStored(mark.index, mark);
     // Review again, because this tail may have the first timestamp after a snapshot, which makes the snapshot restorable.
-    if (!state.isRestorable) this.#reviewAfter.add(0);
+    if (!state.isRestorable) this.#reviewAfter.add(AT_ONCE);
   }
 
   async #readProof(folder: string): Promise<void> {

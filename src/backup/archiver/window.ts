@@ -47,6 +47,7 @@ export function anchorsOf(lineage: readonly Span[], window: Window): readonly An
   if (last === undefined || last.base.modifiedMs === null) return [];
   const sinceMs = Math.min(nowMs, last.span.toMs) - windowMs;
   const storedSinceMs = last.base.modifiedMs - windowMs;
+  // The slice leaves out as many of the newest snapshots as it takes to fill the window, and at least one.
   return bases
     .slice(0, -Math.max(1, Math.floor(windowMs / everyMs)))
     .filter(({ base }) => isOlder(base, storedSinceMs))
@@ -89,12 +90,12 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
   // The segment with the snapshot's last entry is kept, because it tells the time of that entry.
   const segments = history.segments.filter(({ last }) => last < base.index);
   // A tail is obsolete if its entry precedes the snapshot's last entry, or if the same entry has a newer tail.
-  const isReplaced = (index: number, at: number): boolean =>
+  const isObsolete = (index: number, at: number): boolean =>
     index < base.index || tails[at + 1]?.index === index;
   return [
     bases.flatMap(({ keys }) => inOrder(keys, folder)),
     segments.map((segment) => segmentKey(folder, segment)),
-    tails.filter((tail, at) => isReplaced(tail.index, at) && isOld(tail)).map(({ key }) => key),
+    tails.filter((tail, at) => isObsolete(tail.index, at) && isOld(tail)).map(({ key }) => key),
     proofs
       .slice(0, -1)
       .filter(isOld)
@@ -107,7 +108,10 @@ function removalWithin({ span: { history }, base, storedSinceMs }: Anchor): read
  * that describes the history, goes last.
  */
 function inOrder(keys: readonly string[], history: string): readonly string[] {
-  const rank = (key: string): number =>
-    key.endsWith(manifestKey("")) ? 0 : key === originKey(history) ? 2 : 1;
+  const rank = (key: string): number => {
+    const isManifest = key.endsWith(manifestKey(""));
+    if (isManifest) return 0;
+    return key === originKey(history) ? 2 : 1;
+  };
   return keys.toSorted((a, b) => rank(a) - rank(b));
 }

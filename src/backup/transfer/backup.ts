@@ -44,22 +44,23 @@ export async function runBackup(options: BackupOptions): Promise<BackupResult> {
   const { store, backup, signal, log } = options;
   const began = options.now();
   const folder = folderOf(options.path, backup.name, backup.uid);
-  const complete = await readManifest(store, folder, signal);
-  if (complete !== null && complete.backup.uid !== backup.uid)
+  const existing = await readManifest(store, folder, signal);
+  if (existing !== null && existing.backup.uid !== backup.uid)
     throw new TransferError(
       "StoreConflict",
-      `${store.uri(manifestKey(folder))} belongs to the backup with uid ${complete.backup.uid}`,
+      `${store.uri(manifestKey(folder))} belongs to the backup with uid ${existing.backup.uid}`,
     );
-  if (complete !== null) log(`a previous attempt has already completed ${store.uri(folder)}`);
-  const manifest = complete ?? (await upload(options, folder));
+  if (existing !== null) log(`a previous attempt has already completed ${store.uri(folder)}`);
+  const isNewUpload = existing === null;
+  const manifest = existing ?? (await upload(options, folder));
   const key = `${folder}/${manifest.file}`;
   if (options.verify) {
     log(`verifying ${store.uri(key)}`);
     const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
-    if (complete === null) await verifyUpload(store, key, expected, signal, log);
+    if (isNewUpload) await verifyUpload(store, key, expected, signal, log);
     else await verifySnapshot(store, key, expected, signal);
   }
-  if (complete === null) {
+  if (isNewUpload) {
     const text = encodeManifest(manifest);
     await store.put(manifestKey(folder), once(text), { owner: backup.uid, signal });
   }

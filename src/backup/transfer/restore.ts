@@ -87,7 +87,7 @@ export async function runRestore(options: RestoreOptions): Promise<RestoreResult
   const dropsPrevious = options.snapshot === null || options.member.follow !== undefined;
   let marker = await readMarker(dataDir);
   if (marker?.nonce !== nonce) {
-    await rejectIfInUse(options);
+    await checkVolume(options);
     const result = await retryIfDamaged(() => build(options), log).catch(
       async (thrown: unknown) => {
         // Frees the space, because the member will start again and needs it.
@@ -135,14 +135,16 @@ function asideOf({ dataDir, nonce }: Target): string {
   return `${dataDir}.before-${nonce}`;
 }
 
-async function rejectIfInUse({ snapshot, dataDir, inPlace }: RestoreOptions): Promise<void> {
+/** Rejects if a copied volume has no data, or if any other volume has data that the restore may not replace. */
+async function checkVolume({ snapshot, dataDir, inPlace }: RestoreOptions): Promise<void> {
   const isOccupied = await hasData(dataDir);
-  if (snapshot === null && !isOccupied)
+  const isCopiedVolume = snapshot === null;
+  if (isCopiedVolume && !isOccupied)
     throw new TransferError(
       "NotFound",
       `the volume has no data in ${dataDir}: specify a VolumeSnapshot of a member's volume`,
     );
-  if (snapshot === null || inPlace || !isOccupied) return;
+  if (isCopiedVolume || inPlace || !isOccupied) return;
   throw new TransferError(
     "VolumeInUse",
     `${dataDir} already contains a member's data: restoring a new cluster needs an empty volume`,
@@ -221,11 +223,11 @@ async function swap(options: Target, dropsPrevious: boolean): Promise<void> {
   const { dataDir, log } = options;
   const built = join(workDirOf(options), "data");
   const aside = asideOf(options);
-  // If `built` is missing, an earlier attempt has already renamed it. That conclusion holds only while the work directory exists,
-  // which stays until the marker says "done". Without this first check, the old data could pass for the restored ones.
+  // The work directory stays until the marker says "done". If it is gone, the old data must not pass for the restored ones.
   if (!(await exists(dirname(built))))
     throw new TransferError("NotFound", `the restored data in ${built} was deleted`);
-  if (!(await exists(built))) return;
+  const isAlreadySwapped = !(await exists(built));
+  if (isAlreadySwapped) return;
   if (await exists(dataDir)) {
     if (await exists(aside))
       throw new TransferError(

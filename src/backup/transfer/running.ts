@@ -83,11 +83,12 @@ export class RunningCluster implements Pick<ObjectStore, "uri" | "get"> {
       const failed = asked.find((each) => each.status === "rejected");
       throw toTransferError(failed?.reason);
     }
-    const other = found.find(({ clusterId }) => clusterId !== (this.#clusterId ?? best.clusterId));
+    const expectedId = this.#clusterId ?? best.clusterId;
+    const other = found.find(({ clusterId }) => clusterId !== expectedId);
     if (other !== undefined)
       throw new TransferError(
         "Misconfigured",
-        `${other.endpoint} belongs to the cluster ${other.clusterId}, and not to ${this.#clusterId ?? best.clusterId}`,
+        `${other.endpoint} belongs to the cluster ${other.clusterId}, and not to ${expectedId}`,
       );
     return best;
   }

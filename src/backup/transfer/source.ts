@@ -163,24 +163,24 @@ export async function* snapshotPieces(
   idleMs: number = IDLE_MS,
 ): AsyncGenerator<SnapshotPiece, void, undefined> {
   const stalled = new AbortController();
-  const allow = (ms: number): (() => void) =>
+  const startStallTimer = (ms: number): (() => void) =>
     systemTime.after(ms, () => {
       const message = `${endpoint} sent nothing for ${Math.round(ms / 1000)} s`;
       stalled.abort(new TransferError("ClusterUnavailable", message));
     });
-  let cancel = allow(idleMs * (1 + sizeBytes / BYTES_PER_IDLE));
+  let stopTimer = startStallTimer(idleMs * (1 + sizeBytes / BYTES_PER_IDLE));
   try {
     const options = { endpoint, signal: AbortSignal.any([signal, stalled.signal]) };
     for await (const piece of client.maintenance.snapshot(options)) {
-      cancel();
+      stopTimer();
       yield piece;
-      cancel = allow(idleMs);
+      stopTimer = startStallTimer(idleMs);
     }
   } catch (thrown) {
     stalled.signal.throwIfAborted();
     throw thrown;
   } finally {
-    cancel();
+    stopTimer();
   }
 }
 

@@ -50,12 +50,12 @@ export async function* checkedSnapshot(
   let tail: Uint8Array = new Uint8Array();
   for await (const chunk of source) {
     bytes += chunk.length;
-    // A large chunk replaces the whole tail, which is then hashed. A small chunk is appended to the tail instead.
-    const seen = chunk.length >= DIGEST_BYTES ? chunk : Buffer.concat([tail, chunk]);
-    if (seen === chunk) hash.update(tail);
-    const kept = Math.max(0, seen.length - DIGEST_BYTES);
-    hash.update(seen.subarray(0, kept));
-    tail = Buffer.from(seen.subarray(kept));
+    const replacesTail = chunk.length >= DIGEST_BYTES;
+    const unhashed = replacesTail ? chunk : Buffer.concat([tail, chunk]);
+    if (replacesTail) hash.update(tail);
+    const tailOffset = Math.max(0, unhashed.length - DIGEST_BYTES);
+    hash.update(unhashed.subarray(0, tailOffset));
+    tail = Buffer.from(unhashed.subarray(tailOffset));
     yield chunk;
   }
   if (bytes % SECTOR_BYTES !== DIGEST_BYTES || !hash.digest().equals(tail))
