@@ -32,6 +32,8 @@ const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 /** Bounds for the interval of the sweep, in which every HTTP/2 connection checks its timeouts. */
 const SWEEP_MS_MAX = 1_000;
 const SWEEP_MS_MIN = 10;
+/** Within those bounds, the shortest timeout is checked this many times before it runs out. */
+const SWEEPS_PER_TIMEOUT = 4;
 /** How long `close` waits for clients to close their half of the connections. */
 const CLOSE_MS_MAX = 100;
 /** Between two calls of `takeTraffic`, the traffic of at most this many closed connections is kept. */
@@ -194,7 +196,8 @@ export class GrpcServer {
       return port;
     };
     const addAll = async (at: TcpAddress): Promise<void> => {
-      for (let count = 0; count < LISTENERS_PER_ADDRESS; count++) await add(at, true);
+      const reusePort = true;
+      for (let count = 0; count < LISTENERS_PER_ADDRESS; count++) await add(at, reusePort);
     };
     // `listenShared` opens several listeners on one port. It returns null if the system does not allow that.
     const shared =
@@ -268,11 +271,10 @@ export class GrpcServer {
           return;
         }
         // Unlike in `#admit`, the counters are not updated here: the threads have already reported this socket.
-        this.#track(
-          socket,
-          socket.tls === null ? (tls?.onPlaintext?.(addressOf(socket)) ?? null) : null,
-        );
-        if (tls === null || socket.tls === null)
+        const isPlaintext = socket.tls === null;
+        const onEnd = isPlaintext ? (tls?.onPlaintext?.(addressOf(socket)) ?? null) : null;
+        this.#track(socket, onEnd);
+        if (tls === null || isPlaintext)
           this.#detectHttp(socket, this.#deadline(socket, socket.waitedMs));
         else {
           const { handshakeTimeoutMs } = this.#engine.limits;
@@ -340,8 +342,8 @@ export class GrpcServer {
       const count = Math.min(seen.length, PREFACE.length);
       const isHttp2 = PREFACE.subarray(0, count).equals(seen.subarray(0, count));
       const isHttp1 = isHttp2 ? false : startsLikeHttp1(seen);
-      // Too few bytes have arrived to decide.
-      if ((isHttp2 && count < PREFACE.length) || isHttp1 === null) return;
+      const needsMoreBytes = (isHttp2 && count < PREFACE.length) || isHttp1 === null;
+      if (needsMoreBytes) return;
       clearDeadline();
       socket.off("data", onData);
       if (isHttp2) this.#serveInPlace(socket, seen);
@@ -391,8 +393,8 @@ export class GrpcServer {
 
   #startSweeper(): void {
     const { handshakeTimeoutMs, keepaliveIntervalMs, keepaliveTimeoutMs } = this.#engine.limits;
-    const shortest = Math.min(handshakeTimeoutMs, keepaliveIntervalMs, keepaliveTimeoutMs) / 4;
-    const everyMs = Math.max(SWEEP_MS_MIN, Math.min(SWEEP_MS_MAX, shortest));
+    const shortestMs = Math.min(handshakeTimeoutMs, keepaliveIntervalMs, keepaliveTimeoutMs);
+    const everyMs = Math.max(SWEEP_MS_MIN, Math.min(SWEEP_MS_MAX, shortestMs / SWEEPS_PER_TIMEOUT));
     this.#sweeper ??= setInterval(() => {
       // The clock caches its time. Make it read the time again.
       this.#engine.clock.expire();

@@ -120,7 +120,7 @@ export interface StreamCall extends ServerCall {
   sendParts(parts: readonly Uint8Array[]): void;
   /** Bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
   readonly queuedBytes: number;
-  /** Calls back once, as soon as `queuedBytes` is at most half of `below`. */
+  /** Calls back once, as soon as `queuedBytes` is at most half of `below`, which is the caller's own limit for the queue. */
   onDrained(below: number, callback: () => void): void;
 }
 
@@ -257,7 +257,7 @@ export interface HttpStream {
   reconnect(ageMsLeast: number): boolean;
   /** Bytes that the socket has not taken yet. */
   readonly queuedBytes: number;
-  /** Calls back once, as soon as `queuedBytes` is at most half of `below`. */
+  /** Calls back once, as soon as `queuedBytes` is at most half of `below`, which is the caller's own limit for the queue. */
   onDrained(below: number, callback: () => void): void;
   end(): void;
 }

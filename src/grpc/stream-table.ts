@@ -238,32 +238,36 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
         return;
       }
       this.#open(stream);
-      stream.writeHeaders(HEADERS_TOO_LARGE, true);
+      const endsReply = true;
+      stream.writeHeaders(HEADERS_TOO_LARGE, endsReply);
       return;
     }
     let head = this.#head;
-    let fits = true;
+    let fitsInMemory = true;
     if (head === null || !repeatsHead(head, names, values, count)) {
       head = buildHead(this.engine.options.router, decoder);
       // Large headers are not kept as long as the connection lives.
       this.#head = decoder.listBytes <= HEAD_KEPT_BYTES_MAX ? head : null;
-      fits = this.hold(stream, decoder.listBytes);
+      fitsInMemory = this.hold(stream, decoder.listBytes);
     }
     stream.contentLength = head.contentLength;
-    const faulty = head.malformed !== null || this.block.selfDependent;
-    // The last test finds a request that announces a body but ends with its headers.
-    if (faulty || !fits || (endStream && (head.contentLength ?? 0) > 0)) {
+    // A stream whose priority depends on the stream itself is a protocol error too.
+    const isMalformed = head.malformed !== null || this.block.selfDependent;
+    const lacksAnnouncedBody = endStream && (head.contentLength ?? 0) > 0;
+    if (isMalformed || !fitsInMemory || lacksAnnouncedBody) {
       this.hold(stream, -stream.heldBytes);
-      this.rejectStream(streamId, fits ? ErrorCode.protocolError : ErrorCode.refusedStream);
+      this.rejectStream(streamId, fitsInMemory ? ErrorCode.protocolError : ErrorCode.refusedStream);
       return;
     }
     this.#open(stream);
-    // Only a gRPC method can become `usualHead`, and only with a head that is small enough to keep.
-    if (head === this.#head && head.method !== null) this.#vote(head);
+    const isHeadKept = head === this.#head;
+    const isGrpcMethod = head.method !== null;
+    if (isHeadKept && isGrpcMethod) this.#vote(head);
     const timeout = head.timeoutAt < 0 ? undefined : values[head.timeoutAt];
     this.#serve(stream, head, timeout);
   }
 
+  /** Counts a call in the vote for `usualHead`. */
   #vote(head: RequestHead): void {
     if (this.#usualVotes === 0 || head.method === this.usualHead?.method) {
       this.usualHead = head;
@@ -319,23 +323,23 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   onData(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
     this.intake.onData(end - from, this.#heldBytes);
     const isPadded = (flags & Flag.padded) !== 0;
-    const at = isPadded ? from + 1 : from;
-    const stop = isPadded ? unpaddedEnd(bytes, from, end) : end;
+    const bodyFrom = isPadded ? from + 1 : from;
+    const bodyEnd = isPadded ? unpaddedEnd(bytes, from, end) : end;
     const stream = this.#streams.get(streamId);
     if (stream === undefined) {
       this.#onLateData(streamId);
       return;
     }
     const last = (flags & Flag.endStream) !== 0;
-    if (at === stop && !last) this.#abuse.note(Abuse.emptyData, this.engine.clock.now());
+    if (bodyFrom === bodyEnd && !last) this.#abuse.note(Abuse.emptyData, this.engine.clock.now());
     stream.receivedBytes += end - from;
-    stream.bodyBytes += stop - at;
+    stream.bodyBytes += bodyEnd - bodyFrom;
     if (stream.remoteEnded) this.failStream(stream, ErrorCode.streamClosed);
     else if (stream.receivedBytes > this.intake.streamBytesMax)
       this.failStream(stream, ErrorCode.flowControlError);
     else if (stream.contentLength !== null && stream.bodyBytes > stream.contentLength) {
       this.failStream(stream, ErrorCode.protocolError);
-    } else this.#deliver(stream, { bytes, from: at, end: stop, last });
+    } else this.#deliver(stream, { bytes, from: bodyFrom, end: bodyEnd, last });
   }
 
   #deliver(
@@ -403,7 +407,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   rejectStream(streamId: number, code: ErrorCode): void {
     this.#abuse.note(Abuse.streamError, this.engine.clock.now());
     writeReset(this.#writer.output, streamId, code);
-    this.#closedStreams.add(streamId, true);
+    const resetByUs = true;
+    this.#closedStreams.add(streamId, resetByUs);
     this.#writer.touch();
   }
 
@@ -411,7 +416,8 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
   #lose(stream: Stream): void {
     const consumer: StreamConsumer | null = stream.consumer;
     stream.drop();
-    this.#forget(stream, false);
+    const resetByUs = false;
+    this.#forget(stream, resetByUs);
     consumer?.onLost();
   }
 

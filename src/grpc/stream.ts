@@ -63,6 +63,8 @@ export interface StreamHost {
 
 /** The output refers to a DATA payload of at least this size. A smaller payload is copied into the output. */
 const UNCOPIED_BYTES_MIN = 4_096;
+/** Offset of the stream id in a frame header. It is filled in after a ready-made frame is copied. */
+const STREAM_ID_AT = 5;
 
 export class Stream {
   readonly id: number;
@@ -132,26 +134,27 @@ export class Stream {
       this.finish(TRAILERS_OK_BLOCK);
       return;
     }
-    // The whole reply fits now, so it is written without the queue. A frame header has 9 bytes, with the stream id at offset 5.
-    // The gRPC prefix follows it: a 0 for "not compressed", and the message's length in 4 bytes.
+    // The whole reply fits now, so it is written without the queue.
     const { host, id } = this;
     const { output } = host;
     const headers = HEADERS_FRAME.length;
     let at = output.reserve(headers + FRAME_HEADER_BYTES + size);
     const { bytes } = output;
     bytes.set(HEADERS_FRAME, at);
-    writeUint32(bytes, at + 5, id);
+    writeUint32(bytes, at + STREAM_ID_AT, id);
     at += headers;
     writeFrameHeader(bytes, at, size, FrameType.data, 0, id);
-    bytes[at + 9] = 0;
-    writeUint32(bytes, at + 10, length);
-    bytes.set(message, at + 14);
+    // The gRPC prefix is a 0 for "not compressed", and the message's length in 4 bytes.
+    const prefixAt = at + FRAME_HEADER_BYTES;
+    bytes[prefixAt] = 0;
+    writeUint32(bytes, prefixAt + 1, length);
+    bytes.set(message, prefixAt + MESSAGE_PREFIX_BYTES);
     this.sendWindow -= size;
     host.sendWindow -= size;
     this.headersSent = true;
     const tail = output.reserve(TRAILERS_OK_FRAME.length);
     output.bytes.set(TRAILERS_OK_FRAME, tail);
-    writeUint32(output.bytes, tail + 5, id);
+    writeUint32(output.bytes, tail + STREAM_ID_AT, id);
     this.#end();
   }
 
@@ -167,7 +170,7 @@ export class Stream {
     }
     this.#queue ??= new SendQueue();
     this.#queue.pushMessage(message);
-    this.#onQueued(MESSAGE_PREFIX_BYTES + length);
+    this.#countAndPump(MESSAGE_PREFIX_BYTES + length);
   }
 
   /** Like `writeMessage`, without a copy: the parts must not change afterwards. */
@@ -184,7 +187,7 @@ export class Stream {
       size += part.length;
     }
     writeUint32(prefix, 1, size);
-    this.#onQueued(MESSAGE_PREFIX_BYTES + size);
+    this.#countAndPump(MESSAGE_PREFIX_BYTES + size);
   }
 
   /** Writes one message in parts that must not change afterwards, and ends the stream with OK. */
@@ -207,7 +210,7 @@ export class Stream {
     this.#sourceBytes = size;
     this.#ending = TRAILERS_OK_BLOCK;
     (this.#queue ??= new SendQueue()).push(prefix);
-    this.#count(MESSAGE_PREFIX_BYTES);
+    this.#countQueued(MESSAGE_PREFIX_BYTES);
     // The reply waits for its turn. If it began at once, new replies could keep an older one waiting forever.
     this.host.onBlocked(this);
   }
@@ -234,7 +237,7 @@ export class Stream {
     if (this.gone || owned.length === 0) return;
     this.#queue ??= new SendQueue();
     this.#queue.push(owned);
-    this.#onQueued(owned.length);
+    this.#countAndPump(owned.length);
   }
 
   /** Ends the stream, after what is queued, with a block of trailers, or with an empty DATA frame ("data"). */
@@ -255,7 +258,7 @@ export class Stream {
   /** Drops what is queued. Nothing can be written any more. */
   drop(): void {
     this.gone = true;
-    this.#count(-this.queuedBytes);
+    this.#countQueued(-this.queuedBytes);
     this.#queue = null;
     this.#unsent = null;
     const source = this.#source;
@@ -294,13 +297,13 @@ export class Stream {
     return true;
   }
 
-  #count(bytes: number): void {
+  #countQueued(bytes: number): void {
     this.backlog.bytes += bytes;
     this.host.onQueued(bytes);
   }
 
-  #onQueued(bytes: number): void {
-    this.#count(bytes);
+  #countAndPump(bytes: number): void {
+    this.#countQueued(bytes);
     if (!this.pump(Number.POSITIVE_INFINITY)) this.host.onBlocked(this);
   }
 
@@ -350,7 +353,7 @@ export class Stream {
     this.#sourceBytes -= length;
     if (this.#sourceBytes <= 0) this.#source = null;
     (this.#queue ??= new SendQueue()).push(part);
-    this.#count(length);
+    this.#countQueued(length);
     this.onSent(() => source.onSent(part));
     return length;
   }
@@ -369,7 +372,7 @@ export class Stream {
     if (queue.bytes === 0) this.#queue = null;
     this.sendWindow -= count;
     host.sendWindow -= count;
-    this.#count(-count);
+    this.#countQueued(-count);
     this.#takenBytes += count;
     this.#unsent?.reach(this.#takenBytes);
     host.onWrote();
@@ -393,7 +396,7 @@ export class Stream {
     const { output } = this.host;
     const at = output.reserve(HEADERS_FRAME.length);
     output.bytes.set(HEADERS_FRAME, at);
-    writeUint32(output.bytes, at + 5, this.id);
+    writeUint32(output.bytes, at + STREAM_ID_AT, this.id);
     this.host.onWrote();
   }
 
@@ -416,11 +419,10 @@ export class Stream {
         if (count === size) bytes.set(message, at + MESSAGE_PREFIX_BYTES);
         else
           bytes.set(message.subarray(0, count - MESSAGE_PREFIX_BYTES), at + MESSAGE_PREFIX_BYTES);
-      } else
-        bytes.set(
-          message.subarray(done - MESSAGE_PREFIX_BYTES, done - MESSAGE_PREFIX_BYTES + count),
-          at,
-        );
+      } else {
+        const from = done - MESSAGE_PREFIX_BYTES;
+        bytes.set(message.subarray(from, from + count), at);
+      }
       done += count;
     } while (done < size);
     this.sendWindow -= size;
@@ -451,7 +453,10 @@ export class Stream {
       const { output } = this.host;
       const at = output.reserve(FRAME_HEADER_BYTES);
       writeFrameHeader(output.bytes, at, 0, FrameType.data, Flag.endStream, this.id);
-    } else this.#writeBlock(ending, true);
+    } else {
+      const endStream = true;
+      this.#writeBlock(ending, endStream);
+    }
     this.#end();
   }
 

@@ -163,7 +163,7 @@ export class Lessor {
   /** When the current scan began. The initial value makes the first call of `expired` begin a scan. */
   #scanStartMs = Number.NEGATIVE_INFINITY;
   /** Number of leases that have expired in the current scan. */
-  #scanned = 0;
+  #expiredInScan = 0;
   /** Number of leases granted since the start. */
   grantedCount = 0;
   /** Granted leases by TTL: element i counts those above 2^(i - 1) and up to 2^i seconds, the last element all longer ones. */
@@ -385,7 +385,7 @@ export class Lessor {
     if (!this.#primary) return [];
     if (nowMs - this.#scanStartMs >= SCAN_INTERVAL_MS) {
       this.#scanStartMs = nowMs;
-      this.#scanned = 0;
+      this.#expiredInScan = 0;
     }
     const ids: bigint[] = [];
     for (const revoking of this.#revoking.values()) {
@@ -393,14 +393,14 @@ export class Lessor {
       revoking.retryMs = nowMs + REVOKE_RETRY_MS;
       ids.push(revoking.lease.id);
     }
-    while (this.#revoking.size < REVOKES_IN_FLIGHT && this.#scanned < EXPIRED_A_SCAN) {
+    while (this.#revoking.size < REVOKES_IN_FLIGHT && this.#expiredInScan < EXPIRED_A_SCAN) {
       const entry = this.#expiries.peek();
       if (entry === undefined || entry.at > nowMs) break;
       const lease = entry.item;
       const revoking = { lease, deadlineMs: entry.at, retryMs: nowMs + REVOKE_RETRY_MS };
       this.#revoking.set(lease.id, revoking);
       this.#expiries.remove(entry);
-      this.#scanned++;
+      this.#expiredInScan++;
       ids.push(lease.id);
     }
     return ids;
@@ -460,7 +460,10 @@ function secondsLeft({ remainingTtl, ttl }: LeaseRecord): number {
   return remainingTtl > 0 ? remainingTtl : ttl;
 }
 
-/** Delays deadlines until no second has more expirations than the leader can handle beside its other work. */
+/**
+ * Delays deadlines until no second has more expirations than the leader can handle beside its other work. `order` has the indexes
+ * of `deadlines`, earliest first. Each deadline ends up at least a second after the one `EXPIRIES_A_SECOND` places before it.
+ */
 function spread(deadlines: Float64Array, order: Uint32Array): void {
   for (let next = EXPIRIES_A_SECOND; next < order.length; next++) {
     const before = deadlines[order[next - EXPIRIES_A_SECOND] as number] as number;

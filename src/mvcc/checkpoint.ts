@@ -60,7 +60,7 @@ export async function writeCheckpoint(
   const header: CheckpointHeader = { appliedIndex: buffer.appliedIndex, main, compactRevision };
   const writer = new BlockWriter(main, leaseOf);
   await sink(writer.header(header));
-  let from: Key | null = OPEN_END;
+  let from: Key | null = OPEN_END; // As a start, this is the lowest key.
   while (from !== null) {
     if (core.closed || core.compactRevision !== compactRevision) return null;
     const deadline = core.scheduler.now() + SLICE_MS;
@@ -124,18 +124,26 @@ class BlockWriter {
   add(leaf: Leaf, slot: number): void {
     const key = leaf.keyAt(slot);
     const newest = leaf.mains[slot] as number;
-    const isFirst = leaf.createAt(slot) === newest && leaf.versionAt(slot) === 1;
+    const isCreatingPut = leaf.createAt(slot) === newest && leaf.versionAt(slot) === 1;
     // The form with 0 generations has no create revision and version. So a key needs a generation if a compaction has removed its
     // first put, even if it has only one revision left.
-    const history = leaf.historyAt(slot) ?? (isFirst ? null : onlyPut(leaf, slot));
-    if (history === null) {
-      if (newest > this.#main) return;
-      this.#key(key, this.#leaseOf(key), false);
-      this.#number(0);
-      this.#number(newest);
-      this.#number(leaf.subs[slot] as number);
-      return;
-    }
+    const history = leaf.historyAt(slot) ?? (isCreatingPut ? null : onlyPut(leaf, slot));
+    if (history !== null) this.#addWithHistory(key, history, newest);
+    else if (newest <= this.#main) this.#addCreated(key, newest, leaf.subs[slot] as number);
+  }
+
+  /** Writes a key whose only revision is the put that created it. */
+  #addCreated(key: Key, main: number, sub: number): void {
+    const isLeaseUnknown = false;
+    this.#key(key, this.#leaseOf(key), isLeaseUnknown);
+    this.#number(0); // The number of generations.
+    this.#number(main);
+    this.#number(sub);
+  }
+
+  /** Writes a key with its generations, unless all of them began after the checkpoint. `newest` is the key's newest revision. */
+  #addWithHistory(key: Key, history: Generation, newest: number): void {
+    // The generations that began by the checkpoint's revision, the newest first.
     const generations: Generation[] = [];
     for (
       let generation: Generation | null = history;
@@ -148,22 +156,23 @@ class BlockWriter {
     if (last === undefined) return;
     // `leaseOf` knows only the current lease. If the key was live at the checkpoint's revision and has changed since, its lease
     // at that revision is unknown.
-    const isNewer = newest > this.#main;
-    const isLive = !last.ended || (last.mains.at(-1) as number) > this.#main;
-    this.#key(key, isLive ? this.#leaseOf(key) : 0n, isNewer && isLive);
+    const hasChangedSince = newest > this.#main;
+    const wasLive = !last.ended || (last.mains.at(-1) as number) > this.#main;
+    const isLeaseUnknown = hasChangedSince && wasLive;
+    this.#key(key, wasLive ? this.#leaseOf(key) : 0n, isLeaseUnknown);
     this.#number(generations.length);
     for (let at = generations.length - 1; at >= 0; at--) {
       this.#generation(generations[at] as Generation);
     }
   }
 
-  #key(key: Key, lease: bigint, isUnknown: boolean): void {
+  #key(key: Key, lease: bigint, isLeaseUnknown: boolean): void {
     if (this.#at === FRAME_BYTES) this.#byte(Block.keys);
     this.#keys++;
     this.#number(key.length);
-    this.#reserve(key.length + 16);
+    this.#reserve(key.length + 16); // With room for the lease.
     this.#at += this.#bytes.write(key, this.#at, "latin1");
-    if (isUnknown) this.#byte(LeaseTag.unknown);
+    if (isLeaseUnknown) this.#byte(LeaseTag.unknown);
     else if (lease === 0n) this.#byte(LeaseTag.none);
     else {
       this.#byte(LeaseTag.known);

@@ -82,12 +82,12 @@ interface Job {
    * Whether the previous compaction had finished when this one was scheduled. Only then does this job see all records since that
    * compaction, and compute a valid hash.
    */
-  readonly gapless: boolean;
+  readonly hasValidHash: boolean;
   readonly done: Deferred<void>;
 }
 
 /** The state of the job that is removing records. */
-interface Pass {
+interface Removal {
   readonly retained: Retained;
   readonly hasher: HistoryHasher;
   readonly kept: KeptRuns;
@@ -145,7 +145,8 @@ export class Compactor {
   /** Continues a compaction that was not finished before the last stop. Called once, before entries are applied. */
   resume(): void {
     if (this.#scheduled <= this.#finished) return;
-    void this.#enqueue(this.#scheduled, this.#finished, false); // `onFatal` reports its failure.
+    const hasValidHash = false; // Some records may be gone already.
+    void this.#enqueue(this.#scheduled, this.#finished, hasValidHash); // `onFatal` reports its failure.
   }
 
   /** Whether records are still being removed. */
@@ -161,9 +162,9 @@ export class Compactor {
     if (main > core.revision) return { kind: "future", revision: core.revision };
     core.compactRevision = main;
     core.buffer.put(Bucket.meta, SCHEDULED, encodeRevision(main));
-    const gapless = this.#scheduled === this.#finished;
+    const hasValidHash = this.#scheduled === this.#finished;
     this.#scheduled = main;
-    return { kind: "scheduled", done: this.#enqueue(main, before, gapless) };
+    return { kind: "scheduled", done: this.#enqueue(main, before, hasValidHash) };
   }
 
   /** Resolves when the current slice has ended. `core.closed` must be set before. */
@@ -172,17 +173,18 @@ export class Compactor {
     await this.#running;
   }
 
-  #enqueue(main: number, before: number, gapless: boolean): Promise<void> {
+  #enqueue(main: number, before: number, hasValidHash: boolean): Promise<void> {
+    // The first job is running, and any others are waiting.
     const waiting = this.#jobs.length > 1 ? this.#jobs.at(-1) : undefined;
-    if (waiting?.gapless === false) {
+    if (waiting?.hasValidHash === false) {
       // Merge this compaction into the waiting job. A job may take longer than the writes that it compacts, so the queue could
-      // otherwise grow forever. Merging loses no hash, because a job that is not `gapless` has none.
+      // otherwise grow forever. Merging loses no hash, because the waiting job has no valid one.
       waiting.main = main;
       return waiting.done.promise;
     }
     const done = deferred<void>();
     done.promise.catch(() => {});
-    this.#jobs.push({ main, before, gapless, done });
+    this.#jobs.push({ main, before, hasValidHash, done });
     if (this.#jobs.length === 1) this.#running = this.#run();
     return done.promise;
   }
@@ -194,7 +196,8 @@ export class Compactor {
       if (job === undefined) return;
       const began = this.#core.scheduler.now();
       try {
-        if (!(await this.#remove(job))) return;
+        const isFinished = await this.#remove(job);
+        if (!isFinished) return;
         this.#observer?.onEnd(this.#core.scheduler.now() - began);
         this.#jobs.shift();
         job.done.resolve();
@@ -215,30 +218,31 @@ export class Compactor {
     await core.buffer.drain();
     if (core.closed) return false;
     const retained = new Retained(core.index, main);
-    const previous = this.#kept;
+    const previousRuns = this.#kept;
     // Visit every key, to find the revisions that stay and the runs that lose a record. Returning false continues the walk.
     await anySlot(core, (leaf, slot) => {
       retained.add(leaf, slot);
-      if (!previous.isEmpty) previous.touch(leaf, slot, main);
+      if (!previousRuns.isEmpty) previousRuns.touch(leaf, slot, main);
       return false;
     });
     if (core.closed) return false;
     const hasher = new HistoryHasher(job.before, main, null);
-    const pass: Pass = { retained, hasher, kept: new KeptRuns(main), owedMs: 0 };
-    if (!(await this.#removeAll(pass, previous.steps(main)))) return false;
-    this.#kept = pass.kept;
+    const removal: Removal = { retained, hasher, kept: new KeptRuns(main), owedMs: 0 };
+    const isFinished = await this.#removeAll(removal, previousRuns.steps(main));
+    if (!isFinished) return false;
+    this.#kept = removal.kept;
     await this.#waitForWrite();
     if (core.closed) return false;
     core.buffer.put(Bucket.meta, FINISHED, encodeRevision(main));
     this.#seal();
     this.#finished = main;
     await this.#compactIndex(main);
-    if (job.gapless) this.#recentHashes.add(hasher.finish());
+    if (job.hasValidHash) this.#recentHashes.add(hasher.finish());
     return true;
   }
 
   /** Each step is either a range of revisions to read, or a run to take over unread. Returns false if the store was closed. */
-  async #removeAll(pass: Pass, steps: Iterable<Step>): Promise<boolean> {
+  async #removeAll(removal: Removal, steps: Iterable<Step>): Promise<boolean> {
     const core = this.#core;
     const view = core.backend.view();
     try {
@@ -248,10 +252,13 @@ export class Compactor {
           const isShort = step.end - step.from < TABLE_REVISIONS_MIN;
           const options = { readBytes: SLICE_BYTES, summaries: true, fromTables: true, isShort };
           const rows = view.iterate(recordKeyOf(step.from), recordKeyOf(step.end), options);
-          if (!(await this.#removeRows(rows, pass).finally(async () => rows.close()))) return false;
+          const isFinished = await this.#removeRows(rows, removal).finally(async () =>
+            rows.close(),
+          );
+          if (!isFinished) return false;
         } else {
-          pass.hasher.addPart(step);
-          pass.kept.add(step);
+          removal.hasher.addPart(step);
+          removal.kept.add(step);
           if (++runs % SLICE_RUNS === 0) await core.scheduler.turn();
         }
         if (core.closed) return false;
@@ -262,7 +269,8 @@ export class Compactor {
     }
   }
 
-  async #removeRows(rows: BackendIterator, pass: Pass): Promise<boolean> {
+  /** Reads the rows in slices, and deletes those that the compaction removes. Returns false if the store was closed. */
+  async #removeRows(rows: BackendIterator, removal: Removal): Promise<boolean> {
     const core = this.#core;
     const { rowsMax, pauseMs } = this.#slices;
     for (;;) {
@@ -276,17 +284,18 @@ export class Compactor {
       if (core.closed) return false;
       if (batch.length === 0) return true;
       const began = core.scheduler.now();
-      for (const row of batch) this.#removeRow(row, pass);
+      for (const row of batch) this.#hashAndMaybeRemove(row, removal);
       this.#seal();
       this.#observer?.onRows(core.scheduler.now() - began);
-      if (!isHurried) pass.owedMs += (pauseMs * batch.length) / rowsMax;
-      const sleepMs = Math.floor(pass.owedMs);
-      pass.owedMs -= sleepMs;
+      if (!isHurried) removal.owedMs += (pauseMs * batch.length) / rowsMax;
+      const sleepMs = Math.floor(removal.owedMs);
+      removal.owedMs -= sleepMs;
       await (sleepMs > 0 ? core.scheduler.sleep(sleepMs) : core.scheduler.turn());
     }
   }
 
-  #removeRow([recordKey, value]: BackendRow, { retained, hasher, kept }: Pass): void {
+  /** Adds a record to the hash if it belongs there, and then either deletes it or adds it to the kept runs. */
+  #hashAndMaybeRemove([recordKey, value]: BackendRow, { retained, hasher, kept }: Removal): void {
     const core = this.#core;
     // For a record in a value file, LevelDB has only a summary. Its `head` is the record without the value.
     const summary = summaryOf(recordKey, value);
@@ -308,7 +317,7 @@ export class Compactor {
   /** Drops the removed revisions from the index. This must come last, because the index decides which records to remove. */
   async #compactIndex(main: number): Promise<void> {
     const core = this.#core;
-    let from: Key | null = OPEN_END;
+    let from: Key | null = OPEN_END; // As a start, this is the lowest key.
     while (from !== null && !core.closed) {
       await this.#waitForWrite();
       const began = core.scheduler.now();

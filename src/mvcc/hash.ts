@@ -49,6 +49,8 @@ export interface HashPart {
   readonly bytes: number;
 }
 
+/** Offset of the `_` in a key of etcd, after the 8 bytes of the main revision. */
+const SEPARATOR_AT = 8;
 /** Two views of one reused buffer for `etcdKeyOf`. It is filled with `_`, so that the separator is already in place. */
 const tombstoneKey = Buffer.alloc(REVISION_KEY_BYTES + 2, "_");
 const putKey = tombstoneKey.subarray(0, REVISION_KEY_BYTES + 1);
@@ -56,7 +58,7 @@ const putKey = tombstoneKey.subarray(0, REVISION_KEY_BYTES + 1);
 /** Returns the revision key in etcd's form, with `_` between main and sub. The result is valid until the next call. */
 function etcdKeyOf(revisionKey: Uint8Array): Uint8Array {
   for (let at = 0; at < revisionKey.length; at++)
-    tombstoneKey[at < 8 ? at : at + 1] = revisionKey[at] as number;
+    tombstoneKey[at < SEPARATOR_AT ? at : at + 1] = revisionKey[at] as number;
   return revisionKey.length === REVISION_KEY_BYTES ? putKey : tombstoneKey;
 }
 
@@ -75,7 +77,7 @@ export function hashPartOf(revisionKey: Uint8Array, record: Uint8Array | Summary
 export class HistoryHasher {
   readonly #compactRevision: number;
   readonly #revision: number;
-  /** Null if the compaction keeps nothing at all. Then etcd excludes nothing. */
+  /** Tells `add` which records at or below the compact revision are kept. Null means all of them. */
   readonly #keeps: Keeps | null;
   #crc = crc32c(Buffer.from("key", "latin1"));
 
@@ -98,7 +100,8 @@ export class HistoryHasher {
     isKept: () => boolean,
   ): boolean {
     if (main > this.#compactRevision) return main <= this.#revision;
-    return main <= this.#revision && isKept() && !(tombstone && main === this.#compactRevision);
+    const isTombstoneAtCompaction = tombstone && main === this.#compactRevision;
+    return main <= this.#revision && isKept() && !isTombstoneAtCompaction;
   }
 
   addPart({ crc, bytes }: HashPart): void {
@@ -225,8 +228,8 @@ export async function keptBelow(
   compactRevision: number,
   revision: number,
 ): Promise<Keeps> {
-  const any = await anySlot(core, (leaf, slot) => leaf.isLiveAt(slot, revision));
-  return any ? keepsLive(core, revision) : keepsRetained(core, compactRevision);
+  const isAnyKeyLive = await anySlot(core, (leaf, slot) => leaf.isLiveAt(slot, revision));
+  return isAnyKeyLive ? keepsLive(core, revision) : keepsRetained(core, compactRevision);
 }
 
 function keepsLive(core: Pick<Core, "index">, revision: number): Keeps {
@@ -249,7 +252,7 @@ export async function anySlot(
   core: Pick<Core, "index" | "scheduler">,
   holds: (leaf: Leaf, slot: number) => boolean,
 ): Promise<boolean> {
-  let from: Key | null = OPEN_END;
+  let from: Key | null = OPEN_END; // As a start, this is the lowest key.
   while (from !== null) {
     let found = false;
     let visited = 0;

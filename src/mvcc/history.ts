@@ -33,6 +33,7 @@ export async function readChanges(
   const pending = core.pending.slice(from, end);
   const storedEnd = Math.min(end, core.pending.firstMain);
   if (from < storedEnd) {
+    // `gaps` throws if a record is missing from the history, which means that the store is damaged.
     const gaps = new GapDetector(from, core.compactRevision);
     const view = core.backend.view();
     // Read whole records, not summaries, at the compact revision. A running compaction may still remove such a record, and then
@@ -40,7 +41,8 @@ export async function readChanges(
     const summaries = from > core.compactRevision;
     const rows = view.iterate(recordKeyOf(from), recordKeyOf(storedEnd), { summaries });
     try {
-      if (await addStored(slice, rows, gaps)) gaps.finish(storedEnd);
+      const hasReadAll = await addStored(slice, rows, gaps);
+      if (hasReadAll) gaps.finish(storedEnd);
     } finally {
       await rows.close();
       await view.close();
@@ -110,21 +112,21 @@ export function previousRecord(
   core: Core,
   change: Change<EventRecord>,
 ): EventRecord | undefined | Promise<Uint8Array | undefined> {
-  const before = change.main - 1;
-  const replaced = change instanceof StoredChange ? change.previous : null;
+  const previousMain = change.main - 1;
   // A pending change knows the version that it replaced. That is the wrong version if the same transaction wrote it.
-  const known = replaced !== null && replaced.main <= before ? replaced : null;
-  if (known !== null && known.record !== null) return known.record;
-  // Like etcd: the result of a range at the previous revision.
-  if (before < core.compactRevision || before < 1) return undefined;
-  const version = known ?? core.index.at(change.key, before, SUB_MAX);
+  const replaced = change instanceof StoredChange ? change.previous : null;
+  const knownVersion = replaced !== null && replaced.main <= previousMain ? replaced : null;
+  if (knownVersion !== null && knownVersion.record !== null) return knownVersion.record;
+  // As in etcd, the result is that of a range at the previous revision. So there is none if that revision is compacted.
+  if (previousMain < core.compactRevision || previousMain < 1) return undefined;
+  const version = knownVersion ?? core.index.at(change.key, previousMain, SUB_MAX);
   if (version === null) return undefined;
   const { main, sub } = version;
   const record = version.record ?? core.pending.record(main, sub);
   if (record !== undefined) return record;
   // A record in a value file is read later, straight into its event. A size of -1 means that the record is in LevelDB.
   const length = core.backend.values.sizeOf(main, sub);
-  return length < 0 ? loadOne(core, main, sub, before) : { main, sub, length };
+  return length < 0 ? loadOne(core, main, sub, previousMain) : { main, sub, length };
 }
 
 export async function readRecords(
@@ -157,9 +159,9 @@ async function loadOne(
   core: Core,
   main: number,
   sub: number,
-  before: number,
+  pinnedMain: number,
 ): Promise<Uint8Array | undefined> {
-  const pin = core.pins.pin(before);
+  const pin = core.pins.pin(pinnedMain);
   try {
     return (await core.storedRecords.load([main], [sub]))[0];
   } finally {

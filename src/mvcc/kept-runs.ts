@@ -60,8 +60,10 @@ export class KeptRuns {
   touch(leaf: Leaf, slot: number, main: number): void {
     const history = leaf.historyAt(slot);
     if (history === null) return;
-    const before = keptMain(history, this.#main);
-    if (before !== null && before !== keptMain(history, main)) this.#runAt(before).isTouched = true;
+    const keptLastTime = keptMain(history, this.#main);
+    if (keptLastTime === null) return;
+    const keptNow = keptMain(history, main);
+    if (keptNow !== keptLastTime) this.#runAt(keptLastTime).isTouched = true;
   }
 
   /** What a compaction at `main` has to do, in order, after `touch` was called for every key. */

@@ -185,6 +185,7 @@ export function compactGenerations(newest: Generation, main: number): Generation
       generation = older;
       continue;
     }
+    // This generation has the newest revision at or below `main`, so nothing before that revision stays.
     generation.older = null;
     if (vanishes(generation, main)) {
       assert(

@@ -67,6 +67,7 @@ export async function measureKeys(
     await endSlice(next);
     from = next;
     if (from === null || !isUnsized) continue;
+    // The slice stopped at a key that lacks a size. Read the missing sizes from there on, and then measure that key again.
     const records = unsizedRecords(core.index, from, query.end);
     while (await readSizes(core, records)) await endSlice(next);
   }
@@ -81,8 +82,8 @@ export function measureSlice(
   let keys = 0;
   let keyBytes = 0;
   let generations = 0;
-  index.visit(from, end, (leaf, first, last) => {
-    for (let slot = first; slot < last; slot++) {
+  index.visit(from, end, (leaf, first, endSlot) => {
+    for (let slot = first; slot < endSlot; slot++) {
       const key = leaf.keyAt(slot);
       if (generations >= SLICE_GENERATIONS) {
         stop.next = key;
@@ -100,10 +101,10 @@ export function measureSlice(
       const live = leaf.isLive(slot) ? (leaf.sizes[slot] as number) : 0;
       visit(key, live, Math.max(0, bytes - live), changesOf(leaf, slot, writes));
     }
-    keys += last - first;
+    keys += endSlot - first;
     keyBytes += leaf.keys.size;
     if (keys < SLICE_KEYS && keyBytes < SLICE_BYTES) return true;
-    stop.next = successor(leaf.keyAt(last - 1));
+    stop.next = successor(leaf.keyAt(endSlot - 1));
     return false;
   });
   return stop;
@@ -151,8 +152,8 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
   let keys = 0;
   let keyBytes = 0;
   let generations = 0;
-  index.visit(from, end, (leaf, first, last) => {
-    for (let slot = first; slot < last; slot++) {
+  index.visit(from, end, (leaf, first, endSlot) => {
+    for (let slot = first; slot < endSlot; slot++) {
       if (generations >= SLICE_GENERATIONS) return false;
       generations += generationsAt(leaf, slot);
       const history = leaf.historyAt(slot);
@@ -161,7 +162,7 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
       const [main, sub] = [leaf.mains[slot] as number, leaf.subs[slot] as number];
       newest.push({ key: leaf.keyAt(slot), main, sub, generation: null, isTombstone: false });
     }
-    keys += last - first;
+    keys += endSlot - first;
     keyBytes += leaf.keys.size;
     return keys < SLICE_KEYS && keyBytes < SLICE_BYTES;
   });
@@ -183,7 +184,8 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
 /** Adds the sizes of a slice of `records` to the index. Returns false if no records were left. */
 async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<boolean> {
   const { values } = core.backend;
-  const valueBytes = values.separates && values.isConverted ? LARGE_VALUE_BYTES : ANY_VALUE_BYTES;
+  const areLargeValuesInFiles = values.separates && values.isConverted;
+  const assumedValueBytes = areLargeValuesInFiles ? LARGE_VALUE_BYTES : ANY_VALUE_BYTES;
   const sizes: (readonly [Unsized, number])[] = [];
   const reads: Uint8Array[] = [];
   for (let bytes = 0; bytes < SLICE_BYTES && sizes.length < SLICE_KEYS;) {
@@ -195,7 +197,7 @@ async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<
     // Tombstones and records in value files have a known size. Any other record has -1, and must be read from LevelDB.
     if (size >= 0) continue;
     reads.push(toRevisionKey(main as Revision, sub, false));
-    bytes += key.length + valueBytes;
+    bytes += key.length + assumedValueBytes;
   }
   const payloads = await core.buffer.getMany(Bucket.keys, reads).catch((error: unknown) => {
     core.onDamage(error);

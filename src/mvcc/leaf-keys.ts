@@ -116,9 +116,11 @@ export class LeafKeys {
     else for (let at = begin; at < after; at++) bytes[at] = source[from + at - begin] as number;
     this.#ends[count] = after;
     this.count = count + 1;
-    const shared = this.#prefix.length;
-    if (count > 0 && sharedBytes(bytes, 0, bytes, begin, Math.min(shared, end - from)) === shared)
-      this.#heads[count] = headIn(bytes, begin + shared, after);
+    // The first key, at offset 0, begins with the prefix, so the new key is compared with it.
+    const prefixBytes = this.#prefix.length;
+    const most = Math.min(prefixBytes, end - from);
+    const hasPrefix = count > 0 && sharedBytes(bytes, 0, bytes, begin, most) === prefixBytes;
+    if (hasPrefix) this.#heads[count] = headIn(bytes, begin + prefixBytes, after);
     else this.#findHeads();
   }
 
@@ -149,11 +151,11 @@ export class LeafKeys {
     const { count } = this;
     const begin = this.#beginOf(from);
     const used = this.#beginOf(count);
-    const to = target.#beginOf(target.count);
-    target.#reserve(to + used - begin, target.count + count - from);
-    this.#bytes.copy(target.#bytes, to, begin, used);
+    const targetUsed = target.#beginOf(target.count);
+    target.#reserve(targetUsed + used - begin, target.count + count - from);
+    this.#bytes.copy(target.#bytes, targetUsed, begin, used);
     for (let slot = from; slot < count; slot++) {
-      target.#ends[target.count++] = (this.#ends[slot] as number) - begin + to;
+      target.#ends[target.count++] = (this.#ends[slot] as number) - begin + targetUsed;
     }
     this.count = from;
     this.#findHeads();
@@ -203,9 +205,10 @@ export class LeafKeys {
     }
     const bytes = this.#bytes;
     const ends = this.#ends;
-    const last = this.#beginOf(count - 1);
-    const most = Math.min(ends[0] as number, (ends[count - 1] as number) - last);
-    const shared = sharedBytes(bytes, 0, bytes, last, most);
+    // The keys are sorted, so all of them share what the first and the last key share.
+    const lastBegin = this.#beginOf(count - 1);
+    const most = Math.min(ends[0] as number, (ends[count - 1] as number) - lastBegin);
+    const shared = sharedBytes(bytes, 0, bytes, lastBegin, most);
     this.#prefix = keyIn(bytes, 0, shared);
     for (let slot = 0, begin = 0; slot < count; slot++) {
       const end = ends[slot] as number;
@@ -215,10 +218,10 @@ export class LeafKeys {
   }
 }
 
-/** Counts the equal bytes at the start of `a[from..]` and `b[at..]`, up to `most`. */
-function sharedBytes(a: Buffer, from: number, b: Buffer, at: number, most: number): number {
+/** Counts the equal bytes at the start of `a[aFrom..]` and `b[bFrom..]`, up to `most`. */
+function sharedBytes(a: Buffer, aFrom: number, b: Buffer, bFrom: number, most: number): number {
   let shared = 0;
-  while (shared < most && a[from + shared] === b[at + shared]) shared++;
+  while (shared < most && a[aFrom + shared] === b[bFrom + shared]) shared++;
   return shared;
 }
 

@@ -46,11 +46,11 @@ export async function loadCheckpoint(
     return header.appliedIndex <= buffer.appliedIndex && compacted <= header.main;
   });
   if (restored === null) return null;
-  const { header, leases, unknown } = restored;
-  const scan = new IndexBuilder(index, leases);
+  const { header, leases, keysWithUnknownLease } = restored;
+  const builder = new IndexBuilder(index, leases);
   const from = toRecordKey(Bucket.keys, toRevisionKey((header.main + 1) as Revision, 0, false));
-  await backend.scan(Bucket.keys, (recordKey, value) => scan.add(recordKey, value), from);
-  scan.index();
+  await backend.scan(Bucket.keys, (recordKey, value) => builder.add(recordKey, value), from);
+  builder.index(); // Adds the records that it has only collected so far.
   // A compaction has finished since the checkpoint was written. Repeat it on the index, whose copy still has those revisions.
   if (progress.finished > header.compactRevision) {
     for (let at: Key | null = OPEN_END; at !== null;) {
@@ -62,7 +62,7 @@ export async function loadCheckpoint(
   if (!isCompacting && index.countRevisions() !== buffer.totals(Bucket.keys).count) return null;
   // The checkpoint lacks the lease of a key that changed while it was written. Usually the scan has found that change, and with
   // it the lease. If a crash has lost the change, the lease is read from the key's older record.
-  for (const key of unknown) {
+  for (const key of keysWithUnknownLease) {
     const version = index.current(key);
     if (version === null || version.main > header.main) continue;
     const main = version.main as Revision;
@@ -70,16 +70,18 @@ export async function loadCheckpoint(
     const lease = record === undefined ? 0n : leaseOf(record);
     if (lease !== 0n) leases.set(key, lease);
   }
-  const isNewer = scan.main > header.main;
-  const head = isNewer ? { main: scan.main, sub: scan.sub } : { main: header.main, sub: SUB_MAX };
-  return { ...head, leases, header };
+  const hasNewerRecords = builder.main > header.main;
+  const newest = hasNewerRecords
+    ? { main: builder.main, sub: builder.sub }
+    : { main: header.main, sub: SUB_MAX };
+  return { ...newest, leases, header };
 }
 
 interface Restored {
   readonly header: CheckpointHeader;
   readonly leases: Map<Key, bigint>;
   /** Keys for which the lease must be read from the record. */
-  readonly unknown: readonly Key[];
+  readonly keysWithUnknownLease: readonly Key[];
 }
 
 /** Reads a checkpoint into `index`. Returns null if it is invalid or `isUsable` rejects its header. */
@@ -102,8 +104,8 @@ async function readCheckpoint(
     if (block === null) return null;
     const kind = block.byte();
     if (kind === Block.end) {
-      const { leases, unknown, count } = keys;
-      return block.number() === count ? { header, leases, unknown } : null;
+      const { leases, keysWithUnknownLease, count } = keys;
+      return block.number() === count ? { header, leases, keysWithUnknownLease } : null;
     }
     if (kind !== Block.keys || !keys.readAll(block)) return null;
   }
@@ -145,7 +147,7 @@ class Payload {
 
 class KeyReader {
   readonly leases = new Map<Key, bigint>();
-  readonly unknown: Key[] = [];
+  readonly keysWithUnknownLease: Key[] = [];
   count = 0;
   readonly #index: TreeIndex;
 
@@ -166,12 +168,15 @@ class KeyReader {
     return true;
   }
 
+  /** Reads a key's revisions into the index. `key` has its offsets in the block. Returns false if the key is out of order. */
   #revisions(block: Payload, key: readonly [number, number]): boolean {
     const index = this.#index;
     const generations = block.number();
     if (generations === 0) {
       const main = block.number();
-      return index.restoreNext(block.bytes, key, [main, block.number()], [main, 1]);
+      const sub = block.number();
+      // This put has created the key, so it is also the create revision, and has version 1.
+      return index.restoreNext(block.bytes, key, [main, sub], [main, 1]);
     }
     const history = readGenerations(block, generations);
     const newest = history.mains.length - 1;
@@ -188,7 +193,7 @@ class KeyReader {
     const tag = block.byte();
     if (tag === LeaseTag.none) return;
     const key = keyIn(block.bytes, from, end);
-    if (tag === LeaseTag.unknown) this.unknown.push(key);
+    if (tag === LeaseTag.unknown) this.keysWithUnknownLease.push(key);
     if (tag !== LeaseTag.known) return;
     this.leases.set(key, block.bytes.readBigInt64LE(block.at));
     block.at += 8;
@@ -204,7 +209,10 @@ function readGenerations(block: Payload, generations: number): Generation {
     const count = block.number();
     const mains = withRoom(Array.from({ length: count }, () => 0));
     let main = 0;
-    for (let at = 0; at < count; at++) mains[at] = main += block.number();
+    for (let at = 0; at < count; at++) {
+      main += block.number(); // Each is stored as the difference from the one before.
+      mains[at] = main;
+    }
     newest.mains = mains;
     if ((flags & GenerationFlag.subs) !== 0) {
       newest.subs = withRoom(mains.map(() => block.number()));

@@ -50,6 +50,9 @@ const COMMITTED: StoredChange = new StoredChange(
   0,
 );
 
+/** The array is shortened once its committed changes exceed both this number and half of its length. */
+const COMMITTED_KEPT_MAX = 4096;
+
 export class PendingChanges {
   #changes: StoredChange[] = [];
   /** Position of the oldest pending change. Those before it are committed. */
@@ -73,7 +76,7 @@ export class PendingChanges {
     if (head === changes.length) {
       this.#changes = [];
       head = 0;
-    } else if (head > 4096 && head > changes.length >> 1) {
+    } else if (head > COMMITTED_KEPT_MAX && head > changes.length >> 1) {
       this.#changes = changes.slice(head);
       head = 0;
     }

@@ -128,17 +128,15 @@ export class RangeWalk {
   readonly #sub: number;
   readonly #filtered: boolean;
   /** Whether `more` follows from the number of matching rows instead of the number of keys. */
-  readonly #byMatches: boolean;
+  readonly #isMoreByMatches: boolean;
   /** Number of rows to select. Further ones are only counted. */
   readonly #selectMax: number;
   /**
    * The walk can stop after this many matches, provided that it need not count keys. If `more` depends on matches, this is one
    * more than `#selectMax`.
    */
-  readonly #stopAt: number;
-  /**
-   * Whether the walk need not count keys: no count is wanted, or the position is the newest, for which the index has the count.
-   */
+  readonly #matchesNeeded: number;
+  /** Whether the walk need not count keys, because no count is wanted or the index has it. */
   readonly #skipsCounting: boolean;
   readonly #wantsCount: boolean;
   readonly #revision: Revision;
@@ -168,8 +166,10 @@ export class RangeWalk {
     this.#end = query.end ?? successor(query.key);
     this.#filtered = isFiltered(query);
     this.#selectMax = query.countOnly ? 0 : selectMax(query, this.#filtered);
-    this.#byMatches = this.#filtered || !counted;
-    this.#stopAt = this.#byMatches && !query.countOnly ? this.#selectMax + 1 : this.#selectMax;
+    this.#isMoreByMatches = this.#filtered || !counted;
+    this.#matchesNeeded =
+      this.#isMoreByMatches && !query.countOnly ? this.#selectMax + 1 : this.#selectMax;
+    // For the newest position, the index knows how many keys an interval has.
     this.#skipsCounting = !counted || (query.end !== null && core.isHead(position));
     if (counted && this.#skipsCounting) {
       this.#count = core.index.countLive(query.key, this.#end);
@@ -180,19 +180,20 @@ export class RangeWalk {
   get summary(): RangeSummary {
     const { limit, countOnly } = this.#query;
     const count = this.#count;
-    const more = limit > 0 && !countOnly && (this.#byMatches ? this.#matched : count) > limit;
+    const available = this.#isMoreByMatches ? this.#matched : count;
+    const more = limit > 0 && !countOnly && available > limit;
     return { kind: "rows", count, more, next: this.#next, revision: this.#revision };
   }
 
   /** Visits about `slotsMax` further keys. Returns true when the walk has ended. */
   step(slotsMax: number): boolean {
-    this.isDone = true;
-    if (this.#skipsCounting && this.#matched >= this.#stopAt) return true;
+    this.isDone = true; // Set back below if the step ends before the walk does.
+    if (this.#canStopEarly()) return true;
     let visited = 0;
     this.#core.index.visit(this.#from, this.#end, (leaf, from, to) => {
       let slot = from;
-      for (; slot < to && this.#matched < this.#stopAt; slot++) this.#visit(leaf, slot);
-      if (this.#skipsCounting && this.#matched >= this.#stopAt) return false;
+      for (; slot < to && this.#matched < this.#matchesNeeded; slot++) this.#visit(leaf, slot);
+      if (this.#canStopEarly()) return false;
       visited += slot - from;
       if (slot < to) visited += this.#countRest(leaf, slot, to);
       if (visited < slotsMax) return true;
@@ -201,6 +202,10 @@ export class RangeWalk {
       return false;
     });
     return this.isDone;
+  }
+
+  #canStopEarly(): boolean {
+    return this.#skipsCounting && this.#matched >= this.#matchesNeeded;
   }
 
   /**
@@ -235,17 +240,20 @@ export class RangeWalk {
       // The newest revision is visible, which needs no `Version` object.
       if (!leaf.isLive(slot)) return;
       const create = leaf.createAt(slot);
-      if (!this.#selects(leaf, slot, main, create)) return;
+      const isSelected = this.#countKey(leaf, slot, main, create);
+      if (!isSelected) return;
       this.#target.select(leaf, slot, main, sub, create, leaf.versionAt(slot), leaf.cachedAt(slot));
       return;
     }
     const old = slotVersionAt(leaf, slot, this.#main, this.#sub);
-    if (old === null || !this.#selects(leaf, slot, old.main, old.create)) return;
+    if (old === null) return;
+    const isOldSelected = this.#countKey(leaf, slot, old.main, old.create);
+    if (!isOldSelected) return;
     this.#target.select(leaf, slot, old.main, old.sub, old.create, old.version, null);
   }
 
   /** Counts a key that exists at the position. Returns whether the key is selected as a row. */
-  #selects(leaf: Leaf, slot: number, mod: number, create: number): boolean {
+  #countKey(leaf: Leaf, slot: number, mod: number, create: number): boolean {
     if (!this.#skipsCounting) this.#count++;
     if (!this.#passes(mod, create)) return false;
     if (this.#matched++ < this.#selectMax) return true;
@@ -265,8 +273,9 @@ export class RangeWalk {
 }
 
 /**
- * The number of rows that are selected before sorting and limiting. Like etcd: all rows if the query has a filter or an order,
- * but only one more than the limit if it has a sort target without an order.
+ * The number of rows that are selected before sorting and limiting. For a result in ascending key order, that is the limit. Any
+ * other order needs all rows. The exception, as in etcd, is a sort target without a sort order or a filter: then only one row
+ * more than the limit is selected and sorted.
  */
 function selectMax(query: RangeQuery, filtered: boolean): number {
   const { limit, sortOrder, sortTarget } = query;

@@ -28,6 +28,8 @@ import { Selection } from "./sort-rows.ts";
 import type { Version } from "./version.ts";
 
 const SLAB_BYTES = 256 * 1024;
+/** Rows up to this total size fit well into one part, which is the buffer that one `RowFields.take` returns. */
+const AT_ONCE_BYTES_MAX = PART_BYTES / 2;
 
 export class Reader {
   readonly #core: Core;
@@ -66,9 +68,10 @@ export class Reader {
   ): RangeRows | Promise<RangeRows> {
     if (isGet(query)) return this.#get(query.key, position, scratch);
     const rows = new RowFields();
-    const summary = this.#list(query, position, rows, true);
-    // The rows can be returned at once only if the list has ended, no row is in a value file, and all fit into one buffer.
-    if (summary instanceof Promise || rows.filed !== null || rows.bytes > PART_BYTES / 2) {
+    const counted = true;
+    const summary = this.#list(query, position, rows, counted);
+    // The rows can be returned at once only if the list has ended, no row is in a value file, and they are small.
+    if (summary instanceof Promise || rows.filed !== null || rows.bytes > AT_ONCE_BYTES_MAX) {
       return this.#takeAll(summary, rows);
     }
     const records = rows.count === 0 ? [] : recordsIn(rows.take() as Buffer, []);
@@ -147,16 +150,18 @@ export class Reader {
   ): RangeSummary | Promise<RangeSummary> {
     const core = this.#core;
     const collector = new RowCollector(core, query, position, rows);
+    // Rows that must be sorted go into a `Selection` first. Rows in key order go straight to the collector.
     const selection = isSorted(query) ? new Selection() : null;
     const walk = new RangeWalk(core, query, position, selection ?? collector, counted);
-    // Continue asynchronously if one step does not finish the walk, or if the values must be loaded to sort by them.
-    if (!walk.step(STEP_SLOTS) || query.sortTarget === "value") {
+    const hasWalkEnded = walk.step(STEP_SLOTS);
+    // To sort by value, the records must be loaded first.
+    if (!hasWalkEnded || query.sortTarget === "value") {
       return this.#finishList(query, position, walk, selection, collector);
     }
     if (selection !== null) for (const row of selection.sorted(query, null)) collector.add(row);
-    return collector.isComplete
-      ? walk.summary
-      : this.#finishList(query, position, walk, null, collector);
+    if (collector.isComplete) return walk.summary;
+    // Only the loading of records is left, so there is no selection to sort.
+    return this.#finishList(query, position, walk, null, collector);
   }
 
   /** Does what `#list` could not do at once: the rest of the walk, the sorting, and the loading of records. */

@@ -32,16 +32,16 @@ export async function rebuildIndex(
   index: TreeIndex,
   expected: BucketTotals,
 ): Promise<Rebuilt> {
-  const scan = new IndexBuilder(index);
-  await backend.scan(Bucket.keys, (recordKey, value) => scan.add(recordKey, value));
-  scan.index();
-  if (!scan.totals.equals(expected)) {
+  const builder = new IndexBuilder(index);
+  await backend.scan(Bucket.keys, (recordKey, value) => builder.add(recordKey, value));
+  builder.index(); // Adds the records that it has only collected so far.
+  if (!builder.totals.equals(expected)) {
     throw new QuorateError(
       "corruption",
-      `The store should hold ${expected.toString()} in bucket ${Bucket.keys}, it holds ${scan.totals.toString()}`,
+      `The store should hold ${expected.toString()} in bucket ${Bucket.keys}, it holds ${builder.totals.toString()}`,
     );
   }
-  return { main: scan.main, sub: scan.sub, leases: scan.leases };
+  return { main: builder.main, sub: builder.sub, leases: builder.leases };
 }
 
 /** Adds records to an index, in the order of revisions. */

@@ -69,8 +69,10 @@ export class RowCollector implements RowTarget {
     } else if (cached !== null) {
       const at = rows.place(rows.extend(), cached.size);
       cached.copyTo(rows.open, at);
-    } else if (!this.#addUncached(main, sub) && this.#missingKeys.length < CACHE_ROWS_MAX) {
-      this.#missingKeys.push(leaf.keyAt(slot));
+    } else {
+      const isMissing = !this.#addUncached(main, sub);
+      if (isMissing && this.#missingKeys.length < CACHE_ROWS_MAX)
+        this.#missingKeys.push(leaf.keyAt(slot));
     }
   }
 
@@ -81,8 +83,9 @@ export class RowCollector implements RowTarget {
       rows.copy(rows.extend(), encodeRecord({ key, create, mod: main, version, lease: 0n }, EMPTY));
     } else if (record !== null) {
       rows.copy(rows.extend(), this.#keysOnly ? withoutValue(record) : record);
-    } else if (!this.#addUncached(main, sub) && this.#missingKeys.length < CACHE_ROWS_MAX) {
-      this.#missingKeys.push(key);
+    } else {
+      const isMissing = !this.#addUncached(main, sub);
+      if (isMissing && this.#missingKeys.length < CACHE_ROWS_MAX) this.#missingKeys.push(key);
     }
   }
 
@@ -114,7 +117,9 @@ export class RowCollector implements RowTarget {
       await this.#loadMany(await missing.byRevision(this.turn));
       return;
     }
-    const records = await this.#loadEach(missing, [...this.#missingKeys.keys()]);
+    // With so few missing rows, `#missingKeys` has the key of each.
+    const allPlaces = [...this.#missingKeys.keys()];
+    const records = await this.#loadEach(missing, allPlaces);
     for (const [at, key] of this.#missingKeys.entries()) {
       const [main, sub] = [missing.mains[at] as number, missing.subs[at] as number];
       this.#core.index.cacheRead(key, main, sub, records[at] as Uint8Array);
@@ -144,18 +149,20 @@ export class RowCollector implements RowTarget {
   async #loadMany(ordered: MissingRows): Promise<void> {
     const rows = this.#rows;
     const ahead: Promise<StoredFields>[] = [];
-    for (let from = 0, asked = 0; from < ordered.count; from += LOAD_ROWS_MAX) {
+    for (let from = 0, nextLoadFrom = 0; from < ordered.count; from += LOAD_ROWS_MAX) {
       if (from > 0) await this.turn();
-      for (; asked < ordered.count && ahead.length <= LOADS_AHEAD; asked += LOAD_ROWS_MAX) {
-        ahead.push(this.#loadFields(ordered, asked));
+      while (nextLoadFrom < ordered.count && ahead.length <= LOADS_AHEAD) {
+        ahead.push(this.#loadFields(ordered, nextLoadFrom));
+        nextLoadFrom += LOAD_ROWS_MAX;
       }
       const { order, parts } = (await ahead.shift()) as StoredFields;
-      const places = new Uint32Array(order.length);
+      // The records arrive sorted by revision. `order` has the place of each in the batch, which leads to its row number.
+      const rowNumbers = new Uint32Array(order.length);
       for (let at = 0; at < order.length; at++) {
-        places[at] = ordered.rows[from + (order[at] as number)] as number;
+        rowNumbers[at] = ordered.rows[from + (order[at] as number)] as number;
       }
       rows.throwIfReleased();
-      for (const part of parts) rows.add(places, part);
+      for (const part of parts) rows.add(rowNumbers, part);
       // The backend leaves out the records that it cannot return as ready-made fields. Those are loaded separately.
       const leftOut: number[] = [];
       for (let at = from; at < from + order.length; at++) {
@@ -174,7 +181,7 @@ export class RowCollector implements RowTarget {
     return loaded;
   }
 
-  /** Loads the missing rows at `places` one record at a time. */
+  /** Loads some of the missing rows as separate records. `places` are indexes into the arrays of `missing`. */
   async #loadEach(missing: MissingRows, places: readonly number[]): Promise<readonly Uint8Array[]> {
     const records = await this.#core.storedRecords.load(
       places.map((at) => missing.mains[at] as number),

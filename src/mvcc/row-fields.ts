@@ -12,6 +12,11 @@ import type { FiledRows } from "./filed-rows.ts";
 export const PART_BYTES: number = 128 * 1024;
 /** Tag of RangeResponse.kvs. */
 export const TAG_KVS = 0x12;
+/** `#places` has three numbers for each row: its block, the offset of its field, and the field's size (0 until it is filled). */
+const PER_ROW = 3;
+const BLOCK = 0;
+const OFFSET = 1;
+const SIZE = 2;
 /** In place of the number of a block, for a row in a value file. */
 const FILED = 0xffff_ffff;
 /** The memory that `FiledRows` needs for each row. */
@@ -45,10 +50,7 @@ export class RowFields {
   /** Reads the records of the rows that are in value files. Null until there is such a row. */
   filed: FiledRows | null = null;
   readonly #blocks: (Block | null)[] = [];
-  /**
-   * Three numbers for each row: its block, the offset of its field, and the size of its field (0 until it is filled). If the
-   * block is `FILED`, the second number is the size of the record.
-   */
+  /** Where the field of each row is: see `PER_ROW`. If the block is `FILED`, `OFFSET` has the size of the record instead. */
   #places: Uint32Array = NO_PLACES;
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
@@ -68,13 +70,13 @@ export class RowFields {
 
   /** Adds a row without its field, and returns its number. */
   extend(): number {
-    if (3 * this.count + 3 > this.#places.length) this.#grow();
-    this.#places[3 * this.count + 2] = 0;
+    if (PER_ROW * (this.count + 1) > this.#places.length) this.#grow();
+    this.#places[PER_ROW * this.count + SIZE] = 0;
     return this.count++;
   }
 
   has(row: number): boolean {
-    return this.#places[3 * row + 2] !== 0;
+    return this.#places[PER_ROW * row + SIZE] !== 0;
   }
 
   /** Makes the field of `row`, for a record of `size` bytes. The caller writes the record into `open`, at the returned offset. */
@@ -122,9 +124,9 @@ export class RowFields {
     const endMax = Math.min(this.count, this.taken + rowsMax);
     let end = this.taken + 1;
     // Begin with the size of the first row, and add further rows as long as they fit into a part.
-    let size = places[3 * end - 1] as number;
+    let size = places[PER_ROW * this.taken + SIZE] as number;
     for (; end < endMax; end++) {
-      const more = places[3 * end + 2] as number;
+      const more = places[PER_ROW * end + SIZE] as number;
       if (size + more > PART_BYTES) break;
       size += more;
     }
@@ -160,25 +162,29 @@ export class RowFields {
   #takeInto(buffer: Buffer, to: number, end: number): number {
     const places = this.#places;
     const first = this.taken;
-    const number = places[3 * first] as number;
-    const from = places[3 * first + 1] as number;
-    let size = places[3 * first + 2] as number;
+    const blockNumber = places[PER_ROW * first + BLOCK] as number;
+    const from = places[PER_ROW * first + OFFSET] as number;
+    let size = places[PER_ROW * first + SIZE] as number;
     let row = first + 1;
-    if (number === FILED) {
+    if (blockNumber === FILED) {
       // For such a row, `from` is the size of the record. This only queues the read, which `take` performs.
       this.filed?.read(buffer, writeHead(buffer, to, from));
       this.taken = row;
       return to + size;
     }
-    for (; row < end && places[3 * row] === number && places[3 * row + 1] === from + size; row++) {
-      size += places[3 * row + 2] as number;
+    for (; row < end; row++) {
+      const followsDirectly =
+        places[PER_ROW * row + BLOCK] === blockNumber &&
+        places[PER_ROW * row + OFFSET] === from + size;
+      if (!followsDirectly) break;
+      size += places[PER_ROW * row + SIZE] as number;
     }
     this.taken = row;
-    const block = this.#blocks[number] as Block;
+    const block = this.#blocks[blockNumber] as Block;
     block.bytes.copy(buffer, to, from, from + size);
     block.left -= row - first;
     if (block.left === 0) {
-      this.#blocks[number] = null;
+      this.#blocks[blockNumber] = null;
       this.#hold(-block.bytes.buffer.byteLength);
       giveBuffer(block.bytes);
     }
@@ -187,14 +193,15 @@ export class RowFields {
 
   #set(row: number, block: number, from: number, size: number): void {
     const places = this.#places;
-    places[3 * row] = block;
-    places[3 * row + 1] = from;
-    places[3 * row + 2] = size;
+    places[PER_ROW * row + BLOCK] = block;
+    places[PER_ROW * row + OFFSET] = from;
+    places[PER_ROW * row + SIZE] = size;
     this.bytes += size;
   }
 
   #openNext(size: number): void {
     this.throwIfReleased();
+    // Each block is four times as large as the one before, up to the size of a part, unless the field needs more.
     this.open = takeBuffer(Math.max(size, Math.min(4 * this.open.length, PART_BYTES)));
     this.#openAt = 0;
     this.#openBlock = this.#blocks.push({ bytes: this.open, left: 0 }) - 1;
@@ -228,7 +235,7 @@ export function splitFields(fields: Uint8Array, records: Uint8Array[] = []): Uin
   for (let at = 0; at < fields.length;) {
     let length = 0;
     let byte = 0x80;
-    at++;
+    at++; // Skips the tag. The length follows as a varint.
     for (let shift = 1; byte >= 0x80; shift *= 0x80) {
       byte = fields[at++] as number;
       length += (byte & 0x7f) * shift;

@@ -216,6 +216,7 @@ export class TreeIndex {
     let leaf = this.#lastLeaf(bytes, from, end);
     if (leaf === null) return false;
     if (leaf.isFull) {
+      // A split after the last slot adds an empty leaf, which is the last one from then on.
       this.#slot = leaf.count;
       this.#splitLeaf(keyIn(bytes, from, end));
       this.#isPathValid = false;
@@ -301,15 +302,15 @@ export class TreeIndex {
   /** Sets `#leaf` and `#slot` to the position of `key`. Returns false if the key is absent. */
   #seek(key: Key): boolean {
     if (this.#isPathValid && key === this.#sought) return this.#isFound;
-    if (this.#isPathValid && this.#isNear(key)) {
+    if (this.#isPathValid && this.#belongsToLeaf(key)) {
       const { keys, count } = this.#leaf;
       const next = this.#slot + 1;
       // Keys often come in order, so the next slot is tried first.
-      const follows =
+      const belongsInNextSlot =
         next <= count &&
         keys.compare(next - 1, key) < 0 &&
         (next === count || keys.compare(next, key) >= 0);
-      this.#slot = follows ? next : this.#leaf.lowerBound(key);
+      this.#slot = belongsInNextSlot ? next : this.#leaf.lowerBound(key);
     } else {
       this.#descend(key);
       this.#slot = this.#leaf.lowerBound(key);
@@ -320,7 +321,7 @@ export class TreeIndex {
   }
 
   /** Whether `key` belongs to the leaf of the last descent. */
-  #isNear(key: Key): boolean {
+  #belongsToLeaf(key: Key): boolean {
     const { keys, count } = this.#leaf;
     return count > 0 && (this.#upper === null || key < this.#upper) && keys.compare(0, key) <= 0;
   }
@@ -418,7 +419,7 @@ export class TreeIndex {
     } else if (this.#leaf.count < LEAF_MAX >> 2) {
       // The leaf is less than a quarter full. Try to merge it with its right neighbor, or else with its left one.
       if (!maybeMerge(parent, at)) maybeMerge(parent, at - 1);
-      this.#dropThinRoot();
+      this.#dropSingleChildRoots();
     }
   }
 
@@ -430,10 +431,10 @@ export class TreeIndex {
       else this.#removeChild(depth - 1);
       return;
     }
-    this.#dropThinRoot();
+    this.#dropSingleChildRoots();
   }
 
-  #dropThinRoot(): void {
+  #dropSingleChildRoots(): void {
     while (this.#root instanceof Inner && this.#root.children.length === 1) {
       this.#root = this.#root.children[0] as Node;
     }

@@ -47,7 +47,9 @@ export class Leaf implements RecordPlace {
     this.mains = new Float64Array(memory, 0, LEAF_MAX);
     this.subs = numbers(0);
     this.sizes = numbers(3);
-    this.keys = new LeafKeys(numbers(1), numbers(2));
+    const keyHeads = numbers(1);
+    const keyEnds = numbers(2);
+    this.keys = new LeafKeys(keyHeads, keyEnds);
   }
 
   get count(): number {
@@ -169,6 +171,7 @@ export class Leaf implements RecordPlace {
     }
     if (histories !== null) openSlot(histories, slot, count);
     if (cached !== null) openSlot(cached, slot, count);
+    // Moves the pairs up by one slot, and clears the pair of the new key.
     this.#origins?.copyWithin(2 * slot + 2, 2 * slot, 2 * count).fill(0, 2 * slot, 2 * slot + 2);
     mains[slot] = main;
     subs[slot] = sub;
@@ -280,7 +283,7 @@ function closeSlot<T>(slots: (T | null)[], slot: number, count: number): void {
   slots[count - 1] = null;
 }
 
-/** The `end` of an interval without an upper bound. */
+/** The `end` of an interval without an upper bound. It is the empty key, so as a `from` it means no lower bound. */
 export const OPEN_END: Key = "" as Key;
 
 /** Called with the slots [from, end) of a leaf. Returns false to stop. Must not change the tree. */

@@ -51,6 +51,8 @@ const PUMP_BYTES = 262_144;
 const PUSH_BYTES = 393_216;
 /** The payload of the PINGs by which grpc-go sizes its windows (`bdpPing` in its bdp_estimator.go). */
 const WINDOW_PING = Buffer.of(2, 4, 16, 16, 9, 14, 7, 7);
+/** Makes `writePing` write the answer to a PING. */
+const AS_PONG = true;
 /** Upper limit of `updateCredit`. */
 const UPDATE_CREDIT_MAX = 1_000_000;
 
@@ -97,7 +99,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   /** More than `TURN_BYTES` were sent, so that the rest waits for the next turn. */
   #isPaused = false;
   /** What the blocked streams may still send in this turn. */
-  #pumpBytes = PUMP_BYTES;
+  #pumpBytesLeft = PUMP_BYTES;
   #closed = false;
   #endAfterFlush = false;
 
@@ -136,7 +138,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
    */
   answerPing(bytes: Buffer, from: number): void {
     if (this.#owesPong || WINDOW_PING.compare(bytes, from, from + 8) !== 0) {
-      writePing(this.output, true, bytes, from);
+      writePing(this.output, AS_PONG, bytes, from);
       this.touch();
       return;
     }
@@ -154,7 +156,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   #writePong(): void {
-    if (this.#owesPong && !this.#closed) writePing(this.output, true, WINDOW_PING, 0);
+    if (this.#owesPong && !this.#closed) writePing(this.output, AS_PONG, WINDOW_PING, 0);
     this.#owesPong = false;
   }
 
@@ -204,42 +206,43 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   /** Lets the blocked streams write round-robin, `QUANTUM_BYTES` each, until none can or they have sent `PUMP_BYTES`. */
   pump(): void {
-    let moved = this.#pumpBytes > 0;
-    while (moved && this.#blocked.size > 0 && !this.congested) {
-      moved = false;
-      let hasLed = false;
-      const served: Stream[] = [];
+    let hasProgressed = this.#pumpBytesLeft > 0;
+    while (hasProgressed && this.#blocked.size > 0 && !this.congested) {
+      hasProgressed = false;
+      let hasLargeReplySent = false;
+      const toMoveBack: Stream[] = [];
       for (const stream of this.#blocked) {
-        const { isInParts } = stream;
-        // `isInParts` marks a large reply. Only one of them sends in each round: the one with the lead.
-        if (isInParts && hasLed) continue;
-        const before = this.sendWindow;
+        const isLargeReply = stream.isInParts;
+        // Only one large reply sends in each round: the first that can, which thereby takes or keeps the lead.
+        if (isLargeReply && hasLargeReplySent) continue;
+        const windowBefore = this.sendWindow;
         const done = stream.gone || stream.resume(QUANTUM_BYTES);
-        const sent = before - this.sendWindow;
+        const sent = windowBefore - this.sendWindow;
         if (done || stream.sendWindow <= 0) this.#blocked.delete(stream);
-        if (done || sent > 0) moved = true;
-        this.#pumpBytes -= sent;
+        if (done || sent > 0) hasProgressed = true;
+        this.#pumpBytesLeft -= sent;
         if (sent === 0) continue;
-        hasLed ||= isInParts;
-        if (!isInParts || !this.#keepsLead(stream, sent)) served.push(stream);
+        hasLargeReplySent ||= isLargeReply;
+        const keepsPlace = isLargeReply && this.#advanceLead(stream, sent);
+        if (!keepsPlace) toMoveBack.push(stream);
       }
       // The served streams move to the back, while a reply that keeps the lead stays in its place. One quantum can use up a small
       // connection window, and the next window should go to the streams that were not served.
-      for (const stream of served) if (this.#blocked.delete(stream)) this.#blocked.add(stream);
-      // Once `PUMP_BYTES` are used up, the rest waits for the next turn.
-      if (this.#pumpBytes > 0) continue;
+      for (const stream of toMoveBack) if (this.#blocked.delete(stream)) this.#blocked.add(stream);
+      if (this.#pumpBytesLeft > 0) continue;
+      // `PUMP_BYTES` are used up, so the rest waits for the next turn.
       setImmediate(this.#pumpAgain);
       return;
     }
   }
 
   readonly #pumpAgain = (): void => {
-    this.#pumpBytes = PUMP_BYTES;
+    this.#pumpBytesLeft = PUMP_BYTES;
     if (this.#blocked.size > 0) this.touch();
   };
 
   /** Counts what a large reply has sent, and gives it the lead if it had none. Returns false when that lead is over. */
-  #keepsLead({ id }: Stream, sent: number): boolean {
+  #advanceLead({ id }: Stream, sent: number): boolean {
     const now = this.#engine.clock.now();
     if (id !== this.#leadId) {
       this.#leadId = id;

@@ -14,6 +14,8 @@ import type { OutputBuffer } from "./output.ts";
 import type { Limits } from "../service.ts";
 
 const UNLIMITED = 0xffff_ffff;
+/** A setting has a two-byte id and a four-byte value. */
+const SETTING_BYTES = 6;
 
 /** Writes the first frames of a connection: SETTINGS, and a larger window for the connection. */
 export function writeGreeting(output: OutputBuffer, limits: Limits): void {
@@ -25,8 +27,7 @@ export function writeGreeting(output: OutputBuffer, limits: Limits): void {
   if (limits.concurrentStreamsMax < UNLIMITED) {
     settings.push([Setting.maxConcurrentStreams, limits.concurrentStreamsMax]);
   }
-  // A setting has a two-byte id and a four-byte value.
-  const length = settings.length * 6;
+  const length = settings.length * SETTING_BYTES;
   let at = output.reserve(FRAME_HEADER_BYTES + length);
   writeFrameHeader(output.bytes, at, length, FrameType.settings, 0, 0);
   at += FRAME_HEADER_BYTES;
@@ -34,15 +35,15 @@ export function writeGreeting(output: OutputBuffer, limits: Limits): void {
     output.bytes[at] = 0;
     output.bytes[at + 1] = id;
     writeUint32(output.bytes, at + 2, value);
-    at += 6;
+    at += SETTING_BYTES;
   }
   writeWindowUpdate(output, 0, CONNECTION_WINDOW_BYTES - DEFAULT_WINDOW_BYTES);
 }
 
 /** Changes the receive window of all streams, open ones included. */
 export function writeInitialWindow(output: OutputBuffer, bytes: number): void {
-  const at = output.reserve(FRAME_HEADER_BYTES + 6);
-  writeFrameHeader(output.bytes, at, 6, FrameType.settings, 0, 0);
+  const at = output.reserve(FRAME_HEADER_BYTES + SETTING_BYTES);
+  writeFrameHeader(output.bytes, at, SETTING_BYTES, FrameType.settings, 0, 0);
   output.bytes[at + FRAME_HEADER_BYTES] = 0;
   output.bytes[at + FRAME_HEADER_BYTES + 1] = Setting.initialWindowSize;
   writeUint32(output.bytes, at + FRAME_HEADER_BYTES + 2, bytes);
@@ -87,7 +88,8 @@ export function writeGoaway(
   const length = 8 + text.length;
   const at = output.reserve(FRAME_HEADER_BYTES + length);
   writeFrameHeader(output.bytes, at, length, FrameType.goaway, 0, 0);
-  writeUint32(output.bytes, at + 9, lastStreamId);
-  writeUint32(output.bytes, at + 13, code);
-  output.bytes.write(text, at + 17, "latin1");
+  const payloadAt = at + FRAME_HEADER_BYTES;
+  writeUint32(output.bytes, payloadAt, lastStreamId);
+  writeUint32(output.bytes, payloadAt + 4, code);
+  output.bytes.write(text, payloadAt + 8, "latin1");
 }

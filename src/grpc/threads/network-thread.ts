@@ -7,7 +7,7 @@
  */
 import { createServer, type Server, type Socket } from "node:net";
 import { serialize } from "node:v8";
-import type { TLSSocket, Server as TlsServer } from "node:tls";
+import type { TlsOptions, TLSSocket, Server as TlsServer } from "node:tls";
 import { parentPort, workerData } from "node:worker_threads";
 import { listenOn } from "../accept.ts";
 import { Crowding } from "../crowding.ts";
@@ -112,38 +112,33 @@ class NetworkThread {
     const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
       if (!this.#admit(socket)) return;
       if (queue === null) this.#passPlainToLoop(socket, listener, null, 0);
-      else if (tls?.allowPlaintext === true) {
-        const clearDeadline = closeAfter(
-          socket,
-          this.#data.limits.handshakeTimeoutMs,
-          this.#crowding,
-        );
-        const sinceMs = performance.now();
-        detectTls(socket, (isTls) => {
-          clearDeadline();
-          if (isTls) queue.push(socket);
-          else
-            this.#passPlainToLoop(
-              socket,
-              listener,
-              socket.read() as Buffer | null,
-              performance.now() - sinceMs,
-            );
-        });
-      } else queue.push(socket);
+      else if (tls?.allowPlaintext === true) this.#detectTls(socket, listener, queue);
+      else queue.push(socket);
     });
     const queue = tls === null ? null : this.#secure(listener, tls.options);
-    await listenOn(server, at, true);
+    const reusePort = true;
+    await listenOn(server, at, reusePort);
     // The process may have too many open files, for example. The next connection can succeed.
     server.on("error", (error) => this.#send(Kind.failed, 0, Buffer.from(error.message)));
     this.#listeners.push(server);
   }
 
+  /** On a port that accepts both TLS and plaintext, tells the two apart by the client's first bytes. */
+  #detectTls(socket: Socket, listener: number, queue: HandshakeQueue): void {
+    const clearDeadline = closeAfter(socket, this.#data.limits.handshakeTimeoutMs, this.#crowding);
+    const sinceMs = performance.now();
+    detectTls(socket, (isTls) => {
+      clearDeadline();
+      if (isTls) queue.push(socket);
+      else {
+        const first = socket.read() as Buffer | null;
+        this.#passPlainToLoop(socket, listener, first, performance.now() - sinceMs);
+      }
+    });
+  }
+
   /** Sets up TLS for the listener with this number. Returns the queue in which its sockets wait for their handshakes. */
-  #secure(
-    listener: number,
-    options: NonNullable<(Order & { kind: "listen" })["tls"]>["options"],
-  ): HandshakeQueue {
+  #secure(listener: number, options: TlsOptions): HandshakeQueue {
     const secure = createTlsListener(
       {
         options,
@@ -251,13 +246,13 @@ class NetworkThread {
   #countStep(state: ThreadConnection, bytes: number): void {
     state.stepBytes += bytes;
     if (state.stepBytes < STEP_BYTES || state.isAhead) return;
-    const mark = state.stepMark;
+    const previousStepEnd = state.stepMark;
     state.stepBytes = 0;
     state.stepMark = this.#toLoop.sentBytes;
-    if (this.#toLoop.hasDelivered(mark)) return;
+    if (this.#toLoop.hasDelivered(previousStepEnd)) return;
     state.isAhead = true;
     state.socket.pause();
-    void this.#toLoop.untilDelivered(mark).then(() => {
+    void this.#toLoop.untilDelivered(previousStepEnd).then(() => {
       state.isAhead = false;
       this.#maybeResume(state);
     });
@@ -302,6 +297,7 @@ class NetworkThread {
       state.isPaused = true;
       socket.pause();
     } else {
+      // The remaining kind is `resume`.
       state.isPaused = false;
       this.#maybeResume(state);
     }
