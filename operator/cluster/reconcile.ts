@@ -73,7 +73,8 @@ export async function reconcileCluster(
   const retry = isIdle ? setbacks.nextRetry() : null;
   const action = retry !== null && retry.at <= observed.now ? retry.action : planned;
   reconciler.onAction?.(ref, action);
-  const hasActed = !isIdle || action !== planned;
+  const isRetry = action !== planned;
+  const hasActed = !isIdle || isRetry;
   const failure = hasActed
     ? await perform(reconciler, { observed, admin }, setbacks, action)
     : null;
@@ -81,7 +82,8 @@ export async function reconcileCluster(
   await reportStatus(reconciler, observed, planned, setbacks.all);
   if (failure !== null) throw failure.thrown;
   const pauseMs = planned.kind === "wait" ? planned.afterMs : IDLE_MS;
-  const afterMs = hasActed ? 0 : Math.min(pauseMs, (retry?.at ?? Infinity) - observed.now);
+  const untilRetryMs = (retry?.at ?? Infinity) - observed.now;
+  const afterMs = hasActed ? 0 : Math.min(pauseMs, untilRetryMs);
   return { afterMs, lookout: alarmLookout(admin, observed) };
 }
 
@@ -98,14 +100,7 @@ async function perform(
   for (const part of partsOf(action)) {
     const failure = await act(reconciler, admin, observed, part).then(
       () => null,
-      (thrown: unknown): Failure =>
-        // If a frozen cluster cannot begin to follow, the action is set aside at once, and the status shows the error.
-        part.kind === "beginFollowing" && thrown instanceof Error
-          ? {
-              thrown,
-              wait: frozenWait(`it cannot follow the other cluster yet: ${thrown.message}`),
-            }
-          : { thrown },
+      (thrown: unknown): Failure => failureOf(part, thrown),
     );
     const isSetAside = setbacks.record(observed, part, failure, reconciler.now());
     if (failure !== null) return isSetAside ? null : failure;
@@ -115,6 +110,16 @@ async function perform(
         reconciler.recorder.event(observed.cluster, type, reason, message);
   }
   return null;
+}
+
+function failureOf(action: Action, thrown: unknown): Failure {
+  // If a frozen cluster cannot begin to follow, the action is set aside at once, and the status shows the error as a wait.
+  if (action.kind === "beginFollowing" && thrown instanceof Error)
+    return {
+      thrown,
+      wait: frozenWait(`it cannot follow the other cluster yet: ${thrown.message}`),
+    };
+  return { thrown };
 }
 
 function backupsOf({ backups, backupHealth, archive }: ObservedState): ClusterBackups {

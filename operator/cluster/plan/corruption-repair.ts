@@ -40,8 +40,10 @@ function isUndecided({ journal: { history }, observed }: ClusterView): boolean {
   const last = history[at];
   if (last?.outcome !== "Failed") return false;
   const later = history.slice(at + 1);
-  const isOther = later.some((each) => each.outcome === "Done" && hasTrait(each, "changesMembers"));
-  return !isOther && observed.now - Date.parse(last.finishedAt) < RETRY_MS;
+  const haveMembersChanged = later.some(
+    (each) => each.outcome === "Done" && hasTrait(each, "changesMembers"),
+  );
+  return !haveMembersChanged && observed.now - Date.parse(last.finishedAt) < RETRY_MS;
 }
 
 /** What the administrator must do about divergent members; null if nothing. */
@@ -58,18 +60,13 @@ export function planCorruptionRepairStep(
   if (!view.observed.alarms.known) return wait("AwaitAlarms", "the alarms cannot be read");
   // The operation may have cleared the alarms itself (see `planDivergentMember`). It then continues until the divergent member
   // has left the member list.
-  const isDivergentLeft = view.memberList === null || isMember(view, operation.divergentId ?? null);
-  if (corruptAlarms(view).length === 0 && !isDivergentLeft)
+  const mayDivergentRemain =
+    view.memberList === null || isMember(view, operation.divergentId ?? null);
+  if (corruptAlarms(view).length === 0 && !mayDivergentRemain)
     return finish(view, "Done", "all members have the same history");
   if (planReplacementStart(view) !== null)
     return finish(view, "Abandoned", "a member that has lost its data must be replaced first");
-  // Members that have lost their data have nothing to compare. A member whose claim is being deleted has its data while it runs.
-  const members = view.slots.filter(
-    (slot) =>
-      slot.member !== null &&
-      (needsReplacement(view, slot) === null ||
-        (isOnDeletedClaim(view, slot) && slot.state !== null)),
-  );
+  const members = view.slots.filter((slot) => hasDataToCompare(view, slot));
   const silent = members.find(({ state }) => state === null);
   if (silent !== undefined || view.memberList === null)
     return wait(
@@ -83,6 +80,13 @@ export function planCorruptionRepairStep(
   return compareHistories(view, operation, members);
 }
 
+/** Members that need a replacement have lost their data. But one whose claim is being deleted has its data while it runs. */
+function hasDataToCompare(view: ClusterView, slot: MemberSlot): boolean {
+  if (slot.member === null) return false;
+  if (needsReplacement(view, slot) === null) return true;
+  return isOnDeletedClaim(view, slot) && slot.state !== null;
+}
+
 function isMember({ memberList }: ClusterView, id: string | null): boolean {
   return id !== null && memberList?.some((member) => member.id === id) === true;
 }
@@ -92,29 +96,31 @@ function compareHistories(
   operation: Operation<"RepairCorruption">,
   members: readonly MemberSlot[],
 ): Action {
-  const groups = new Map<string, MemberSlot[]>();
-  const compactions = new Set<number>();
+  const membersByHash = new Map<string, MemberSlot[]>();
+  const compactRevisions = new Set<number>();
   for (const slot of members) {
     const found = view.observed.hashes.get(slot.name);
     if (found?.known !== true) {
       const why = found?.known === false ? found.why : "it has not been read yet";
-      // The revision may have been compacted, so another one is chosen.
+      // If the hash is still missing at the deadline, the revision may have been compacted. `revision: null` chooses another one.
       return view.observed.now > Date.parse(operation.deadline ?? "")
         ? proceed(view, operation, { step: "Choose", revision: null })
         : wait("AwaitHashes", `the history of ${slot.name} cannot be compared yet: ${why}`);
     }
-    compactions.add(found.value.compactRevision);
+    compactRevisions.add(found.value.compactRevision);
     const key = `${found.value.hash}`;
-    groups.set(key, [...(groups.get(key) ?? []), slot]);
+    membersByHash.set(key, [...(membersByHash.get(key) ?? []), slot]);
   }
-  // Hashes can be compared only if all members have compacted at the same revision. `revision: null` starts the comparison again.
-  if (compactions.size > 1) return proceed(view, operation, { step: "Choose", revision: null });
-  const [largest = []] = [...groups.values()].toSorted((a, b) => b.length - a.length);
-  if (largest.length * 2 <= (view.memberList?.length ?? 0))
+  // Hashes can be compared only if all members have compacted at the same revision.
+  if (compactRevisions.size > 1)
+    return proceed(view, operation, { step: "Choose", revision: null });
+  const [largest = []] = [...membersByHash.values()].toSorted((a, b) => b.length - a.length);
+  const isMajority = largest.length * 2 > (view.memberList?.length ?? 0);
+  if (!isMajority)
     return finish(
       view,
       "Failed",
-      `the members have different histories, and no history has a majority: ${[...groups.values()].map((group) => group.map(({ name }) => name).join(" and ")).join(" against ")}. ` +
+      `the members have different histories, and no history has a majority: ${[...membersByHash.values()].map((group) => group.map(({ name }) => name).join(" and ")).join(" against ")}. ` +
         `Either ${REMEDIES.restoreBackup()}, or ${REMEDIES.replaceWrongMembers()}`,
     );
   const divergent = members.find((slot) => !largest.includes(slot));
@@ -158,5 +164,6 @@ export function exitOfCorruptionRepair(
   _view: ClusterView,
   { divergentId = null }: Operation<"RepairCorruption">,
 ): Exit {
-  return { yieldsTo: divergentId === null ? "otherWork" : "outage" };
+  if (divergentId === null) return { yieldsTo: "otherWork" };
+  return { yieldsTo: "outage" };
 }

@@ -34,15 +34,17 @@ export function planWithinBudget(observed: ObservedState, admit: Admit): Action 
     differs(buildBudget(cluster, podsKeptBy(budget)).object, budget)
   )
     return plan(observed, admit);
-  let isReserved = false;
+  // `plan` passes each action that it wants to the callback, which puts the reservation first if the action stops a voter.
+  let wantsToStopVoter = false;
   const next = plan(observed, (action) => {
     const voter = view.slots.find((slot) => stopsVoter(view, action, slot));
     if (voter === undefined) return admit(action);
-    isReserved = true;
+    wantsToStopVoter = true;
     return planReservation(view, budget, voter, admit) ?? admit(action);
   });
   const isIdle = next.kind === "wait" || next.kind === "settled";
-  return (isIdle && !isReserved ? planRelease(view, budget, admit) : null) ?? next;
+  if (!isIdle || wantsToStopVoter) return next;
+  return planRelease(view, budget, admit) ?? next;
 }
 
 function stopsVoter(view: ClusterView, action: Action, { name, member }: MemberSlot): boolean {
@@ -75,10 +77,10 @@ function planReservation(
   const needed = podsToKeep(view, voter);
   if (needed === null) return null;
   if (podsKeptBy(budget) < needed) {
-    const raise = admit(keep(view, needed));
-    // A stalled wait means that the budget cannot be written. That must not prevent repairs, so the voter then stops without a
-    // reservation.
-    if (raise.kind !== "wait" || !raise.stalled) return raise;
+    const raise = admit(setMinAvailable(view, needed));
+    // A budget that cannot be written must not prevent repairs, so the voter then stops without a reservation.
+    const isUnwritable = raise.kind === "wait" && raise.stalled;
+    if (!isUnwritable) return raise;
   }
   return hasUnseenEviction(view, budget)
     ? wait(
@@ -94,6 +96,7 @@ function planReservation(
  */
 function hasUnseenEviction(view: ClusterView, { metadata, status }: Budget): boolean {
   if (status === undefined) return false;
+  // The ready pods, which are the ones that a budget counts as healthy.
   const counted = view.slots.filter(isCounted);
   if (counted.some(({ name }) => status.disruptedPods?.[name] !== undefined)) return true;
   return (
@@ -106,10 +109,10 @@ function planRelease(view: ClusterView, budget: Budget, admit: Admit): Action | 
   const needed = podsToKeep(view);
   if (needed === null || podsKeptBy(budget) <= needed) return null;
   if ((budget.status?.currentHealthy ?? 0) > view.slots.filter(isCounted).length) return null;
-  const lower = admit(keep(view, needed));
+  const lower = admit(setMinAvailable(view, needed));
   return lower.kind === "wait" ? null : lower;
 }
 
-function keep({ observed }: ClusterView, pods: number): Action {
+function setMinAvailable({ observed }: ClusterView, pods: number): Action {
   return { kind: "apply", objects: [buildBudget(observed.cluster, pods)] };
 }

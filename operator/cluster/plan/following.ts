@@ -21,19 +21,19 @@ const SEED_BACKOFF: Backoff = { firstMs: 2 * MINUTE_MS, longestMs: 60 * MINUTE_M
 /** Pins the settings with which members reach the source. Returns null if the pinned settings stay as they are. */
 export function planFollowedCluster(view: ClusterView): Action | null {
   const { journal, observed } = view;
-  const { follow: before, ...rest } = journal.pinned;
+  const { follow: pinnedFollow, ...otherPinned } = journal.pinned;
   // `followed` has the source's settings as they were found now. It is null if the spec names no source.
   const { followed } = observed;
   // If the source cannot be found now, the members keep their current settings.
   if (followed?.known === false || !mayAccept(view)) return null;
   // If `spec.follow` is removed while members still follow, the settings stay. Without them, members could neither follow nor
   // accept writes.
-  if (followed === null && (before === undefined || mayFollow(observed))) return null;
+  if (followed === null && (pinnedFollow === undefined || mayFollow(observed))) return null;
   const follow = valueOf(followed ?? undefined);
-  if (isSameJson(follow, before ?? null)) return null;
-  const pinned = follow === null ? rest : { ...rest, follow };
-  const source = { spec: journal.accepted.spec, pinned };
-  return write(view, { pinned, ...rolloutStateFor(view, source) });
+  if (isSameJson(follow, pinnedFollow ?? null)) return null;
+  const pinned = follow === null ? otherPinned : { ...otherPinned, follow };
+  const template = { spec: journal.accepted.spec, pinned };
+  return write(view, { pinned, ...rolloutStateFor(view, template) });
 }
 
 /** Whether the members may be following another cluster. This is false only if they report that they are not. */
@@ -52,11 +52,12 @@ export function planSeedAgain(view: ClusterView): Action | null {
   if (report?.phase !== "Following" || !report.needsSeed || spec.repair.mode === "Manual")
     return null;
   // Waits longer after each attempt, in case the source always discards its history before a snapshot has arrived here.
-  const ages = journal.history
+  const recentRestoreAgesMs = journal.history
     .filter(({ type }) => type === "Restore")
     .map(({ finishedAt }) => observed.now - Date.parse(finishedAt))
     .filter((age) => age < DAY_MS);
-  const delay = backoffMs(SEED_BACKOFF, ages.length);
-  if (ages.some((age) => age < delay) || reasonNotToStop(view) !== null) return null;
+  const delayMs = backoffMs(SEED_BACKOFF, recentRestoreAgesMs.length);
+  const isTooSoon = recentRestoreAgesMs.some((age) => age < delayMs);
+  if (isTooSoon || reasonNotToStop(view) !== null) return null;
   return begin(view, restoreInPlace(view, { followed: { clusterId: report.clusterId } }));
 }

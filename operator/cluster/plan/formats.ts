@@ -109,17 +109,19 @@ export function whyFlagRejected(journal: Journal, target: TemplateSource): strin
 export function isReadable({ journal, slots }: ClusterView, target: TemplateSource): boolean {
   const { accepted, pinned, lastGood } = journal;
   const build = buildOf(target);
-  const reads = releasesIn(journal, build)[0]?.reads;
-  const writes = releasesIn(journal, buildOf({ spec: accepted.spec, pinned })).at(-1)?.writes;
-  if (reads === undefined || writes === undefined) return false;
+  // An image may hold one of several releases. The worst case is the oldest one as the target, and the newest one running now.
+  const targetReads = releasesIn(journal, build)[0]?.reads;
+  const currentBuild = buildOf({ spec: accepted.spec, pinned });
+  const currentWrites = releasesIn(journal, currentBuild).at(-1)?.writes;
+  if (targetReads === undefined || currentWrites === undefined) return false;
   // Members keep their formats until well after an upgrade has succeeded. So in a return to the last template that worked, the
   // data is assumed to be readable, unless the journal lists a disk as upgraded.
   const isRollback =
     lastGood?.upgradedDisks.length === 0 && buildOf(lastGood).image === build.image;
-  const assumed = isRollback ? reads : writes;
+  const formatsIfUnreported = isRollback ? targetReads : currentWrites;
   const fits = ({ store, protocol }: Formats): boolean =>
-    store <= reads.store && protocol <= reads.protocol;
+    store <= targetReads.store && protocol <= targetReads.protocol;
   return slots.length === 0
-    ? fits(assumed)
-    : slots.every(({ boot }) => fits(boot?.needs ?? assumed));
+    ? fits(formatsIfUnreported)
+    : slots.every(({ boot }) => fits(boot?.needs ?? formatsIfUnreported));
 }

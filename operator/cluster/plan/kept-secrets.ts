@@ -34,13 +34,16 @@ function planKeptSecret(
     ownerReferences = [],
     annotations,
   } = secret.metadata;
-  const others = ownerReferences.filter((owner) => !isClusterOrClaim(owner, cluster));
+  const foreignOwners = ownerReferences.filter((owner) => !isClusterOrClaim(owner, cluster));
   // The operator changes the Secret only if this cluster owns it, or if the operator made it and its only owners are claims or an
   // earlier cluster of this name.
-  const left = { ...secret, metadata: { ...secret.metadata, ownerReferences: others } };
-  if (!isOwned(secret, cluster) && !isOrphanOf(left, cluster)) return null;
+  const withForeignOwnersOnly = {
+    ...secret,
+    metadata: { ...secret.metadata, ownerReferences: foreignOwners },
+  };
+  if (!isOwned(secret, cluster) && !isOrphanOf(withForeignOwnersOnly, cluster)) return null;
   const wanted = keptMetadata(observed, annotations);
-  wanted.ownerReferences.push(...others);
+  wanted.ownerReferences.push(...foreignOwners);
   if (isSameJson(wanted, { ownerReferences, annotations })) return null;
   const change = { resourceVersion, ...wanted };
   return { kind: "metadata", changes: [{ resource: SECRET, name, uid, change }] };

@@ -51,7 +51,8 @@ function planOtherHistory({ slots }: ClusterView): Action | null {
 /** Replaces the first member that has lost its data, if the cluster can do without it. Members that still serve come last. */
 export function planReplacementStart(view: ClusterView): Action | null {
   if (view.memberList === null) return null;
-  for (const slot of view.slots.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy))) {
+  const unhealthyFirst = view.slots.toSorted((a, b) => Number(a.isHealthy) - Number(b.isHealthy));
+  for (const slot of unhealthyFirst) {
     const reason = needsReplacement(view, slot);
     if (reason === null || awaitReplacement(view, slot) !== null) continue;
     if (view.spec.repair.onDataLoss === "Manual")
@@ -74,7 +75,7 @@ export function planReplacementStart(view: ClusterView): Action | null {
 
 /**
  * Begins to replace a member. If that member still works, this first adds a surge member, which is a temporary extra member. The
- * caller calls again once the surge member votes.
+ * caller calls again once the surge member votes. `task` is the UID of the QuorateTask that asks for this, if there is one.
  */
 export function beginReplacement(
   view: ClusterView,
@@ -132,11 +133,10 @@ export function needsReplacement(view: ClusterView, slot: MemberSlot): MemberRep
   if (ended === null || isOomKilled(pod) || ended.exitCode === 0) return null;
   if (saysDamage(ended)) return "DiskCorrupt";
   const recreates = view.journal.recreates[slot.name]?.count ?? 0;
-  const failed = (containerOf(pod)?.restartCount ?? 0) >= FAILURES_MIN;
-  // An outdated pod does not count, because the new template may repair it.
-  return failed && recreates >= view.spec.repair.maxRecreates && !isOutdated(view, slot)
-    ? "KeepsFailing"
-    : null;
+  const keepsExiting = (containerOf(pod)?.restartCount ?? 0) >= FAILURES_MIN;
+  const hasNoRecreatesLeft = recreates >= view.spec.repair.maxRecreates;
+  // A member with an outdated pod is not replaced, because the new template may repair it.
+  return keepsExiting && hasNoRecreatesLeft && !isOutdated(view, slot) ? "KeepsFailing" : null;
 }
 
 /** Recreates a pod that was unready for too long, a limited number of times. Members that ran out of memory are only reported. */
@@ -155,13 +155,13 @@ function planPodRecreationStart(view: ClusterView): Action | null {
     // After a failed rollout, a new pod would get the earlier version, which may be unable to read this member's disk.
     if (keepsFailedTemplate(view, slot) || isFencedByUser(journal, slot.name)) continue;
     if (isOnDeletedClaim(view, slot) || hasOtherHistory(slot)) continue;
-    const done = journal.recreates[slot.name]?.count ?? 0;
-    if (done >= spec.repair.maxRecreates) continue;
+    const recreateCount = journal.recreates[slot.name]?.count ?? 0;
+    if (recreateCount >= spec.repair.maxRecreates) continue;
     // A member that still answers restarts only if the quorum can do without it.
     if (!canRestart(view, slot) && slot.boot !== null) continue;
     const recreates = {
       ...journal.recreates,
-      [slot.name]: { count: done + 1, since: new Date(observed.now).toISOString() },
+      [slot.name]: { count: recreateCount + 1, since: new Date(observed.now).toISOString() },
     };
     const podUid = pod.metadata.uid ?? "";
     return begin(

@@ -28,8 +28,8 @@ export function planCopyFencing(view: ClusterView): Action | null {
   // A new cluster that is still being restored has no data yet, and its claim may be the unfinished copy of a VolumeSnapshot.
   if (operation?.type === "Restore" && !operation.inPlace && operation.restored === null)
     return null;
-  const claims = slots.filter(({ claim }) => claim !== null);
-  const priorClaims = claims.map(({ claim }) => claim?.metadata.uid ?? "");
+  const withClaims = slots.filter(({ claim }) => claim !== null);
+  const priorClaims = withClaims.map(({ claim }) => claim?.metadata.uid ?? "");
   return begin(
     view,
     { type: "Bootstrap", step: "AwaitPods", priorClaims, nonce: null, copyOf },
@@ -37,7 +37,7 @@ export function planCopyFencing(view: ClusterView): Action | null {
       namespace: observed.cluster.metadata.namespace ?? "",
       ...finished(journal, "Abandoned", `this is a copy from namespace ${copyOf}`, observed.now),
       ...fencesOfNextIncarnation(view),
-      size: Math.max(1, spec.replicas, ...claims.map(({ ordinal }) => ordinal + 1)),
+      size: Math.max(1, spec.replicas, ...withClaims.map(({ ordinal }) => ordinal + 1)),
       wakeSize: null,
     },
   );
@@ -68,15 +68,16 @@ function advertisedNamespace(pod: object | undefined): string | null {
 function originalOfDisks(view: ClusterView): string | null {
   const { journal, slots } = view;
   const { operation, clusterId } = journal;
-  const holding = slots.filter(({ boot }) => boot?.memberId != null);
-  const originals = holding.map((slot) => originalOf(view, slot));
-  if (operation?.type === "RecoverQuorum" || originals.includes(null)) return null;
+  const withData = slots.filter(({ boot }) => boot?.memberId != null);
+  const originals = withData.map((slot) => originalOf(view, slot));
+  const areAllCopies = !originals.includes(null);
+  if (operation?.type === "RecoverQuorum" || !areAllCopies) return null;
   // During `Bootstrap`, every member must have reported, and the copy must not be known already. At other times, the disks must
   // have the journal's cluster ID. Otherwise they may be old disks that a recovery has already fenced.
   const isCertain =
     operation?.type === "Bootstrap"
       ? operation.copyOf === undefined && slots.every(({ boot }) => boot !== null)
-      : holding.every(({ boot }) => boot?.clusterId === clusterId);
+      : withData.every(({ boot }) => boot?.clusterId === clusterId);
   return isCertain ? (originals[0] ?? null) : null;
 }
 
@@ -112,14 +113,14 @@ export function planCopyRecovery(view: ClusterView): Action | null {
   const survivor = bestSurvivor(view);
   if (survivor === null || spec.repair.mode === "Manual") return null;
   // Whether a pod of this namespace, and not a copied pod, reports either an empty disk or the end of its log.
-  const isKnown = ({ boot, pod }: MemberSlot): boolean =>
+  const hasReportedDisk = ({ boot, pod }: MemberSlot): boolean =>
     advertisedNamespace(pod ?? undefined) === view.observed.cluster.metadata.namespace &&
     (boot?.phase === "AwaitingTicket" || (boot?.phase === "Fenced" && boot.lastIndex !== null));
-  const holding = slots.filter(({ boot }) => boot?.memberId != null);
+  const withData = slots.filter(({ boot }) => boot?.memberId != null);
   const isLossless =
-    slots.every(isKnown) &&
-    holding.length >= quorumOf(slots.length) &&
-    holding.every(({ boot }) => boot?.clusterId === survivor.boot?.clusterId);
+    slots.every(hasReportedDisk) &&
+    withData.length >= quorumOf(slots.length) &&
+    withData.every(({ boot }) => boot?.clusterId === survivor.boot?.clusterId);
   return isLossless ? beginQuorumRecovery(view, survivor, null) : null;
 }
 

@@ -101,19 +101,21 @@ function verify(view: ClusterView, operation: Operation<"MovePeers">, slot: Memb
 
 /** Unhealthy members first, since the new URL may help them, then followers from the highest ordinal, the leader last. */
 function chooseMember(view: ClusterView, { scheme }: Operation<"MovePeers">): MemberSlot | null {
-  const others = view.slots.filter(
+  const withOldScheme = view.slots.filter(
     ({ member, peerUrl }) => member !== null && schemeOf(peerUrl) !== scheme,
   );
-  const rank = ({ isHealthy, name }: MemberSlot): number =>
-    !isHealthy ? 0 : name === view.leader?.name ? 2 : 1;
-  const sorted = others.toSorted((a, b) => rank(a) - rank(b) || b.ordinal - a.ordinal);
+  const rank = ({ isHealthy, name }: MemberSlot): number => {
+    if (!isHealthy) return 0;
+    return name === view.leader?.name ? 2 : 1;
+  };
+  const sorted = withOldScheme.toSorted((a, b) => rank(a) - rank(b) || b.ordinal - a.ordinal);
   return sorted[0] ?? null;
 }
 
-/** Waits if a member other than `next` is unhealthy. */
-function awaitHealthy(view: ClusterView, next: MemberSlot | null): Action | null {
+/** Waits if a member is unhealthy. The member `except` may be unhealthy. */
+function awaitHealthy(view: ClusterView, except: MemberSlot | null): Action | null {
   const unhealthy = view.slots.find(
-    ({ member, isHealthy, name }) => member !== null && !isHealthy && name !== next?.name,
+    ({ member, isHealthy, name }) => member !== null && !isHealthy && name !== except?.name,
   );
   return unhealthy === undefined
     ? null

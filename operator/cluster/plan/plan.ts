@@ -97,13 +97,13 @@ import { planStrandedJoin, planSurgeClaim, planVolumeMoveEnd } from "./volume-mo
 type Decision<Result = Action> = (view: ClusterView, held: Wait | null) => Result | null;
 
 /** What is blocked while a decision's action is skipped. With "disruptions", repairs, scaling, and recovery still continue. */
-type Reach = "nothing" | "disruptions" | "everything";
+type Blocked = "nothing" | "disruptions" | "everything";
 
 /** A decision that keeps objects or the journal up to date, whether or not an operation runs. */
 interface Upkeep {
   /** May return several actions, which must not depend on each other. */
   readonly decide: Decision<Action | readonly Action[]>;
-  readonly holdsUp: Reach | ((view: ClusterView) => Reach);
+  readonly holdsUp: Blocked | ((view: ClusterView) => Blocked);
 }
 
 /** Returns the part of an action that can be done now, or the reason why the action has to wait. */
@@ -111,10 +111,10 @@ export type Admit = (action: Action) => Action;
 
 /** The decisions that are asked first, even during an operation. */
 const ALWAYS: readonly Upkeep[] = [
-  { decide: planPodObjects, holdsUp: startingPods },
+  { decide: planPodObjects, holdsUp: blockedWithoutPodObjects },
   { decide: planOwnedObjects, holdsUp: "nothing" },
   { decide: planKeptSecrets, holdsUp: "nothing" },
-  { decide: planCertificates, holdsUp: startingPods },
+  { decide: planCertificates, holdsUp: blockedWithoutPodObjects },
   // With outdated boot files an empty disk could use a ticket that was revoked.
   { decide: planBootConfigMap, holdsUp: "everything" },
   {
@@ -189,7 +189,7 @@ const AT_REST: readonly Decision[] = [
 ];
 
 /** Returns what is blocked while an object that pods need in order to start cannot be written. */
-function startingPods(view: ClusterView): Reach {
+function blockedWithoutPodObjects(view: ClusterView): Blocked {
   return isNew(view) ? "everything" : "disruptions";
 }
 
@@ -221,18 +221,21 @@ export function plan(observed: ObservedState, admit: Admit = (action) => action)
   if (adoption !== null) return attempt(admit, adoption);
   const walk: Walk = { view, admit, skipped: null, held: null };
   const urgent =
-    first([() => planFinalizer(observed), planSpecAcceptance, planFollowedCluster], walk) ??
-    planUpkeep(walk);
+    firstActionOrWait(
+      [() => planFinalizer(observed), planSpecAcceptance, planFollowedCluster],
+      walk,
+    ) ?? planUpkeep(walk);
   if (urgent !== null) return urgent;
   const frozen = planFrozen(view);
   if (frozen !== null) return heldFor(walk, frozen) ?? attempt(admit, frozen);
   const { operation } = view.journal;
   if (operation !== null) return planStep(walk, operation);
-  const next = firstAction(BETWEEN_OPERATIONS, walk) ?? first(AT_REST, walk);
+  const next = firstActionPastWaits(BETWEEN_OPERATIONS, walk) ?? firstActionOrWait(AT_REST, walk);
   if (next !== null && next.kind !== "settled") return next;
   return walk.skipped ?? { kind: "settled" };
 }
 
+/** Returns the part of the action that can be done now, or a wait. */
 function attempt(admit: Admit, action: Action): Action {
   return action.kind === "wait" ? action : admit(action);
 }
@@ -240,13 +243,14 @@ function attempt(admit: Admit, action: Action): Action {
 /** The first action of `ALWAYS` that can be done, or a wait that holds up everything. */
 function planUpkeep(walk: Walk): Action | null {
   for (const { decide, holdsUp } of ALWAYS) {
-    const reach = typeof holdsUp === "string" ? holdsUp : holdsUp(walk.view);
-    for (const wanted of [decide(walk.view, walk.held) ?? []].flat()) {
-      if (reach === "everything") return attempt(walk.admit, wanted);
+    const blocked = typeof holdsUp === "string" ? holdsUp : holdsUp(walk.view);
+    const wantedActions = [decide(walk.view, walk.held) ?? []].flat();
+    for (const wanted of wantedActions) {
+      if (blocked === "everything") return attempt(walk.admit, wanted);
       const action = walk.admit(wanted);
       if (action.kind !== "wait") return action;
       walk.skipped ??= action;
-      if (reach === "disruptions") walk.held ??= action;
+      if (blocked === "disruptions") walk.held ??= action;
     }
   }
   return null;
@@ -257,14 +261,15 @@ function planStep(walk: Walk, operation: Operation): Action {
   const { view } = walk;
   const wanted = keepingCopies(view, operation, planOperation(view, operation));
   // While disruptions are not allowed, a disruptive operation may still write the journal, so that the operation can end.
-  const isHeld = hasTrait(operation, "disruptive") && !["journal", "wait"].includes(wanted.kind);
-  const next = (isHeld ? walk.held : null) ?? attempt(walk.admit, wanted);
+  const isDisruption =
+    hasTrait(operation, "disruptive") && !["journal", "wait"].includes(wanted.kind);
+  const next = isDisruption && walk.held !== null ? walk.held : attempt(walk.admit, wanted);
   if (next.kind !== "wait") return next;
   // The operation has an action, but that action does not work or is a disruption that is not allowed now.
   const isStuck = wanted.kind !== "wait";
   // The decisions that may act while the operation waits. Some of them end the operation.
   const meanwhile: readonly Decision[] = [
-    // Counts a failed leadership transfer as an attempt in the journal.
+    // Counts a failed leadership transfer as an attempt: going to the same step again raises the operation's `attempts`.
     () =>
       wanted.kind === "moveLeader" && hasTrait(operation, "transferIsOptional")
         ? proceed(view, operation, { step: operation.step })
@@ -280,7 +285,7 @@ function planStep(walk: Walk, operation: Operation): Action {
     () => planPasswordMeanwhile(view, operation),
     () => planTurnOfAnother(view, operation, next, isStuck && next.stalled),
   ];
-  return first(meanwhile, walk) ?? withDeadline(view, operation, next);
+  return firstActionOrWait(meanwhile, walk) ?? withDeadline(view, operation, next);
 }
 
 /** Returns a wait if this action would begin a disruption while disruptions are not allowed, and otherwise null. */
@@ -309,8 +314,8 @@ function ask(decide: Decision, walk: Walk): Action | null {
   return null;
 }
 
-/** Returns the first result of the decisions, which may be a wait. In contrast, `firstAction` continues after a wait. */
-function first(decisions: readonly Decision[], walk: Walk): Action | null {
+/** Returns the first result of the decisions. A wait keeps the later decisions from being asked. */
+function firstActionOrWait(decisions: readonly Decision[], walk: Walk): Action | null {
   for (const decide of decisions) {
     const action = ask(decide, walk);
     if (action !== null) return action;
@@ -319,7 +324,7 @@ function first(decisions: readonly Decision[], walk: Walk): Action | null {
 }
 
 /** Returns the first action that can be done now. Otherwise returns the first wait, and prefers a wait for the administrator. */
-function firstAction(decisions: readonly Decision[], walk: Walk): Action | null {
+function firstActionPastWaits(decisions: readonly Decision[], walk: Walk): Action | null {
   let waiting: Wait | null = null;
   for (const decide of decisions) {
     const action = ask(decide, walk);

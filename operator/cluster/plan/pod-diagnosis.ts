@@ -34,19 +34,23 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
   if (boot === null && lacksMemory(view, slot)) return "it ran out of memory";
   const container = containerOf(pod);
   const waiting = container?.state?.waiting;
-  const before = container?.lastState?.terminated;
+  const previousEnd = container?.lastState?.terminated;
   if (waiting !== undefined) {
     // For a container that keeps failing, the kubelet says only how long it will wait. The last output is more useful.
-    const why = lastOutput(before?.message) || lastOutput(waiting.message);
+    const why = lastOutput(previousEnd?.message) || lastOutput(waiting.message);
     return `its container is waiting: ${waiting.reason ?? "no reason given"}${why}`;
   }
   const ended = container?.state?.terminated;
   if (ended !== undefined)
     return `its container exited with code ${ended.exitCode}${lastOutput(ended.message)}`;
-  const found = view.observed.members.get(slot.name);
+  // The results of the requests that the operator has sent to the member.
+  const reads = view.observed.members.get(slot.name);
   if (boot !== null && boot.phase === "Running" && boot.reason === "") {
-    const silent = [found?.state, found?.linearizableRead].find((read) => read?.known === false);
-    if (silent?.known === false) return `it is running, but a request to it failed: ${silent.why}`;
+    const failedRead = [reads?.state, reads?.linearizableRead].find(
+      (read) => read?.known === false,
+    );
+    if (failedRead?.known === false)
+      return `it is running, but a request to it failed: ${failedRead.why}`;
     return view.memberList === null
       ? "it is running, but the operator cannot read the member list"
       : "it is running, but is behind the leader";
@@ -59,9 +63,9 @@ export function describePod(view: ClusterView, slot: MemberSlot): string {
     return "its disk is empty, and it is waiting for the operator to let it join";
   if (boot !== null)
     return boot.reason === "" ? `it is ${boot.phase}` : `it is ${boot.phase}: ${boot.reason}`;
-  if (before !== undefined && !hasComeBack(pod))
-    return `its container exited with code ${before.exitCode} and was restarted${lastOutput(before.message)}`;
-  if (found?.boot.known === false) return `it does not answer: ${found.boot.why}`;
+  if (previousEnd !== undefined && !hasComeBack(pod))
+    return `its container exited with code ${previousEnd.exitCode} and was restarted${lastOutput(previousEnd.message)}`;
+  if (reads?.boot.known === false) return `it does not answer: ${reads.boot.why}`;
   return "its state is not known yet";
 }
 
@@ -165,13 +169,17 @@ export function isOnSilentNode({ observed }: ClusterView, { pod, boot }: MemberS
   if (observed.readyNodes.size > 0) return !observed.readyNodes.has(node);
   // Without the right to read nodes, the pod's conditions have to show it. For a silent node, the node controller sets Ready to
   // False and changes nothing else. A kubelet would give a reason if the containers are ready and the pod is not.
-  const of = (type: string): Condition | undefined =>
+  const conditionOf = (type: string): Condition | undefined =>
     pod?.status?.conditions?.find((each) => each.type === type);
-  const isMarked =
-    of("Ready")?.status === "False" &&
-    of("Ready")?.reason === undefined &&
-    of("ContainersReady")?.status === "True";
-  return boot === null && (isMarked || of("DisruptionTarget")?.reason === "DeletionByTaintManager");
+  const isMarkedByNodeController =
+    conditionOf("Ready")?.status === "False" &&
+    conditionOf("Ready")?.reason === undefined &&
+    conditionOf("ContainersReady")?.status === "True";
+  return (
+    boot === null &&
+    (isMarkedByNodeController ||
+      conditionOf("DisruptionTarget")?.reason === "DeletionByTaintManager")
+  );
 }
 
 /** Deletes a pod in which nothing runs, unless it has changed since it was read. */
@@ -214,17 +222,17 @@ export function lacksMemory(view: ClusterView, slot: MemberSlot): boolean {
 /** Whether the pod has been ready since its container last started. */
 function hasComeBack(pod: Pod): boolean {
   const startedAt = containerOf(pod)?.state?.running?.startedAt;
-  return (
-    // The pod is ready now (`Infinity`), or it became unready only well after the start.
-    startedAt !== undefined && (unreadySince(pod) ?? Infinity) > Date.parse(startedAt) + LAG_MS
-  );
+  if (startedAt === undefined) return false;
+  // `Infinity` if the pod is still ready.
+  const readyUntil = unreadySince(pod) ?? Infinity;
+  return readyUntil > Date.parse(startedAt) + KUBELET_LAG_MS;
 }
 
 /**
  * How late the kubelet may mark a pod as unready. After a first crash it restarts the container at once, and may update the pod
  * only afterward.
  */
-const LAG_MS = 10_000;
+const KUBELET_LAG_MS = 10_000;
 
 const DAMAGE = /\bcorrupt|checksum|\bdamaged\b/i;
 /** The error with which earlier releases exit if their disk is an older copy. They never start from that disk again. */

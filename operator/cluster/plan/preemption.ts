@@ -21,7 +21,7 @@ import { planSpaceRepairStart } from "./space-repair.ts";
 import { planRecoveryTask, planTask, planUrgentReplacement, recoveryTaskOf } from "./tasks.ts";
 
 /** The reasons for a wait that a newer spec may end. */
-const SOLVABLE: ReadonlySet<WaitReason> = new Set([
+const SOLVABLE_BY_SPEC: ReadonlySet<WaitReason> = new Set([
   "AwaitQuorum",
   "AwaitMemberList",
   "AwaitMembers",
@@ -44,7 +44,7 @@ export function planSpecPreemption(
 ): Action | null {
   if (operation.task !== null || !hasNewerSpec(view)) return null;
   const why = `the spec changed while the operation was waiting: ${message}`;
-  if (SOLVABLE.has(reason)) return interrupt(view, operation, "deadEnd", why);
+  if (SOLVABLE_BY_SPEC.has(reason)) return interrupt(view, operation, "deadEnd", why);
   return stepMs(view, operation) > PATIENCE_MS
     ? interrupt(view, operation, "otherWork", why)
     : null;
@@ -111,7 +111,7 @@ function planOtherRecovery(view: ClusterView, message: string): Action | null {
 }
 
 /** The decisions for which an operation that is past its deadline makes room. */
-const OTHERS = [
+const OTHER_WORK = [
   planHibernationStart,
   planMemberRepair,
   planJoinStart,
@@ -137,15 +137,18 @@ export function planTurnOfAnother(
     return interrupt(view, operation, cause, why);
   }
   const why = `another operation took over; this one was waiting: ${message}`;
-  const end = interrupt(view, operation, cause, why);
-  // If the operation remains in the journal, the interruption would begin to undo it. An undo loses the work that was done, which
-  // is worth it only for a repair.
-  if (end?.kind !== "journal" || end.document.operation !== null) return null;
+  const interruption = interrupt(view, operation, cause, why);
+  // An interruption that leaves the operation in the journal begins to undo it. An undo loses the work that was done, which is
+  // worth it only for a repair.
+  if (interruption?.kind !== "journal" || interruption.document.operation !== null) return null;
   // One write ends this operation and begins the other one. So the decisions see the journal without this operation, but with the
-  // revision that is stored now.
-  const ended = { ...view, journal: { ...end.document, revision: view.journal.revision } };
-  for (const decide of OTHERS) {
-    const action = decide(ended);
+  // journal's revision that is stored now.
+  const viewAfterEnd = {
+    ...view,
+    journal: { ...interruption.document, revision: view.journal.revision },
+  };
+  for (const decide of OTHER_WORK) {
+    const action = decide(viewAfterEnd);
     if (action?.kind !== "journal") continue;
     const next = action.document.operation;
     if (next === null || subjectOf(next) !== subjectOf(operation)) return action;

@@ -140,8 +140,8 @@ export function planQuorumRecoveryStep(
     const { incarnation } = view.journal;
     const { clusterId, memberId } = boot;
     const file: BootFile = { ticket: null, fence: { incarnation, clusterId, memberId } };
-    const taken = { clusterId, boot: { ...view.journal.boot, [survivor.name]: file } };
-    return proceed(view, operation, { step: "VerifyReads" }, taken);
+    const newIds = { clusterId, boot: { ...view.journal.boot, [survivor.name]: file } };
+    return proceed(view, operation, { step: "VerifyReads" }, newIds);
   }
   // A copy from another namespace is still listed with the original's URL.
   const [moved] = view.unknownMembers.filter(({ id }) => id === boot.memberId);
@@ -163,12 +163,12 @@ function planSurvivorStart(
   survivor: MemberSlot,
 ): Action {
   const { name, pod, boot } = survivor;
-  // Deletes the pod of a survivor that is down. A member that its peers have rejected keeps exiting, and the kubelet may wait for
-  // minutes before the next start. Only a pod from before the operation is deleted, so this happens once. Creation times are
-  // rounded down to seconds.
-  const isOld =
+  // A member that its peers have rejected keeps exiting, and the kubelet may wait for minutes before the next start. So the pod
+  // of a survivor that is down is deleted, but only once: it must be older than the operation. Its creation time is rounded down
+  // to seconds, so one second is added.
+  const isOlderThanOperation =
     Date.parse(pod?.metadata.creationTimestamp ?? "") + 1_000 <= Date.parse(operation.startedAt);
-  const mayDelete = isOld && !isOnDeletedClaim(view, survivor);
+  const mayDelete = isOlderThanOperation && !isOnDeletedClaim(view, survivor);
   if (pod !== null && mayDelete && isDown(survivor) && endOf(pod) !== null) return deleteDown(pod);
   const why = describePod(view, survivor);
   return boot?.phase === "AwaitingTicket" || boot?.reason.startsWith(CANNOT_FORCE) === true

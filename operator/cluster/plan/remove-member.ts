@@ -29,21 +29,27 @@ export function planRemoveMemberStep(
 ): Action {
   if (view.memberList === null) return awaitMemberList();
   const slot = slotOf(view, operation.member);
-  if (slot?.member != null) return leave(view, operation, slot);
+  if (slot?.member != null) return leaveMemberList(view, operation, slot);
   return deletePodAndDisk(view, operation, slot);
 }
 
 /**
  * Returns how a removal is interrupted. While the member is in the member list, the removal yields to any other work. After that,
- * the removal cannot be undone, and ends early only if it cannot continue. Only a pod and a claim remain then, and they block
- * nothing.
+ * the removal cannot be undone, and yields only at a dead end, which means that it cannot continue. Only a pod and a claim remain
+ * then, and they block nothing.
  */
 export function exitOfRemoval(view: ClusterView, { member }: { readonly member: string }): Exit {
-  return { yieldsTo: slotOf(view, member)?.member == null ? "deadEnd" : "otherWork" };
+  const isInMemberList = slotOf(view, member)?.member != null;
+  if (isInMemberList) return { yieldsTo: "otherWork" };
+  return { yieldsTo: "deadEnd" };
 }
 
 /** Returns the next step toward removing the member from the member list. */
-function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: MemberSlot): Action {
+function leaveMemberList(
+  view: ClusterView,
+  operation: Operation<"RemoveMember">,
+  slot: MemberSlot,
+): Action {
   const wanted = view.observed.cluster.spec.replicas ?? view.spec.replicas;
   if (wanted > slot.ordinal)
     return finish(view, "Abandoned", `the spec asks for ${wanted} members now`);
@@ -67,8 +73,9 @@ function leave(view: ClusterView, operation: Operation<"RemoveMember">, slot: Me
 }
 
 /**
- * Returns the alarm that prevents a removal, or null if there is none. NOSPACE does not prevent a removal if there are two voters
- * and a larger quota is waiting for its rollout. A restart would cost two voters their quorum, so one voter leaves first.
+ * Returns the alarm that prevents a removal, or null if there is none. Every alarm does, except NOSPACE if there are two voters
+ * and a larger quota is waiting for its rollout. That rollout will end the alarm, but the removal goes first, because two
+ * voters lose their quorum whenever one restarts.
  */
 export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
   if (view.voters.length === 2 && isQuotaRaised(view)) return null;
@@ -99,14 +106,16 @@ function deletePodAndDisk(
   const { member } = operation;
   const { journal } = view;
   const ordinal = slot?.ordinal ?? journal.size;
+  // Deletes the member's boot file, which says which disk the member may run with.
   if (journal.boot[member] !== undefined)
     return write(view, { boot: withBootFile(journal, member, null) });
+  // Shrinking the StatefulSet stops the pod. `size` is its number of replicas.
   if (journal.size > ordinal)
     return proceed(view, operation, { step: "StopPod" }, { size: ordinal });
   const pod = slot?.pod ?? null;
   // `isKept` means that a finalizer keeps the deleted pod.
-  const isGivenUp = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
-  if (slot !== null && pod !== null && !isGivenUp)
+  const isDoneWaiting = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
+  if (slot !== null && pod !== null && !isDoneWaiting)
     return wait(
       "AwaitPodGone",
       `the pod of ${member} has not stopped yet: ${describePod(view, slot)}`,
@@ -117,7 +126,7 @@ function deletePodAndDisk(
     const { name, uid } = claim.metadata;
     if (!isTerminating(claim))
       return { kind: "deleteClaim", name, uid, vacated: slot?.peerUrl ?? null };
-    if (!isGivenUp) return wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
+    if (!isDoneWaiting) return wait("AwaitDiskGone", `the claim ${name} is still being deleted`);
   }
   return finish(view, "Done", `${member} was removed`);
 }

@@ -82,12 +82,14 @@ function deleteDiskAndPod(
   slot: MemberSlot,
 ): Action {
   const { journal } = view;
+  // Deletes the member's boot file, which says which disk the member may run with.
   if (journal.boot[slot.name] !== undefined)
     return write(view, { boot: withBootFile(journal, slot.name, null) });
   const { claim, pod } = slot;
   const claimUid = claim?.metadata.uid ?? null;
   // `isKept` means that a finalizer keeps the deleted pod.
-  const isGivenUp = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
+  const isDoneWaiting = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
+  // The operation has the UIDs of the old claim and the old pod, because their successors have the same names.
   if (claim !== null && claimUid !== null && claimUid === operation.claimUid) {
     if (!isTerminating(claim))
       return {
@@ -98,14 +100,15 @@ function deleteDiskAndPod(
       };
     if (pod !== null && !isTerminating(pod))
       return { kind: "deletePod", name: pod.metadata.name, uid: pod.metadata.uid ?? "" };
-    if (!isGivenUp)
+    if (!isDoneWaiting)
       return wait("AwaitDiskGone", `the claim ${claim.metadata.name} is still being deleted`);
   }
   // A pod that never ran does not protect its claim, and would wait forever for the deleted claim.
   if (pod !== null && pod.metadata.uid === operation.podUid) {
     if (!isTerminating(pod))
       return { kind: "deletePod", name: pod.metadata.name, uid: operation.podUid };
-    if (!isGivenUp) return wait("AwaitPodGone", `the pod ${pod.metadata.name} has not stopped yet`);
+    if (!isDoneWaiting)
+      return wait("AwaitPodGone", `the pod ${pod.metadata.name} has not stopped yet`);
   }
   return finish(
     view,

@@ -95,9 +95,9 @@ export function planRestoreTimeout(
   const { restore, pods, now } = observed;
   if (operation.type !== "Restore" || wasDown(view, operation)) return null;
   if (restore === null || restore.kind === "succeeded") return null;
-  // Members may use their whole grace period.
+  // The restore does not time out while a member's pod is still within its grace period.
   if ([...pods.values()].some((pod) => isTerminating(pod) && !isOverdue(pod, now))) return null;
-  // The step must have lasted that long too, because only its time comes from the operator's own clock. A Job's times do not.
+  // Both the step and the Job must have waited for `IDLE_MS_MAX`. Only the step's time comes from the operator's own clock.
   if (stepMs(view, operation) < IDLE_MS_MAX) return null;
   if (restore.kind === "running" && (restore.idleMs ?? 0) < IDLE_MS_MAX) return null;
   const why = `the restore made no progress for three minutes: ${message}`;

@@ -61,6 +61,7 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
         const next = planCheckJob(view, operation, source.origin);
         return next.kind === "wait" && isLate ? recordResult(view, operation, next.message) : next;
       }
+      // The source is a VolumeSnapshot, which can be restored only into a new cluster.
       if (source.kind === "volume") return recordResult(view, operation, ONLY_NEW);
       return source.kind === "refused" || isLate
         ? recordResult(view, operation, source.message)
@@ -70,15 +71,16 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
       // If the Job cannot mount the claim with the backups, it is created again and reads them through a relay Job.
       const detour = planDetour(view, operation, check, "deleteCheckJob");
       if (detour !== null) return detour;
-      const note = check.note || ((check.idleMs ?? 0) > SOURCE_MS ? "its pod has not started" : "");
+      const isIdleTooLong = (check.idleMs ?? 0) > SOURCE_MS;
+      const problem = check.note || (isIdleTooLong ? "its pod has not started" : "");
       // Without a problem the check may take as long as a large snapshot needs.
-      if (note !== "" && isLate)
+      if (problem !== "" && isLate)
         return recordResult(
           view,
           operation,
-          `it could not be verified within ten minutes: ${note}`,
+          `it could not be verified within ten minutes: ${problem}`,
         );
-      const more = note === "" ? "" : `: ${note}`;
+      const more = problem === "" ? "" : `: ${problem}`;
       return wait("AwaitCheck", `the snapshot is being verified before the members stop${more}`);
     }
     // An attempt has failed, but another container keeps its pod running. The Job tries again once that pod is deleted.

@@ -44,9 +44,12 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   const claim = observed.claims.get(claimName(name, 0));
   // Falls back to one Job for both stages in two cases: an operator of an earlier release has created such a Job in the meantime,
   // or the built data was lost with its claim.
-  const isTakenOver = stage === "Build" && observed.jobs.includes(restoreJobName(name, nonce));
-  const isLost = stage === "Replace" && claim === undefined && observed.restore?.kind === "absent";
-  if (isTakenOver || isLost) return proceed(view, operation, { step, stage: undefined });
+  const hasJobOfEarlierRelease =
+    stage === "Build" && observed.jobs.includes(restoreJobName(name, nonce));
+  const isBuiltDataLost =
+    stage === "Replace" && claim === undefined && observed.restore?.kind === "absent";
+  if (hasJobOfEarlierRelease || isBuiltDataLost)
+    return proceed(view, operation, { step, stage: undefined });
   if (stage === "Build" && isCanceled(view, operation))
     return startAgain(view, operation, TASK_DELETED);
   if (mayStillServe(view, operation))
@@ -58,7 +61,12 @@ export function planRestoreJob(view: ClusterView, operation: Operation<"Restore"
   // "absent" means that there is no Job. The stage `Replace` needs no source, because the built data is on the volume.
   if (restore.kind === "absent" && stage === "Replace") return { kind: "restoreJob", origin: null };
   if (restore.kind === "absent")
-    return planFromSource(view, operation, claim, runningSource(view, operation) ?? restore.source);
+    return planFromSource(
+      view,
+      operation,
+      claim,
+      followedSource(view, operation) ?? restore.source,
+    );
   // A Job whose claim is gone is deleted. The next reconcile then looks up the source, and creates the claim again.
   if (claim === undefined) return { kind: "deleteRestoreJob" };
   switch (restore.kind) {
@@ -102,7 +110,7 @@ function planFailedJob(
     return stalled("PodNotStopped", `the restore cannot continue: ${message}`);
   // A restore in place gives up only if the old data is certainly untouched (`harmless`). A new cluster has no old data, and
   // gives up only if a retry cannot help (`lasting`).
-  if ((inPlace ? harmless : lasting) && !isCorrected(view, operation))
+  if ((inPlace ? harmless : lasting) && !hasNewFollowSettings(view, operation))
     return fail(view, operation, reason, message);
   // The Job could not reach the relay, which is a Job that serves the backup's claim to other nodes. Tries without the relay
   // again, because the network may block the relay, and there may now be a node that can mount both volumes.
@@ -115,7 +123,7 @@ function planFailedJob(
 /**
  * Returns the followed cluster as the source, with the spec's current settings. Returns null if the restore has another source.
  */
-function runningSource(
+function followedSource(
   { observed: { followed } }: ClusterView,
   { source }: Operation<"Restore">,
 ): FoundSnapshot | null {
@@ -128,9 +136,9 @@ function runningSource(
 }
 
 /** Whether the spec has other settings for the followed cluster than the last Job. */
-function isCorrected(view: ClusterView, operation: Operation<"Restore">): boolean {
-  const running = runningSource(view, operation);
-  return running?.kind === "found" && !isSameJson(running.origin, operation.origin);
+function hasNewFollowSettings(view: ClusterView, operation: Operation<"Restore">): boolean {
+  const current = followedSource(view, operation);
+  return current?.kind === "found" && !isSameJson(current.origin, operation.origin);
 }
 
 /** Creates the first member's claim and then the Job. Only a new claim can be made from a VolumeSnapshot. */
@@ -255,12 +263,12 @@ export function withOrigin(
   origin: SnapshotLocation,
   kind: "checkJob" | "restoreJob",
 ): Action {
-  // The settings for a followed cluster may change between Jobs. They are recorded each time, for `isCorrected`.
+  // The settings for a followed cluster may change between Jobs. They are recorded each time, for `hasNewFollowSettings`.
   if ("followed" in origin && !isSameJson(origin, operation.origin))
     return proceed(view, operation, { step: operation.step, origin });
-  return !operation.inPlace || operation.origin !== null
-    ? (planRelay(view, operation, origin) ?? { kind, origin: operation.origin ?? origin })
-    : proceed(view, operation, { step: operation.step, origin });
+  if (operation.inPlace && operation.origin === null)
+    return proceed(view, operation, { step: operation.step, origin });
+  return planRelay(view, operation, origin) ?? { kind, origin: operation.origin ?? origin };
 }
 
 /**
@@ -272,12 +280,16 @@ export function planHeldJob({ observed, journal }: ClusterView): Action | null {
   const [job] = observed.heldJobs;
   const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
   // What a Job has written to a deleted claim is of no use.
-  const isLost = claim !== undefined && isTerminating(claim) && journal.size === 0;
-  const isAwaited = operation?.type === "Restore" && operation.restored === null && !isLost;
-  return job === undefined || isAwaited ? null : { kind: "deleteHeldJob", job };
+  const isClaimDeleted = claim !== undefined && isTerminating(claim) && journal.size === 0;
+  const isResultNeeded =
+    operation?.type === "Restore" && operation.restored === null && !isClaimDeleted;
+  return job === undefined || isResultNeeded ? null : { kind: "deleteHeldJob", job };
 }
 
-/** Deletes the Jobs that have prepared a restore, and all Jobs of an abandoned one. */
+/**
+ * Deletes the build Jobs and relay Jobs that no restore needs any more. After an abandoned restore, it also deletes the Job that
+ * replaces the data.
+ */
 export function planLeftoverJobs(view: ClusterView): Action[] {
   const { observed, journal } = view;
   const { operation } = journal;
@@ -288,8 +300,11 @@ export function planLeftoverJobs(view: ClusterView): Action[] {
     if (operation.isRelayed === true) needed.push(relayJobName(name, operation.nonce));
   }
   const isAbandoned = isDiskInDoubt(journal, firstMemberOf(view));
-  const purposes = ["build", "relay", ...(isAbandoned ? ["restore"] : [])];
+  const purposesToDelete = ["build", "relay", ...(isAbandoned ? ["restore"] : [])];
   return observed.jobs
-    .filter((job) => purposes.includes(restoreJobPurpose(name, job) ?? "") && !needed.includes(job))
+    .filter(
+      (job) =>
+        purposesToDelete.includes(restoreJobPurpose(name, job) ?? "") && !needed.includes(job),
+    )
     .map((job) => ({ kind: "deleteHeldJob", job }));
 }

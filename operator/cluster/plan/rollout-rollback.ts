@@ -60,17 +60,17 @@ export function planTemplateRollback(
   if (template === templateDigest(view, rollbackSource(journal, lastGood))) return null;
   // The member has failed because its data is damaged, which is not the template's fault.
   if (end !== null && slot.boot === null && saysDamage(end)) return null;
-  // If the member list cannot be read, every planned pod counts.
-  const isCounted = ({ member, ordinal }: MemberSlot): boolean =>
+  // If the member list cannot be read, every planned pod counts as a voter.
+  const isVoter = ({ member, ordinal }: MemberSlot): boolean =>
     memberList === null ? ordinal < journal.size : member !== null && !member.isLearner;
-  // Whether the member counts for the last good template. It does if its pod already has that template, or if it can go back to
-  // that template. A member that is healthy with the new template does not count, because the rollback does not restart it.
-  const willRun = (each: MemberSlot): boolean => {
-    const ofPod = each.pod === null ? null : revisionOf(each.pod);
-    if (ofPod === lastGood.revision) return true;
-    return !(each.isHealthy && ofPod === revision) && canGoBack(view, each);
+  const willRunLastGood = (each: MemberSlot): boolean => {
+    const podRevision = each.pod === null ? null : revisionOf(each.pod);
+    if (podRevision === lastGood.revision) return true;
+    // The rollback does not restart a member that is healthy with the new template.
+    if (each.isHealthy && podRevision === revision) return false;
+    return canGoBack(view, each);
   };
-  const count = view.slots.filter((each) => isCounted(each) && willRun(each)).length;
+  const count = view.slots.filter((each) => isVoter(each) && willRunLastGood(each)).length;
   const size = memberList === null ? journal.size : voters.length;
   if (count < quorumOf(size)) return null;
   const failed: FailedRollout = {
@@ -170,10 +170,11 @@ export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
   const revision = updateRevision(view);
   const { object } = desiredStatefulSet(view);
   const applied = observed.statefulSet?.metadata.annotations?.[APPLIED_ANNOTATION];
-  const isApplied = applied === object.metadata.annotations?.[APPLIED_ANNOTATION];
+  const isStatefulSetCurrent = applied === object.metadata.annotations?.[APPLIED_ANNOTATION];
   const count = slots.filter((slot) => slot.isHealthy && !isOutdated(view, slot)).length;
-  const isGood = revision !== null && voters.length > 0 && count >= quorumOf(voters.length);
-  if (journal.failed === null && isApplied && isGood)
+  const isMajorityHealthy =
+    revision !== null && voters.length > 0 && count >= quorumOf(voters.length);
+  if (journal.failed === null && isStatefulSetCurrent && isMajorityHealthy)
     return { revision, ...wantedSource(journal), upgradedDisks: [] };
   const { lastGood } = journal;
   if (lastGood === null) return null;
@@ -196,13 +197,18 @@ function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
   const { lastGood } = journal;
   if (lastGood === null || lastGood.upgradedDisks.includes(name)) return false;
   if (pod !== null && boot === null && hasNotRun(pod)) return true;
-  const [before, after] = [buildOf(lastGood), buildOf(wantedSource(journal))];
-  if (before.image === after.image) return true;
-  const version = boot?.version ?? after.version;
+  const goodBuild = buildOf(lastGood);
+  const newBuild = buildOf(wantedSource(journal));
+  if (goodBuild.image === newBuild.image) return true;
+  const version = boot?.version ?? newBuild.version;
   // If this operator knows both releases, their formats decide. Otherwise the version numbers decide.
-  if ([before, { ...after, version }].every((build) => releasesIn(journal, build).length > 0))
-    return whyUnreadable(journal, lastGood, [slot]) === null;
-  return before.version !== null && version !== null && !isNewerMinor(version, before.version);
+  const areBothKnown = [goodBuild, { ...newBuild, version }].every(
+    (build) => releasesIn(journal, build).length > 0,
+  );
+  if (areBothKnown) return whyUnreadable(journal, lastGood, [slot]) === null;
+  return (
+    goodBuild.version !== null && version !== null && !isNewerMinor(version, goodBuild.version)
+  );
 }
 
 /** Whether the pod's container has never run. */

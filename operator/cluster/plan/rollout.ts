@@ -161,10 +161,8 @@ function planCurrentPod(
   if (slot === null) return wait("AwaitPod", `${current.member} no longer exists`);
   if (pod === null) {
     const why = `${slot.name} has no pod yet${rejectionOf(view, slot)}`;
-    return (
-      (isInTime(view, operation) ? null : planRolloutFailure(view, slot, why)) ??
-      wait("AwaitPod", why)
-    );
+    if (isInTime(view, operation)) return wait("AwaitPod", why);
+    return planRolloutFailure(view, slot, why) ?? wait("AwaitPod", why);
   }
   // The old pod still exists.
   if (pod.metadata.uid === current.podUid) {
@@ -179,21 +177,7 @@ function planCurrentPod(
     return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
   // If the list cannot be read, the pod is treated as a member.
   const isMember = view.memberList === null || slot.member !== null;
-  if (isMember && !slot.isHealthy) {
-    // The member is unhealthy again, so its first healthy observation no longer counts.
-    if (operation.seenAt !== null)
-      return proceed(view, operation, { step: "AwaitParticipating", seenAt: null });
-    const why = `${slot.name} was restarted and is not healthy: ${describePod(view, slot)}`;
-    const extension = extendDeadline(view, operation, slot);
-    if (extension !== null) return extension;
-    const mayRecover = isInTime(view, operation) && !isFaulty(slot);
-    // A failed node says nothing about the template.
-    if (mayRecover || isOnSilentNode(view, slot)) return wait("AwaitParticipating", why);
-    return (
-      planRolloutFailure(view, slot, why) ??
-      stalled("RollFailed", `${why}. The other members are not restarted`)
-    );
-  }
+  if (isMember && !slot.isHealthy) return planUnhealthyAfterRestart(view, operation, slot);
   const now = new Date(view.observed.now).toISOString();
   if (isMember && operation.seenAt === null)
     return proceed(view, operation, { step: "SeeAgain", seenAt: now });
@@ -204,6 +188,28 @@ function planCurrentPod(
       HEALTHY_MS,
     );
   return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
+}
+
+/** Waits for a restarted member that may still become healthy. Otherwise the rollout has failed. */
+function planUnhealthyAfterRestart(
+  view: ClusterView,
+  operation: Operation<"Roll">,
+  slot: MemberSlot,
+): Action {
+  // The member is unhealthy again, so its first healthy observation no longer counts.
+  if (operation.seenAt !== null)
+    return proceed(view, operation, { step: "AwaitParticipating", seenAt: null });
+  const why = `${slot.name} was restarted and is not healthy: ${describePod(view, slot)}`;
+  // A member that is catching up gets more time.
+  const extension = extendDeadline(view, operation, slot);
+  if (extension !== null) return extension;
+  const mayRecover = isInTime(view, operation) && !isFaulty(slot);
+  // A failed node says nothing about the template.
+  if (mayRecover || isOnSilentNode(view, slot)) return wait("AwaitParticipating", why);
+  return (
+    planRolloutFailure(view, slot, why) ??
+    stalled("RollFailed", `${why}. The other members are not restarted`)
+  );
 }
 
 function isInTime({ observed }: ClusterView, { deadline }: Operation<"Roll">): boolean {
@@ -266,13 +272,13 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
   if (view.memberList === null)
     return wait("AwaitMemberList", "the member list cannot be read now");
   if (next.member === null) return null;
-  const lagging = view.slots.find(
+  const unhealthyOther = view.slots.find(
     ({ member, isHealthy, name }) => member !== null && !isHealthy && name !== next.name,
   );
-  if (lagging !== undefined)
+  if (unhealthyOther !== undefined)
     return wait(
       "AwaitParticipating",
-      `${lagging.name} is not healthy: ${describePod(view, lagging)}`,
+      `${unhealthyOther.name} is not healthy: ${describePod(view, unhealthyOther)}`,
     );
   // While a healthy member restarts, every write would have to wait for the impaired member.
   const impaired = view.slots.find(({ isImpaired }) => isImpaired);

@@ -35,9 +35,13 @@ export function planRootPassword(view: ClusterView): Action | null {
   // Several saved passwords come from the user's Secret. `choosePassword` keeps the one that root has, or else the most likely.
   if (savedAmong(secret, saved).length > 1) return { kind: "choosePassword" };
   // The journal records the version of the Secret from which the password was last set. `enableAuth` sets the password.
-  const mark = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
-  if (mark !== view.journal.rootPassword)
-    return { kind: "enableAuth", afterwards: revised(view.journal, { rootPassword: mark }) };
+  const secretVersion = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
+  if (secretVersion !== view.journal.rootPassword)
+    return {
+      kind: "enableAuth",
+      afterwards: revised(view.journal, { rootPassword: secretVersion }),
+    };
+  // The password is set, so the old ones are no longer needed.
   return saved.length === 1 ? null : { kind: "savePasswords", passwords: [password] };
 }
 

@@ -37,11 +37,11 @@ export function planJoinStart(view: ClusterView): Action | null {
   if (learner !== undefined) return beginJoin(view, learner);
   const size = Math.min(view.journal.size, neededMembers(view));
   // The pods that should have a member and have none. A pod that still has the claim of a replaced member must lose it first.
-  const idle = view.slots.filter(
+  const withoutMember = view.slots.filter(
     (slot) => slot.member === null && slot.ordinal < size && !isPartlyReplaced(view, slot),
   );
   let waiting: Action | null = null;
-  for (const slot of idle) {
+  for (const slot of withoutMember) {
     // The first step of a join adds the member to the member list as a learner.
     const first = planAnnouncement(view, slot);
     if (first.kind !== "wait") return beginJoin(view, slot);
@@ -82,12 +82,12 @@ export function planScalingWithAbsentMembers(view: ClusterView): Action | null {
     ({ ordinal, isHealthy }) => ordinal < journal.size && !isHealthy,
   );
   if (missing.length === 0 || !missing.every((slot) => isLongAbsent(view, slot))) return null;
-  const top = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
+  const highestSlot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
   // The healthy voters must be a quorum of the larger cluster, or the cluster must be able to do without its highest ordinal.
   const isPossible =
     spec.replicas > journal.size
       ? healthyVoters(view) >= quorumOf(voters.length + 1)
-      : top !== undefined && (top.member === null || canRemove(view, top));
+      : highestSlot !== undefined && (highestSlot.member === null || canRemove(view, highestSlot));
   return isPossible ? planScaling(view) : null;
 }
 
@@ -117,17 +117,17 @@ export function planScaling(view: ClusterView): Action | null {
   if (slot === undefined || unsafeWithout(view, slot) !== null) return null;
   // The cluster may need more members than the spec asks for, while members are being replaced.
   if (neededMembers(view) >= journal.size) return null;
-  // This member stays, because it stands in for a member that cannot join yet. The exception is a surge member that may have
-  // taken the only place for the other member's pod.
-  if (slot.member !== null && view.voters.length <= spec.replicas && !isInTheWay(view, slot))
-    return null;
+  // If the cluster has no extra voter, this member stands in for one that cannot join yet, so it stays. The exception is a
+  // surge member that may have taken the only place for the other member's pod.
+  const isStandIn = slot.member !== null && view.voters.length <= spec.replicas;
+  if (isStandIn && !isInTheWay(view, slot)) return null;
   // During an alarm, the removal would be abandoned and restarted forever. That would block the rollout that ends the alarm.
   if (slot.member !== null && alarmAgainstRemoval(view) !== null) return null;
-  const isDeleted = spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
+  const deletesClaim = spec.storage.retention.onScaleIn === "Delete" || isSurge(view, slot);
   return begin(view, {
     type: "RemoveMember",
     step: "Leave",
     member: slot.name,
-    claimUid: isDeleted ? (slot.claim?.metadata.uid ?? null) : null,
+    claimUid: deletesClaim ? (slot.claim?.metadata.uid ?? null) : null,
   });
 }

@@ -20,13 +20,15 @@ import { isWindowOpen } from "./update-windows.ts";
 /** Share of the quota above which the alarm would soon be raised again. */
 const FULL = 0.9;
 /** The delay after a failed repair if the data in use now fits into the quota. */
-const ROOM_MS = 600_000;
+const RETRY_WITH_ROOM_MS = 600_000;
 /** The delay after a failed repair if the data in use still fills the quota. */
 const RETRY_MS = 3_600_000;
 /**
  * The time between compactions while keys are being deleted. A compaction ends the watches and paginated reads that are behind.
  */
 const COMPACTION_PAUSE_MS = 30_000;
+/** Stands for a list of all members. */
+const ALL_MEMBERS = null;
 
 export function spaceAlarms(view: ClusterView): readonly RaisedAlarm[] {
   return (valueOf(view.observed.alarms) ?? []).filter(({ alarm }) => alarm === "NOSPACE");
@@ -49,12 +51,12 @@ function hasFailedRecently(view: ClusterView): boolean {
   // The ID of an operation begins with the generation of the spec that was accepted at the time.
   if (last?.outcome !== "Failed" || !last.id.startsWith(`${journal.accepted.generation}-`))
     return false;
-  // Another repair may succeed if the database has shrunk, or if a compaction since the failure has made room that a
-  // defragmentation can free.
+  // Another repair may succeed if the database has shrunk.
   if (quotaShare(view) < FULL) return false;
+  // It may also succeed if a compaction since the failure has made room in the files, which a defragmentation can free.
   const hasRoom = quotaShare(view, ({ dbSizeInUse }) => dbSizeInUse) < FULL;
   if (hasRoom && isCompactedSince(journal, last)) return false;
-  return observed.now - Date.parse(last.finishedAt) < (hasRoom ? ROOM_MS : RETRY_MS);
+  return observed.now - Date.parse(last.finishedAt) < (hasRoom ? RETRY_WITH_ROOM_MS : RETRY_MS);
 }
 
 function isCompactedSince({ compacted }: Journal, { finishedAt }: FinishedOperation): boolean {
@@ -79,6 +81,7 @@ function planCompactionOfDeletes(view: ClusterView): Action | null {
   return isDue ? compaction(view, revision, {}) : null;
 }
 
+/** Returns a compaction. `afterwards` is the journal to write once it has succeeded. */
 function compaction(view: ClusterView, revision: number, changes: Partial<Journal>): Action {
   const compacted = { revision, at: new Date(view.observed.now).toISOString() };
   return {
@@ -110,9 +113,9 @@ export function planSpaceRepairStep(
     if (revision === null) return wait("AwaitLeader", "the cluster has no leader now");
     return compaction(view, revision, { operation: { ...operation, step: "Defragment" } });
   }
-  const next = nextToDefragment(view, operation.defragmented, null);
-  if (next.kind !== "none") {
-    if (next.kind === "wait") return next.wait;
+  const next = nextToDefragment(view, operation.defragmented, ALL_MEMBERS);
+  if (next.kind === "wait") return next.wait;
+  if (next.kind === "member") {
     const defragmented = [...operation.defragmented, next.slot.name];
     const afterwards = revised(view.journal, { operation: { ...operation, defragmented } });
     return { kind: "defragment", member: next.slot.name, afterwards };
@@ -139,8 +142,8 @@ type Next =
   | { readonly kind: "member"; readonly slot: MemberSlot };
 
 /**
- * Returns the next member to defragment, or a wait unless all members are healthy. The leader comes last. If `wanted` is null,
- * all members are to be defragmented.
+ * Returns the next member of `wanted` to defragment, the leader last. Returns a wait while a backup is reading or any member is
+ * unhealthy.
  */
 function nextToDefragment(
   view: ClusterView,
@@ -151,7 +154,7 @@ function nextToDefragment(
     return { kind: "wait", wait: wait("AwaitMemberList", "the member list cannot be read now") };
   const left = view.slots.filter(
     ({ member, name }) =>
-      member !== null && !done.includes(name) && (wanted === null || wanted.includes(name)),
+      member !== null && !done.includes(name) && (wanted === ALL_MEMBERS || wanted.includes(name)),
   );
   const slot = left.find(({ name }) => name !== view.leader?.name) ?? left[0];
   if (slot === undefined) return { kind: "none" };

@@ -58,29 +58,21 @@ export function mayAccept({ journal: { operation }, slots }: ClusterView): boole
 export function planSpecAcceptance(view: ClusterView): Action | null {
   const { observed, journal } = view;
   const generation = observed.cluster.metadata.generation ?? 0;
-  const isKnown = generation === journal.accepted.generation;
+  const isSameGeneration = generation === journal.accepted.generation;
   // `awaitsProof` means that a new StorageClass or a smaller size is held back until a member has such a volume.
-  const isComplete = journal.accepted.refusal === null && !awaitsProof(view);
-  if ((isKnown && isComplete) || !mayAccept(view)) return null;
-  const asked = askedSpec(view);
-  const tag = wantedTag(asked, observed.defaults, journal);
-  // If a rollout has failed and no pod has its version any more, a new version is compared with the version before that rollout.
-  const from = (tag === journal.pinned.version ? null : pinnedBefore(view)) ?? journal.pinned;
-  const wanted = { ...from, version: tag ?? from.version };
-  const refusal = refuseChange(view, from.version, { spec: asked, pinned: wanted });
-  const spec = refusal === null ? asked : withCurrentRepository(asked, journal);
-  const { accepted, pinned: settings } = acceptSpec(
-    spec,
-    generation,
-    refusal === null ? wanted : from,
-    refusal,
-  );
-  const pinned = withPossibleQuota(view, { spec, pinned: settings });
+  const isFullyAccepted = journal.accepted.refusal === null && !awaitsProof(view);
+  if ((isSameGeneration && isFullyAccepted) || !mayAccept(view)) return null;
+  const choice = chooseVersion(view, askedSpec(view));
+  const { spec } = choice;
+  const acceptance = acceptSpec(spec, generation, choice.pinned, choice.refusal);
+  const { accepted } = acceptance;
+  const pinned = withPossibleQuota(view, { spec, pinned: acceptance.pinned });
   const isSameStorage = isSameJson(spec.storage, view.spec.storage);
   // The spec was checked again, and nothing more of it can be accepted.
-  if (isKnown && accepted.refusal === journal.accepted.refusal && isSameStorage) return null;
+  if (isSameGeneration && accepted.refusal === journal.accepted.refusal && isSameStorage)
+    return null;
   // A task's permission covers one downgrade, and only from the minor version that the cluster had when the task ran.
-  const isSpent =
+  const isDowngradePermissionUsed =
     pinned.version === journal.downgradeTo ||
     minorOf(pinned.version) !== minorOf(journal.pinned.version);
   return write(view, {
@@ -89,17 +81,41 @@ export function planSpecAcceptance(view: ClusterView): Action | null {
     ...rolloutStateFor(view, { spec, pinned }),
     ...olderVersionsOnDisk(view, pinned.version),
     ...(pinned.version === journal.pinned.version ? {} : buildBeforeUpgrade(view)),
-    ...(isSpent ? { downgradeTo: null } : {}),
+    ...(isDowngradePermissionUsed ? { downgradeTo: null } : {}),
   });
+}
+
+/** A spec and pinned settings that agree on the image. */
+interface VersionChoice {
+  readonly spec: DefaultedClusterSpec;
+  readonly pinned: PinnedSettings;
+  /** Why the version that the user asked for is rejected. Null if `pinned` has that version. */
+  readonly refusal: string | null;
+}
+
+/** Chooses the version that the spec asks for if the cluster can change to it, and otherwise the version that the cluster has. */
+function chooseVersion(view: ClusterView, asked: DefaultedClusterSpec): VersionChoice {
+  const { observed, journal } = view;
+  const tag = wantedTag(asked, observed.defaults, journal);
+  // If a rollout has failed and no pod has its version any more, a new version is compared with the version before that rollout.
+  const beforeFailedRollout = tag === journal.pinned.version ? null : pinnedBefore(view);
+  const current = beforeFailedRollout ?? journal.pinned;
+  const target = { ...current, version: tag ?? current.version };
+  const refusal = refuseChange(view, current.version, { spec: asked, pinned: target });
+  if (refusal === null) return { spec: asked, pinned: target, refusal };
+  return { spec: withCurrentRepository(asked, journal), pinned: current, refusal };
 }
 
 /** The newest spec as it would be accepted now, with the settings that the operator has chosen or holds back. */
 export function askedSpec(view: ClusterView): DefaultedClusterSpec {
-  const { observed, journal, spec } = view;
-  const proof = [provingClaims(view), fallbackClassOf(view)] as const;
-  const proven = withProvenVolumes(specOf(observed.cluster), spec, ...proof);
-  const given = withAccessMode(proven, spec.storage.accessMode);
-  return withCurrentTls(withNextPullPolicy(view, given), journal);
+  const { observed, journal, spec: accepted } = view;
+  const claims = provingClaims(view);
+  const fallbackClass = fallbackClassOf(view);
+  // A new StorageClass or a smaller size is held back until one of these claims has it. The accepted access mode stays.
+  let asked = withProvenVolumes(specOf(observed.cluster), accepted, claims, fallbackClass);
+  asked = withAccessMode(asked, accepted.storage.accessMode);
+  asked = withNextPullPolicy(view, asked);
+  return withCurrentTls(asked, journal);
 }
 
 /**
@@ -136,13 +152,13 @@ function refuseChange(view: ClusterView, from: string, target: TemplateSource): 
   const to = target.pinned.version;
   const skew = refuseVersionSkew(view, to);
   if (to === from) return skew;
-  // A downgrade is allowed if the target certainly reads the data, or if a task has permitted it. Passing `to` to `refuseVersion`
-  // grants that permission.
-  const isAllowed = isReadable(view, target) || journal.downgradeTo === versionInTag(to);
+  // A downgrade is allowed if the target certainly reads the data, or if a task has permitted it.
+  const mayDowngrade = isReadable(view, target) || journal.downgradeTo === versionInTag(to);
+  const permittedDowngrade = mayDowngrade ? to : journal.downgradeTo;
   return (
     whyUnreadable(journal, target, slots) ??
     whyFlagRejected(journal, target) ??
-    refuseVersion(from, to, isAllowed ? to : journal.downgradeTo) ??
+    refuseVersion(from, to, permittedDowngrade) ??
     skew
   );
 }
@@ -187,7 +203,7 @@ export function acceptSpec(
 
 /**
  * Returns why a cluster cannot change its version, or null if it can. A cluster may go up by one minor version, or down within
- * its minor version. Going down by one minor version needs the permission of a QuorateTask.
+ * its minor version. Going down by one minor version needs a permission: `downgradeTo` is the version that is permitted.
  */
 export function refuseVersion(from: string, to: string, downgradeTo: string | null): string | null {
   const [oldMajor, oldMinor] = majorMinorOf(from);

@@ -33,8 +33,15 @@ export function planSurgeEnd(view: ClusterView): Action | null {
     const displaced = slot === undefined ? null : (displacedMember(view, slot)?.member?.id ?? null);
     return write(view, { surge: { ...surge, isOver: true, displaced } });
   }
+  if (slot === undefined) return planAfterRemoval(view, surge);
+  // A scale-in removes the surge member. If that member has joined, the scale-in waits until all voters are healthy.
   const areAllHealthy = healthyVoters(view) === view.voters.length;
-  if (slot !== undefined) return slot.member === null || areAllHealthy ? planScaling(view) : null;
+  return slot.member === null || areAllHealthy ? planScaling(view) : null;
+}
+
+/** Replaces the displaced member if there is one, and then deletes the record of the surge. */
+function planAfterRemoval(view: ClusterView, surge: Surge): Action | null {
+  const { size } = view.journal;
   // The journal keeps the finished surge, so that the remaining replacements do not begin another one.
   if (hasReplacementsLeft(view)) return null;
   const displaced = view.slots.find(({ member }) => member?.id === surge.displaced);

@@ -67,7 +67,7 @@ export function notRepeated(view: ClusterView, task: QuorateTask): TaskProgress 
   };
 }
 
-const LOST = "the operator has lost its journal, and this task may have run already";
+const JOURNAL_LOST = "the operator has lost its journal, and this task may have run already";
 
 /** Returns why the record keeps the task from running, or null if the record is this task's own and the task has not begun. */
 function earlierRunOf({ uid, at, phase }: TaskRecord, task: QuorateTask): string | null {
@@ -75,22 +75,22 @@ function earlierRunOf({ uid, at, phase }: TaskRecord, task: QuorateTask): string
   if (phase !== undefined)
     return `${earlier} and has ${phase === "Complete" ? "completed" : "failed"}`;
   // A record without a UID was recovered from a claim.
-  if (uid === null) return LOST;
+  if (uid === null) return JOURNAL_LOST;
   if (uid !== task.metadata.uid) return `${earlier}, and was deleted before it finished`;
   // The task has begun, although the journal has no operation for it.
-  return task.status?.phase === "Running" ? LOST : null;
+  return task.status?.phase === "Running" ? JOURNAL_LOST : null;
 }
 
 /** Why a task without a record may have run all the same; null if it is new. */
 function suspicionOf(view: ClusterView, task: QuorateTask): string | null {
   const { metadata, status } = task;
-  if (status?.phase === "Running") return LOST;
+  if (status?.phase === "Running") return JOURNAL_LOST;
   const mark = metadata.annotations?.[ACCEPTED_ANNOTATION];
   // A mark counts only if it has this task's name, because a copy with another name is a new request. If the whole mark matches,
   // this very task was accepted, and its record was lost.
   if (mark?.startsWith(`${metadata.name}/`) === true)
     return mark === markOf(view, task)
-      ? LOST
+      ? JOURNAL_LOST
       : "this task is a copy of a task that may have run already";
   if (mark === undefined && metadata.labels?.[VELERO_LABEL] !== undefined)
     return "Velero has restored this task, which may have run already";
@@ -108,16 +108,16 @@ function cameWithCluster(
   { metadata, spec }: QuorateTask,
 ): boolean {
   const { cluster } = observed;
-  const since = Date.parse(cluster.metadata.creationTimestamp ?? "");
-  const created = Date.parse(metadata.creationTimestamp ?? "");
-  if (spec.restore !== undefined && created < since + REACTION_MS) return true;
+  const clusterCreated = Date.parse(cluster.metadata.creationTimestamp ?? "");
+  const taskCreated = Date.parse(metadata.creationTimestamp ?? "");
+  if (spec.restore !== undefined && taskCreated < clusterCreated + REACTION_MS) return true;
   const reported = (cluster.status?.conditions ?? []).flatMap((condition) =>
     REPORTS.has(condition.type) && condition.status === "True" ? condition.lastTransitionTime : [],
   );
-  const times = [...reported, ...journal.history.map(({ finishedAt }) => finishedAt)];
+  const reportTimes = [...reported, ...journal.history.map(({ finishedAt }) => finishedAt)];
   // Kubernetes keeps creation times in whole seconds.
-  const isBetween = (time: number): boolean => time >= since && time < created + 1_000;
-  return created < since + ARRIVAL_MS && !times.map(Date.parse).some(isBetween);
+  const isBetween = (time: number): boolean => time >= clusterCreated && time < taskCreated + 1_000;
+  return taskCreated < clusterCreated + ARRIVAL_MS && !reportTimes.map(Date.parse).some(isBetween);
 }
 
 function markOf({ observed }: ClusterView, { metadata }: QuorateTask): string {
@@ -137,20 +137,16 @@ export function planTaskRecords(view: ClusterView): Action | null {
 function currentRecords(view: ClusterView): Record<string, TaskRecord> {
   const { observed, journal } = view;
   const records = new Map(Object.entries(journal.tasks ?? {}));
-  // Adds a record. A known record is not replaced, but gets the outcome if it has none yet.
-  const add = (key: string, record: TaskRecord): void => {
-    const known = records.get(key);
-    if (known === undefined) records.set(key, record);
-    else if (known.phase === undefined && record.phase !== undefined && record.at >= known.at)
-      records.set(key, { ...known, phase: record.phase });
-  };
   for (const [key, record] of records) {
     const entry = journal.history.findLast(({ task }) => task !== null && task === record.uid);
     if (entry !== undefined)
-      add(key, { ...record, phase: entry.outcome === "Done" ? "Complete" : "Failed" });
+      mergeRecord(records, key, {
+        ...record,
+        phase: entry.outcome === "Done" ? "Complete" : "Failed",
+      });
   }
   for (const claim of observed.claims.values())
-    for (const [key, record] of recordsOn(claim)) add(key, record);
+    for (const [key, record] of recordsOn(claim)) mergeRecord(records, key, record);
   const begun = new Set([journal.operation?.task, ...journal.history.map(({ task }) => task)]);
   for (const task of observed.tasks) {
     const key = keyOf(task);
@@ -160,18 +156,32 @@ function currentRecords(view: ClusterView): Record<string, TaskRecord> {
     // certainly new.
     const earlier = records.get(key);
     if (earlier !== undefined) {
-      if (!isOver(task) && suspicionOf(view, task) === null && isAskedAgain(view, task, earlier))
-        records.set(key, { uid, at });
+      const isNewRequest =
+        !isOver(task) && suspicionOf(view, task) === null && isAskedAgain(view, task, earlier);
+      if (isNewRequest) records.set(key, { uid, at });
     } else if (isOver(task))
-      add(key, { uid, at, phase: task.status?.phase === "Complete" ? "Complete" : "Failed" });
-    else if (begun.has(uid) || suspicionOf(view, task) === null) add(key, { uid, at });
+      mergeRecord(records, key, {
+        uid,
+        at,
+        phase: task.status?.phase === "Complete" ? "Complete" : "Failed",
+      });
+    else if (begun.has(uid) || suspicionOf(view, task) === null)
+      mergeRecord(records, key, { uid, at });
   }
-  const present = new Set(observed.tasks.map(keyOf));
-  const newestFirst = [...records]
-    .filter(([key]) => !present.has(key))
+  const existingKeys = new Set(observed.tasks.map(keyOf));
+  const deletedNewestFirst = [...records]
+    .filter(([key]) => !existingKeys.has(key))
     .toSorted(([a, one], [b, other]) => other.at.localeCompare(one.at) || a.localeCompare(b));
-  for (const [key] of newestFirst.slice(RECORDS_MAX)) records.delete(key);
+  for (const [key] of deletedNewestFirst.slice(RECORDS_MAX)) records.delete(key);
   return Object.fromEntries(records);
+}
+
+/** Adds a record. A known record is not replaced, but gets the outcome (`phase`) if it has none yet. */
+function mergeRecord(records: Map<string, TaskRecord>, key: string, record: TaskRecord): void {
+  const known = records.get(key);
+  if (known === undefined) records.set(key, record);
+  else if (known.phase === undefined && record.phase !== undefined && record.at >= known.at)
+    records.set(key, { ...known, phase: record.phase });
 }
 
 /**

@@ -65,37 +65,38 @@ function planProgress(view: ClusterView): Action | null {
  */
 function progressOf(view: ClusterView, request: QuorateTask): TaskProgress {
   const { journal, observed } = view;
-  const key = request.metadata.uid ?? "";
+  const taskUid = request.metadata.uid ?? "";
   // A tool may delete a task and create it again, with another UID, during the task's operation. The new task then reports that
   // operation until the operation ends.
-  const first = recordOf(view, request)?.uid ?? key;
+  const originalUid = recordOf(view, request)?.uid ?? taskUid;
   const entry = journal.history.findLast(
-    ({ id, task }) => task === key || (task === first && id === request.status?.operationID),
+    ({ id, task }) =>
+      task === taskUid || (task === originalUid && id === request.status?.operationID),
   );
   if (entry !== undefined) {
-    const revision = [...observed.members.values()].flatMap(({ state }) =>
+    const revisions = [...observed.members.values()].flatMap(({ state }) =>
       state.known ? [state.value.revision] : [],
     );
     return {
       phase: entry.outcome === "Done" ? "Complete" : "Failed",
       message: entry.message,
       operationID: entry.id,
-      ...(revision.length === 0 ? {} : { revision: Math.max(...revision) }),
+      ...(revisions.length === 0 ? {} : { revision: Math.max(...revisions) }),
     };
   }
   const { operation } = journal;
-  if (operation !== null && (operation.task === key || operation.task === first))
+  if (operation !== null && (operation.task === taskUid || operation.task === originalUid))
     return {
       phase: "Running",
       message: `${operation.type} is in progress${stageOf(view, operation)}`,
       operationID: operation.id,
     };
-  if (journal.volumeMove?.task === key)
+  if (journal.volumeMove?.task === taskUid)
     return { phase: "Running", message: describeVolumeMove(view) };
   if (request.spec.moveVolumes !== undefined && operation === null && request === nextTask(view))
     return { phase: "Pending", message: describeVolumeMove(view) };
-  const before = operation === null ? "the cluster" : `the operation ${operation.type}`;
-  return notRepeated(view, request) ?? { phase: "Pending", message: `waiting for ${before}` };
+  const awaited = operation === null ? "the cluster" : `the operation ${operation.type}`;
+  return notRepeated(view, request) ?? { phase: "Pending", message: `waiting for ${awaited}` };
 }
 
 /** Details of a running operation that the administrator may need. */
@@ -134,8 +135,8 @@ function nextTask(view: ClusterView): QuorateTask | null {
  */
 export function recoveryTaskOf(view: ClusterView): QuorateTask | null {
   const open = openTasks(view);
-  const able = view.memberList === null ? open : open.slice(0, 1);
-  return able.find(({ spec }) => (spec.recoverQuorum ?? spec.restore) !== undefined) ?? null;
+  const candidates = view.memberList === null ? open : open.slice(0, 1);
+  return candidates.find(({ spec }) => (spec.recoverQuorum ?? spec.restore) !== undefined) ?? null;
 }
 
 export function planRecoveryTask(view: ClusterView): Action | null {
@@ -163,20 +164,20 @@ export function planUrgentReplacement(view: ClusterView): Action | null {
 export function planTask(view: ClusterView): Action | null {
   const task = nextTask(view);
   if (task === null || view.memberList === null) return null;
-  const key = task.metadata.uid ?? "";
+  const taskUid = task.metadata.uid ?? "";
   const { defragment, moveLeader, replaceMember, moveVolumes, downgrade } = task.spec;
   if (moveVolumes !== undefined) return planVolumeMove(view, task);
   if (defragment !== undefined) {
     const members =
       defragment.members ??
       view.slots.flatMap(({ member, name }) => (member === null ? [] : [name]));
-    return begin(view, { type: "Defragment", step: "Defragment", members, done: [] }, {}, key);
+    return begin(view, { type: "Defragment", step: "Defragment", members, done: [] }, {}, taskUid);
   }
   if (moveLeader !== undefined) {
     const target = moveLeader.to ?? bestTransferTarget(view)?.name;
     if (target === undefined || slotOf(view, target) === null)
       return refuse(view, task, `there is no member ${target ?? "that could lead"}`);
-    return begin(view, { type: "MoveLeader", step: "MoveLeader", member: target }, {}, key);
+    return begin(view, { type: "MoveLeader", step: "MoveLeader", member: target }, {}, taskUid);
   }
   if (replaceMember !== undefined) {
     const slot = slotOf(view, replaceMember.member);
@@ -187,13 +188,13 @@ export function planTask(view: ClusterView): Action | null {
         task,
         `${slot.name} is the only voter and has the only copy of the data: ${REMEDIES.addMembers()}`,
       );
-    return awaitReplacement(view, slot) ?? beginReplacement(view, slot, "Asked", key);
+    return awaitReplacement(view, slot) ?? beginReplacement(view, slot, "Asked", taskUid);
   }
   if (downgrade !== undefined) {
     const { version } = downgrade;
     const refusal = refuseDowngrade(view.journal.pinned.version, version);
     if (refusal !== null) return refuse(view, task, refusal);
-    return begin(view, { type: "Downgrade", step: "Enable", version }, {}, key);
+    return begin(view, { type: "Downgrade", step: "Enable", version }, {}, taskUid);
   }
   return refuse(
     view,

@@ -43,10 +43,11 @@ export function planTlsMigrationStart(view: ClusterView): Action | null {
     if (journal.pinned.transport === "Plaintext" && missingCertificate(view) !== null) return null;
     return write(view, { pinned: { ...journal.pinned, transport: step.to } });
   }
-  const absent = view.slots.filter(({ member, isHealthy }) => member !== null && !isHealthy);
+  const unhealthy = view.slots.filter(({ member, isHealthy }) => member !== null && !isHealthy);
   // One member may be unhealthy if it still has its old URL, since that URL may be the cause.
-  const [first] = absent;
-  if (absent.length > 1 || (first !== undefined && first.peerUrl.startsWith(`${step.scheme}:`)))
+  if (unhealthy.length > 1) return null;
+  const [onlyUnhealthy] = unhealthy;
+  if (onlyUnhealthy !== undefined && onlyUnhealthy.peerUrl.startsWith(`${step.scheme}:`))
     return null;
   return begin(view, {
     type: "MovePeers",
@@ -64,8 +65,8 @@ export function planTlsMigrationWait(view: ClusterView): Action | null {
   const missing =
     step.kind === "switch" && current === "Plaintext" ? missingCertificate(view) : null;
   if (missing !== null) return stalled("AwaitCertificate", missing);
-  const isBehind = view.slots.some(({ transport }) => (transport ?? current) !== current);
-  if ((step.kind === "none" && !isBehind) || view.journal.failed !== null) return null;
+  const hasPodToRestart = view.slots.some(({ transport }) => (transport ?? current) !== current);
+  if ((step.kind === "none" && !hasPodToRestart) || view.journal.failed !== null) return null;
   return wait(
     "AwaitRestarts",
     `the members must restart to continue turning TLS on or off, and update.strategy is Manual: ${REMEDIES.restartPods()}`,

@@ -127,18 +127,19 @@ function obstacleOf(view: ClusterView): string | null {
   if (size === 0) return "the cluster is hibernating";
   if (volumeMove === undefined && (surge !== undefined || size !== spec.replicas))
     return "the number of members is changing";
-  const absent = slots.find(({ ordinal, isHealthy }) => ordinal < size && !isHealthy);
-  if (absent !== undefined) return unboundText(view) ?? `${absent.name} is not a healthy voter`;
+  const unhealthy = slots.find(({ ordinal, isHealthy }) => ordinal < size && !isHealthy);
+  if (unhealthy !== undefined)
+    return unboundText(view) ?? `${unhealthy.name} is not a healthy voter`;
   if (voters.length !== healthyVoters(view) || view.learners.length > 0)
     return "the cluster has a member without a pod";
   const alarms = valueOf(observed.alarms);
   if (alarms === null || alarms.length > 0)
     return "an alarm is raised, or the alarms cannot be read";
   // Until the claim template has the new settings, the next member would get the old kind of volume again.
-  const isReady = !awaitsProof(view) && observed.statefulSet !== null && !isTemplateOutdated(view);
-  return volumeMove === undefined || isReady
-    ? null
-    : "the StatefulSet does not have the new settings yet";
+  const hasNewTemplate =
+    !awaitsProof(view) && observed.statefulSet !== null && !isTemplateOutdated(view);
+  const hasBegun = volumeMove !== undefined;
+  return hasBegun && !hasNewTemplate ? "the StatefulSet does not have the new settings yet" : null;
 }
 
 /** Returns why the move has failed, or null if it has not. Unlike a repair, a move never continues without its surge member. */

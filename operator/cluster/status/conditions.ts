@@ -83,14 +83,17 @@ export function buildConditions(
     // Without the journal, the other conditions cannot be determined. `setConditions` appends their earlier values, which `slice`
     // drops.
     const { reason, message } = observed.unusableJournal;
-    const told = [
+    const determined = [
       condition("Ready", false, reason, message),
       condition("Stalled", true, reason, message),
     ];
-    return setConditions(status?.conditions, told, metadata.generation ?? 1, now).slice(
-      0,
-      told.length,
+    const withEarlier = setConditions(
+      status?.conditions,
+      determined,
+      metadata.generation ?? 1,
+      now,
     );
+    return withEarlier.slice(0, determined.length);
   }
   // A condition is removed when the spec no longer asks for its feature.
   const previous = status?.conditions?.filter(({ type }) => Reflect.get(conditions, type) !== null);
@@ -151,19 +154,19 @@ function buildReconciling(
   isStalled: boolean,
 ): ClusterCondition<"Reconciling"> {
   const waiting = action.kind === "wait" ? action : null;
-  const under = view?.journal.operation ?? null;
-  const type = under === null ? "InProgress" : under.type;
+  const operation = view?.journal.operation ?? null;
+  const activity = operation === null ? "InProgress" : operation.type;
   // The user has chosen to wait. Tools that deploy other objects after this cluster should not have to wait too.
   const isPutOff =
     waiting?.reason === "Paused" ||
     waiting?.reason === "Frozen" ||
-    (waiting?.reason === "AwaitWindow" && under === null);
+    (waiting?.reason === "AwaitWindow" && operation === null);
   const reconciling = action.kind !== "settled" && !isPutOff && !isStalled;
   return reconciling
     ? condition(
         "Reconciling",
         true,
-        waiting?.reason ?? type,
+        waiting?.reason ?? activity,
         waiting?.message ?? "changes are being made",
       )
     : condition(
@@ -207,15 +210,15 @@ function buildDegraded(view: ClusterView | null): ClusterCondition<"Degraded"> {
   if (view === null || view.journal.size === 0 || view.journal.clusterId === null)
     return condition("Degraded", false, "None", "no members are expected to run now");
   // Without a quorum there is no member list, and no member is healthy.
-  const absent = view.slots.filter(({ member, isHealthy, ordinal }) =>
+  const unhealthySlots = view.slots.filter(({ member, isHealthy, ordinal }) =>
     view.memberList === null ? ordinal < view.journal.size : member !== null && !isHealthy,
   );
   const deleted = deletedClaimsWait(view);
-  const impaired = view.slots.filter((slot) => slot.isImpaired && !absent.includes(slot));
-  if (deleted !== null && absent.length === 0)
+  const impaired = view.slots.filter((slot) => slot.isImpaired && !unhealthySlots.includes(slot));
+  if (deleted !== null && unhealthySlots.length === 0)
     return condition("Degraded", true, "ClaimsDeleted", deleted.message);
   const reasons = [
-    ...[...absent, ...impaired].map(
+    ...[...unhealthySlots, ...impaired].map(
       (slot) => `${slot.name}: ${describePod(view, slot)}${impairmentAdvice(view, slot)}`,
     ),
     ...view.unknownMembers.map(

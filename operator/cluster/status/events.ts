@@ -31,14 +31,15 @@ export function eventsOf(
   const typed = (type: StatusEvent["type"], notes: readonly Note[]): StatusEvent[] =>
     notes.map(({ reason, message }) => ({ type, reason, message }));
   const before = cluster.status ?? {};
-  const awaited = action.kind === "wait" ? action.reason : null;
+  const waitReason = action.kind === "wait" ? action.reason : null;
   // The wait may be one of the problems. That problem is not new if Stalled already had its reason. Waits are compared by their
   // reason, because the message of a wait may change all the time.
-  const isKnown = findCondition(before.conditions, "Stalled")?.reason === awaited;
-  const news = problems.filter(({ reason }) => reason !== awaited || !isKnown);
+  const isWaitAProblem = problems.some(({ reason }) => reason === waitReason);
+  const wasWaitReported = findCondition(before.conditions, "Stalled")?.reason === waitReason;
+  const candidates = problems.filter(({ reason }) => reason !== waitReason || !wasWaitReported);
   return [
-    ...(problems.some(({ reason }) => reason === awaited) ? [] : actionEvents(before, action)),
-    ...typed("Warning", newWarnings(before, status, news, view)),
+    ...(isWaitAProblem ? [] : actionEvents(before, action)),
+    ...typed("Warning", newWarnings(before, status, candidates, view)),
     ...typed("Normal", [
       ...repairedSpace(before, view),
       ...newTlsStages(cluster, status),
@@ -77,31 +78,34 @@ function newWarnings(
   view: ClusterView | null,
 ): Note[] {
   const lost = findCondition(status.conditions, "QuorumLost");
-  const raised: Note[] = [];
-  if (lost?.status === "True") raised.push({ reason: "QuorumLost", message: lost.message });
+  const otherWarnings: Note[] = [];
+  if (lost?.status === "True") otherWarnings.push({ reason: "QuorumLost", message: lost.message });
   const memory = findCondition(status.conditions, "MemoryPressure");
-  const warnings = [
+  const shortages = [
     ...(memory?.status === "True" ? [memory] : []),
     ...(view === null ? [] : spaceWarnings(view)),
   ];
-  for (const warning of warnings)
-    if (!problems.some(({ reason }) => reason === warning.reason)) raised.push(warning);
+  for (const warning of shortages)
+    if (!problems.some(({ reason }) => reason === warning.reason)) otherWarnings.push(warning);
   const degraded = findCondition(status.conditions, "Degraded");
-  if (degraded?.reason === "MembersImpaired") raised.push(degraded);
+  if (degraded?.reason === "MembersImpaired") otherWarnings.push(degraded);
   const ready = findCondition(status.conditions, "Ready");
   const hasLostQuorum =
     ready?.reason === "NoQuorum" &&
     findCondition(before.conditions, "Ready")?.reason !== ready.reason;
   const isNew = ({ reason, message }: Note): boolean => {
-    const isIn = ({ conditions = [] }: QuorateClusterStatus): boolean =>
+    const hasMessage = ({ conditions = [] }: QuorateClusterStatus): boolean =>
       conditions.some((each) => each.message.includes(message));
     // The reason of Stalled is that of the first problem that needs a person.
-    const isLeading = ({ conditions }: QuorateClusterStatus): boolean =>
+    const isReasonOfStalled = ({ conditions }: QuorateClusterStatus): boolean =>
       findCondition(conditions, "Stalled")?.reason === reason;
     // A known message is recorded again when its problem becomes the reason of Stalled, because the user then has to act.
-    return (isIn(status) && !isIn(before)) || (isLeading(status) && !isLeading(before));
+    return (
+      (hasMessage(status) && !hasMessage(before)) ||
+      (isReasonOfStalled(status) && !isReasonOfStalled(before))
+    );
   };
-  return [...[...problems, ...raised].filter(isNew), ...(hasLostQuorum ? [ready] : [])];
+  return [...[...problems, ...otherWarnings].filter(isNew), ...(hasLostQuorum ? [ready] : [])];
 }
 
 function repairedSpace({ alarms = [] }: QuorateClusterStatus, view: ClusterView | null): Note[] {

@@ -45,9 +45,9 @@ export function problemsOf(
   action: Action,
   setbacks: readonly Setback[],
 ): Problem[] {
-  const waiting =
+  const stalledWait =
     action.kind === "wait" && action.stalled ? stalling(action.reason, action.message) : [];
-  if (view === null) return waiting;
+  if (view === null) return stalledWait;
   const deleted = deletedClaimsWait(view);
   const starved = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [
@@ -63,9 +63,9 @@ export function problemsOf(
     ...spaceProblem(view),
     ...cordonProblems(view),
     // The action may be the wait for deleted claims, and a setback may be what the action waits for. Each is listed only once.
-    ...waiting.filter(({ reason }) => reason !== deleted?.reason),
+    ...stalledWait.filter(({ reason }) => reason !== deleted?.reason),
     ...setbacks.flatMap(({ wait }) =>
-      wait.stalled && wait.message !== waiting[0]?.message
+      wait.stalled && wait.message !== stalledWait[0]?.message
         ? stalling(wait.reason, wait.message)
         : [],
     ),
@@ -156,17 +156,17 @@ function diskProblem(view: ClusterView): Problem[] {
   const ready = findCondition(cluster.status?.conditions, "Ready");
   const isLasting =
     ready?.status === "False" && now - Date.parse(ready.lastTransitionTime) >= DISK_FULL_MS;
-  return (isLasting && !areFullDisksGrowing(view) ? stalling : transient)("DiskFull", message);
+  const needsPerson = isLasting && !areFullDisksGrowing(view);
+  return needsPerson ? stalling("DiskFull", message) : transient("DiskFull", message);
 }
 
 function cordonProblems(view: ClusterView): Problem[] {
   return view.slots
     .filter((slot) => awaitsCordonedNode(view, slot))
     .flatMap((slot) =>
-      (isCordonedForLong(view, slot) ? stalling : transient)(
-        "NodeCordoned",
-        cordonedMessage(view, slot),
-      ),
+      isCordonedForLong(view, slot)
+        ? stalling("NodeCordoned", cordonedMessage(view, slot))
+        : transient("NodeCordoned", cordonedMessage(view, slot)),
     );
 }
 

@@ -84,9 +84,10 @@ function healthyMembers(view: ClusterView): string {
  * cluster may look complete between two steps. Once Ready is True, routine work such as renewing a certificate leaves it True.
  */
 function isAtRest(view: ClusterView, action: Action): boolean {
-  return action.kind === "settled" || isPutOff(action)
-    ? view.observed.alarms.known
-    : wasReady(view);
+  const hasNothingToDo = action.kind === "settled" || isPutOff(action);
+  if (!hasNothingToDo) return wasReady(view);
+  // Alarms that cannot be read may hide work that is left.
+  return view.observed.alarms.known;
 }
 
 function wasReady({ observed: { cluster } }: ClusterView): boolean {
@@ -110,8 +111,9 @@ function buildAtRest(view: ClusterView, action: Action): Ready {
   const isPaused = action.kind === "wait" && action.reason === "Paused";
   const reason = isPaused ? "Paused" : "AllMembers";
   const message = isPaused ? `${healthy}; ${action.message}` : healthy;
-  if ((wasReady(view) || hasTemplate(view)) && !view.slots.some((slot) => isOutdated(view, slot)))
-    return condition("Ready", true, reason, message);
+  const isRolledOut =
+    (wasReady(view) || hasTemplate(view)) && !view.slots.some((slot) => isOutdated(view, slot));
+  if (isRolledOut) return condition("Ready", true, reason, message);
   const observedGeneration = (view.observed.cluster.metadata.generation ?? 1) - 1;
   return {
     ...condition("Ready", true, reason, `${message}; pods still have an earlier template`),
@@ -134,7 +136,8 @@ function unprovenVolumesText(view: ClusterView): string {
  * that differs only in `paused` counts as accepted.
  */
 function isSpecAccepted(view: ClusterView): boolean {
-  const [{ cluster }, { accepted }] = [view.observed, view.journal];
+  const { cluster } = view.observed;
+  const { accepted } = view.journal;
   if (accepted.generation === (cluster.metadata.generation ?? 1)) return true;
   const { paused } = accepted.spec;
   return cluster.spec.paused === true && isSameJson({ ...askedSpec(view), paused }, accepted.spec);

@@ -18,7 +18,7 @@ import {
 import type { ClusterView } from "../model/cluster-view.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
-function running({ slots }: ClusterView): readonly Transport[] {
+function runningTransports({ slots }: ClusterView): readonly Transport[] {
   return slots.flatMap(({ transport }) => transport ?? []);
 }
 
@@ -49,7 +49,11 @@ export function memberEndpointsOf(view: ClusterView): string[] {
 }
 
 function clientSchemeOf(view: ClusterView): Scheme {
-  return commonScheme(wantedTransport(view.spec), view.journal.pinned.transport, running(view));
+  return commonScheme(
+    wantedTransport(view.spec),
+    view.journal.pinned.transport,
+    runningTransports(view),
+  );
 }
 
 /**
@@ -59,9 +63,9 @@ function clientSchemeOf(view: ClusterView): Scheme {
 function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
   const { name, namespace = "" } = observed.cluster.metadata;
   const { names, extraNames = [] } = spec.tls?.client ?? {};
-  const isPublic = scheme === "https" && names === "ExtraNames";
-  const added = isPublic ? extraNames.find((each) => !each.startsWith("*.")) : undefined;
-  const host = added ?? `${clusterNames(name).clientService}.${namespace}.svc`;
+  const needsExtraName = scheme === "https" && names === "ExtraNames";
+  const extraName = needsExtraName ? extraNames.find((each) => !each.startsWith("*.")) : undefined;
+  const host = extraName ?? `${clusterNames(name).clientService}.${namespace}.svc`;
   return `${scheme}://${host.includes(":") ? `[${host}]` : host}:${CLIENT_PORT}`;
 }
 
@@ -72,9 +76,10 @@ function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
 export function buildTransportCondition(view: ClusterView): ClusterCondition<"TLSReady"> | null {
   const { transport: current } = view.journal.pinned;
   const wanted = wantedTransport(view.spec);
-  const all = [current, ...running(view)];
+  const all = [current, ...runningTransports(view)];
   // Whether the template, the pods, and the peer URLs all match the spec.
-  const isThere = all.every((one) => one === wanted) && transportStepOf(view).kind === "none";
+  const isMoveComplete =
+    all.every((one) => one === wanted) && transportStepOf(view).kind === "none";
   const condition = (
     reason: ClusterReason<"TLSReady">,
     message: string,
@@ -84,7 +89,7 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
     reason,
     message,
   });
-  if (!isThere) return condition(...moveInProgress(view, wanted));
+  if (!isMoveComplete) return condition(...moveInProgress(view, wanted));
   if (wanted === "Tls") return null;
   const plain = endpointBy(view, "http");
   const secure = endpointBy(view, "https");
@@ -103,23 +108,23 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
 function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"TLSReady">, string] {
   const { transport: current } = view.journal.pinned;
   const [plain, secure] = [endpointBy(view, "http"), endpointBy(view, "https")];
-  const now = endpointOf(view);
+  const currentUrl = endpointOf(view);
   // Whether all members already serve the scheme that clients will use in the end.
-  const isThere = now.startsWith(`${advertisedBy(wanted)}:`);
+  const canClientsMove = currentUrl.startsWith(`${advertisedBy(wanted)}:`);
   if (wanted === "Plaintext")
     return [
       "TurningTLSOff",
-      isThere
+      canClientsMove
         ? `${stageOf(view)}; clients must move to ${plain} now: clients with TLS are rejected after the last restarts`
-        : `${stageOf(view)}; clients continue to use ${now}`,
+        : `${stageOf(view)}; clients continue to use ${currentUrl}`,
     ];
   // All members use TLS; only whether they also accept plaintext changes.
-  if ([current, ...running(view)].every((one) => !servesPeers(one, "http")))
+  if ([current, ...runningTransports(view)].every((one) => !servesPeers(one, "http")))
     return wanted === "Tls"
       ? ["RefusingPlaintext", `${stageOf(view)}; clients use ${secure}`]
       : [
           "AcceptingPlaintext",
-          `${stageOf(view)}; clients continue to use ${now} until the members have restarted`,
+          `${stageOf(view)}; clients continue to use ${currentUrl} until the members have restarted`,
         ];
   const after =
     wanted === "Tls"
@@ -127,9 +132,9 @@ function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"T
       : `clients without TLS are accepted until unsafe.acceptPlaintext is removed`;
   return [
     "TurningTLSOn",
-    isThere
+    canClientsMove
       ? `${stageOf(view)}; clients must move to ${secure} now: ${after}`
-      : `${stageOf(view)}; clients continue to use ${now}`,
+      : `${stageOf(view)}; clients continue to use ${currentUrl}`,
   ];
 }
 
