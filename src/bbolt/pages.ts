@@ -74,20 +74,21 @@ export class PageReader {
   }
 
   async #bytes(offset: number, length: number): Promise<Buffer> {
-    const from = offset - (offset % BLOCK_BYTES);
-    if (offset + length <= from + BLOCK_BYTES) {
-      const block = await this.#block(from);
-      return block.subarray(offset - from, offset - from + length);
+    const blockAt = offset - (offset % BLOCK_BYTES);
+    if (offset + length <= blockAt + BLOCK_BYTES) {
+      const block = await this.#block(blockAt);
+      return block.subarray(offset - blockAt, offset - blockAt + length);
     }
     return await this.#source.read(offset, length);
   }
 
-  async #block(from: number): Promise<Buffer> {
-    const known = this.#blocks.get(from);
-    this.#blocks.delete(from);
-    const end = Math.min(from + BLOCK_BYTES, this.#meta.pageCount * this.#meta.pageBytes);
-    const block = known ?? (await this.#source.read(from, end - from));
-    this.#blocks.set(from, block);
+  async #block(blockAt: number): Promise<Buffer> {
+    const known = this.#blocks.get(blockAt);
+    // Deleting and setting the block moves it to the end of the map.
+    this.#blocks.delete(blockAt);
+    const end = Math.min(blockAt + BLOCK_BYTES, this.#meta.pageCount * this.#meta.pageBytes);
+    const block = known ?? (await this.#source.read(blockAt, end - blockAt));
+    this.#blocks.set(blockAt, block);
     if (this.#blocks.size > BLOCKS_MAX) {
       for (const oldest of this.#blocks.keys()) {
         this.#blocks.delete(oldest);
@@ -98,7 +99,10 @@ export class PageReader {
   }
 }
 
-/** The elements of a leaf. Throws QuorateError "corruption". */
+/**
+ * The elements of a leaf. Each has four 32-bit numbers: flags, the key's distance from the element, the key's size, and the
+ * value's size. The value follows the key. Throws QuorateError "corruption".
+ */
 export function leafElements({ id, count }: PageHeader, page: Buffer): LeafElement[] {
   checkRoom(id, count, page);
   const elements: LeafElement[] = [];
@@ -107,30 +111,33 @@ export function leafElements({ id, count }: PageHeader, page: Buffer): LeafEleme
     const flags = page.readUInt32LE(at);
     if (flags > BUCKET_FLAG)
       throw damaged(`page ${id} has an element of the unknown type ${flags}`);
-    const from = at + page.readUInt32LE(at + 4);
-    const middle = from + page.readUInt32LE(at + 8);
-    const end = middle + page.readUInt32LE(at + 12);
-    checkBounds(id, previousEnd, from, end, page);
+    const keyAt = at + page.readUInt32LE(at + 4);
+    const valueAt = keyAt + page.readUInt32LE(at + 8);
+    const end = valueAt + page.readUInt32LE(at + 12);
+    checkBounds(id, previousEnd, keyAt, end, page);
     previousEnd = end;
-    const key = page.subarray(from, middle);
+    const key = page.subarray(keyAt, valueAt);
     if (key.length === 0) throw damaged(`page ${id} has an empty key`);
-    elements.push({ isBucket: flags === BUCKET_FLAG, key, value: page.subarray(middle, end) });
+    elements.push({ isBucket: flags === BUCKET_FLAG, key, value: page.subarray(valueAt, end) });
   }
   return elements;
 }
 
-/** The elements of a branch. Throws QuorateError "corruption". */
+/**
+ * The elements of a branch. Each has the key's distance from the element and the key's size (32 bits each), and the child's page
+ * (64 bits). Throws QuorateError "corruption".
+ */
 export function branchElements({ id, count }: PageHeader, page: Buffer): BranchElement[] {
   checkRoom(id, count, page);
   if (count === 0) throw damaged(`branch page ${id} is empty`);
   const elements: BranchElement[] = [];
   let previousEnd = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
   for (let place = 0, at = PAGE_HEAD_BYTES; place < count; place++, at += ELEMENT_BYTES) {
-    const from = at + page.readUInt32LE(at);
-    const end = from + page.readUInt32LE(at + 4);
-    checkBounds(id, previousEnd, from, end, page);
+    const keyAt = at + page.readUInt32LE(at);
+    const end = keyAt + page.readUInt32LE(at + 4);
+    checkBounds(id, previousEnd, keyAt, end, page);
     previousEnd = end;
-    elements.push({ key: page.subarray(from, end), page: readU64(page, at + 8) });
+    elements.push({ key: page.subarray(keyAt, end), page: readU64(page, at + 8) });
   }
   return elements;
 }

@@ -134,11 +134,11 @@ export class BoltScan {
     const { freelist, pageCount } = this.#meta;
     if (freelist === null) return; // all pages that no other page refers to are free
     const { head, page } = await this.#reader.read(freelist, PageFlags.freelist);
-    this.#reach(freelist, head.overflow);
+    this.#markReached(freelist, head.overflow);
     for (const free of freePages(head, page)) {
       if (!(free >= 2 && free < pageCount))
         throw damaged(`its freelist contains the invalid page ${free}`);
-      this.#reach(free, 0);
+      this.#markReached(free, 0);
     }
     for (let page = 0; page < pageCount; page++) {
       if (!this.#isReached(page)) throw damaged(`page ${page} is neither in use nor free`);
@@ -150,7 +150,7 @@ export class BoltScan {
     const stack: Visit[] = [{ page: root, from: null, end: null, depth: 0 }];
     for (let visit = stack.pop(); visit !== undefined; visit = stack.pop()) {
       const { head, page } = await this.#reader.read(visit.page, NODE_FLAGS);
-      this.#reach(visit.page, head.overflow);
+      this.#markReached(visit.page, head.overflow);
       if (head.flags === PageFlags.leaf) {
         const elements = leafElements(head, page);
         checkOrder(visit, elements);
@@ -160,6 +160,7 @@ export class BoltScan {
       if (visit.depth >= DEPTH_MAX) throw damaged("its tree is too deep");
       const elements = branchElements(head, page);
       checkOrder(visit, elements);
+      // Pushes the last child first, so that the children are visited in key order.
       for (let place = elements.length - 1; place >= 0; place--) {
         const element = elements[place];
         if (element === undefined) continue;
@@ -169,7 +170,8 @@ export class BoltScan {
     }
   }
 
-  #reach(page: number, overflow: number): void {
+  /** Records that a page and its overflow pages are accounted for. Throws if one of them was reached before. */
+  #markReached(page: number, overflow: number): void {
     for (let at = page; at <= page + overflow; at++) {
       if (this.#isReached(at)) throw damaged(`page ${at} is in use twice`);
       this.#reached[at >> 3] = (this.#reached[at >> 3] ?? 0) | (1 << (at & 7));
@@ -181,7 +183,10 @@ export class BoltScan {
   }
 }
 
-/** Returns the newer valid meta. The position of the second depends on the page size, which only a meta contains. */
+/**
+ * Returns the newer of the valid meta pages. The second one begins one page into the file, but only a meta tells the page size.
+ * So if the first one is damaged, every possible page size is tried.
+ */
 async function readMeta(source: ByteSource): Promise<Meta | null> {
   const found: Meta[] = [];
   const readAt = async (offset: number): Promise<void> => {
@@ -190,11 +195,11 @@ async function readMeta(source: ByteSource): Promise<Meta | null> {
     if (meta !== null) found.push(meta);
   };
   await readAt(0);
-  const sizes =
+  const pageSizes =
     found[0] === undefined
       ? [512, 1024, 2048, 4096, 8192, 16384, 32768, 65536]
       : [found[0].pageBytes];
-  for (const size of sizes) await readAt(size);
+  for (const size of pageSizes) await readAt(size);
   const [newest] = found.toSorted((a, b) => b.transaction - a.transaction);
   return newest ?? null;
 }
@@ -217,16 +222,16 @@ function inlineElements(page: Buffer): LeafElement[] {
 
 /** Checks that keys ascend and are in the range that the parent has for this page. */
 function checkOrder(visit: Visit, elements: readonly { readonly key: Buffer }[]): void {
-  let before: Buffer | null = null;
+  let previous: Buffer | null = null;
   for (const { key } of elements) {
-    const isAfter =
-      before === null
+    const isInOrder =
+      previous === null
         ? visit.from === null || Buffer.compare(visit.from, key) <= 0
-        : Buffer.compare(before, key) < 0;
-    if (!isAfter) throw damaged(`page ${visit.page} has keys out of order`);
-    before = key;
+        : Buffer.compare(previous, key) < 0;
+    if (!isInOrder) throw damaged(`page ${visit.page} has keys out of order`);
+    previous = key;
   }
-  if (before !== null && visit.end !== null && Buffer.compare(before, visit.end) >= 0) {
+  if (previous !== null && visit.end !== null && Buffer.compare(previous, visit.end) >= 0) {
     throw damaged(`page ${visit.page} has keys that belong to the next page`);
   }
 }

@@ -29,12 +29,13 @@ import {
  */
 const NODE_BYTES = 64 * 1024;
 /** A bucket that would have more leaves than this gets larger leaves, up to a size at which rounding wastes less than 1%. */
-const LEAVES = 512;
+const LEAVES_WANTED = 512;
 const LEAF_BYTES_MAX = 512 * 1024;
 /** With fewer children in each branch, a level would have as many nodes as the one below, and the tree would have no top. */
 const CHILDREN_MIN = 2;
 /** Size of an empty bucket, which is an empty leaf inside the root. */
 const EMPTY_BUCKET_BYTES = BUCKET_BYTES + PAGE_HEAD_BYTES;
+const META_PAGES = 2;
 /** Maximum number of free pages that one call of `finish` writes. */
 const FREE_PAGES_MAX = 64;
 
@@ -61,22 +62,22 @@ export interface Pages<Late extends LateValue> {
 }
 
 function leafBytesOf(plan: BucketPlan): number {
-  return Math.min(Math.max(NODE_BYTES, Math.floor(plan.bytes / LEAVES)), LEAF_BYTES_MAX);
+  return Math.min(Math.max(NODE_BYTES, Math.floor(plan.bytes / LEAVES_WANTED)), LEAF_BYTES_MAX);
 }
 
 /** Upper bound for the pages of a bucket. */
-function pagesOf(plan: BucketPlan): number {
+function bucketPagesMax(plan: BucketPlan): number {
   if (plan.count === 0) return 0;
   const bytes = plan.bytes + plan.count * ELEMENT_BYTES;
   let nodes = Math.min(plan.count, Math.floor(bytes / leafBytesOf(plan)) + 1);
-  let pages = roundedUp(bytes, nodes);
+  let pages = nodePagesMax(bytes, nodes);
   const entryBytes = ELEMENT_BYTES + plan.keyBytesMax;
   const entriesMin = Math.max(CHILDREN_MIN, Math.ceil(NODE_BYTES / entryBytes));
   // Adds the branches, level by level. A level has one entry for each node of the level below.
   while (nodes > 1) {
     const entries = nodes;
     nodes = Math.ceil(entries / entriesMin);
-    pages += roundedUp(entries * entryBytes, nodes);
+    pages += nodePagesMax(entries * entryBytes, nodes);
   }
   return pages;
 }
@@ -84,7 +85,7 @@ function pagesOf(plan: BucketPlan): number {
 /**
  * Upper bound for the pages of `nodes` nodes that contain `bytes` in all. Each node adds a header, and is rounded up to pages.
  */
-function roundedUp(bytes: number, nodes: number): number {
+function nodePagesMax(bytes: number, nodes: number): number {
   return Math.floor((bytes + nodes * (PAGE_HEAD_BYTES + PAGE_BYTES - 1)) / PAGE_BYTES);
 }
 
@@ -103,19 +104,22 @@ export class BoltWriter<Late extends LateValue = never> {
   /** Size of the whole file. */
   readonly fileBytes: number;
   readonly #plans: ReadonlyMap<string, BucketPlan>;
+  /** The first page of the root leaf, and the number of its pages. */
   readonly #rootPage: number;
-  readonly #rootPages: number;
+  readonly #rootPageCount: number;
   /** The pages that were not taken yet. The buffer is reused after each `take`, because allocating costs more than filling it. */
   #out: Buffer = Buffer.allocUnsafe(2 * PAGE_BYTES);
   #outBytes = 0;
   #gaps: { readonly value: Late; readonly at: number }[] = [];
-  #nextPage = 2;
+  #nextPage: number = META_PAGES;
   /** The open nodes of the current bucket, from the leaf up. */
   #levels: OpenNode<Late>[] = [];
   #bucket: BucketPlan | null = null;
+  /** The size at which a leaf of the current bucket is full. */
   #leafBytes = 0;
-  #count = 0;
-  #bytes = 0;
+  /** The rows that the current bucket has so far, and their size. */
+  #rowCount = 0;
+  #rowBytes = 0;
   #lastKey: Uint8Array | null = null;
   /** Root page by bucket, 0 for an empty one. */
   readonly #roots = new Map<string, number>();
@@ -128,9 +132,9 @@ export class BoltWriter<Late extends LateValue = never> {
       (sum, { name }) => sum + ELEMENT_BYTES + Buffer.byteLength(name) + EMPTY_BUCKET_BYTES,
       0,
     );
-    this.#rootPages = roundedUp(rootBytes, 1);
-    this.#rootPage = plans.reduce((sum, plan) => sum + pagesOf(plan), 2);
-    const pageCount = this.#rootPage + this.#rootPages;
+    this.#rootPageCount = nodePagesMax(rootBytes, 1);
+    this.#rootPage = plans.reduce((sum, plan) => sum + bucketPagesMax(plan), 0) + META_PAGES;
+    const pageCount = this.#rootPage + this.#rootPageCount;
     this.fileBytes = pageCount * PAGE_BYTES;
     const shared = { pageBytes: PAGE_BYTES, root: this.#rootPage, freelist: null, pageCount };
     for (const transaction of [0, 1])
@@ -157,8 +161,8 @@ export class BoltWriter<Late extends LateValue = never> {
     this.#bucket = assertDefined(this.#plans.get(name), "a bucket was planned");
     this.#leafBytes = leafBytesOf(this.#bucket);
     this.#levels = [];
-    this.#count = 0;
-    this.#bytes = 0;
+    this.#rowCount = 0;
+    this.#rowBytes = 0;
     this.#lastKey = null;
   }
 
@@ -169,15 +173,15 @@ export class BoltWriter<Late extends LateValue = never> {
     const inOrder = this.#lastKey === null || Buffer.compare(this.#lastKey, key) < 0;
     assert(inOrder, "keys come in their order");
     this.#lastKey = key;
-    this.#count++;
-    this.#bytes += key.length + value.length;
+    this.#rowCount++;
+    this.#rowBytes += key.length + value.length;
     this.#append(0, key, value, key.length + value.length);
   }
 
   /** Ends the current bucket. */
   end(): void {
     const bucket = assertDefined(this.#bucket, "a bucket has begun");
-    const asPlanned = this.#count <= bucket.count && this.#bytes <= bucket.bytes;
+    const asPlanned = this.#rowCount <= bucket.count && this.#rowBytes <= bucket.bytes;
     assert(asPlanned, "a bucket holds no more than was planned");
     this.#roots.set(bucket.name, this.#closeLevels());
     this.#bucket = null;
@@ -202,7 +206,7 @@ export class BoltWriter<Late extends LateValue = never> {
       root.values.push(value);
       root.bytes += ELEMENT_BYTES + key.length + value.length;
     }
-    this.#write(root, this.#rootPages, true);
+    this.#write(root, this.#rootPageCount, PageFlags.leaf);
     return true;
   }
 
@@ -226,7 +230,7 @@ export class BoltWriter<Late extends LateValue = never> {
     const pages = Math.ceil((PAGE_HEAD_BYTES + node.bytes) / PAGE_BYTES);
     const first = Buffer.from(assertDefined(node.keys[0], "a node has keys"));
     const page = this.#nextPage;
-    this.#write(node, pages, level === 0);
+    this.#write(node, pages, level === 0 ? PageFlags.leaf : PageFlags.branch);
     this.#append(level + 1, first, page, first.length);
   }
 
@@ -255,35 +259,39 @@ export class BoltWriter<Late extends LateValue = never> {
     return this.#out.subarray(from, this.#outBytes);
   }
 
-  #write(node: OpenNode<Late>, pages: number, isLeaf: boolean): void {
+  /**
+   * Writes a node to the next pages: the page header, one element of fixed size for each key, and then the keys and values. An
+   * element has the distance from itself to its key, and the key's size. In a branch, the child's page follows them. In a leaf,
+   * flags precede them and the value's size follows.
+   */
+  #write(node: OpenNode<Late>, pages: number, flags: number): void {
     const count = node.keys.length;
-    const from = this.#outBytes;
+    const nodeAt = this.#outBytes;
     const bytes = this.#extend(pages);
-    const flags = isLeaf ? PageFlags.leaf : PageFlags.branch;
     encodePageHead(bytes, { id: this.#nextPage, flags, count, overflow: pages - 1 });
     const isRoot = this.#nextPage === this.#rootPage;
-    let element = PAGE_HEAD_BYTES;
-    let at = element + count * ELEMENT_BYTES;
+    let elementAt = PAGE_HEAD_BYTES;
+    let keyAt = elementAt + count * ELEMENT_BYTES;
     for (const [place, key] of node.keys.entries()) {
       const value = node.values[place] ?? 0;
       // A number is the page of a child, so this is an element of a branch.
       if (typeof value === "number") {
-        bytes.writeUInt32LE(at - element, element);
-        bytes.writeUInt32LE(key.length, element + 4);
-        writeU64(bytes, value, element + 8);
+        bytes.writeUInt32LE(keyAt - elementAt, elementAt);
+        bytes.writeUInt32LE(key.length, elementAt + 4);
+        writeU64(bytes, value, elementAt + 8);
       } else {
-        bytes.writeUInt32LE(isRoot ? BUCKET_FLAG : 0, element);
-        bytes.writeUInt32LE(at - element, element + 4);
-        bytes.writeUInt32LE(key.length, element + 8);
-        bytes.writeUInt32LE(value.length, element + 12);
-        if (value instanceof Uint8Array) bytes.set(value, at + key.length);
-        else this.#gaps.push({ value, at: from + at + key.length });
+        bytes.writeUInt32LE(isRoot ? BUCKET_FLAG : 0, elementAt);
+        bytes.writeUInt32LE(keyAt - elementAt, elementAt + 4);
+        bytes.writeUInt32LE(key.length, elementAt + 8);
+        bytes.writeUInt32LE(value.length, elementAt + 12);
+        if (value instanceof Uint8Array) bytes.set(value, keyAt + key.length);
+        else this.#gaps.push({ value, at: nodeAt + keyAt + key.length });
       }
-      bytes.set(key, at);
-      at += key.length + (typeof value === "number" ? 0 : value.length);
-      element += ELEMENT_BYTES;
+      bytes.set(key, keyAt);
+      keyAt += key.length + (typeof value === "number" ? 0 : value.length);
+      elementAt += ELEMENT_BYTES;
     }
-    bytes.fill(0, at);
+    bytes.fill(0, keyAt);
     this.#nextPage += pages;
   }
 }

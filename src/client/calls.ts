@@ -149,12 +149,18 @@ export class Calls {
     const timeoutMs = options.attemptTimeoutMs ?? this.#defaults.attemptTimeoutMs;
     const bytes = Buffer.from(method.encodeRequest(request));
     const tried = new Set<Endpoint>();
-    let last: ClientError | null = null;
+    let lastError: ClientError | null = null;
     let rejections = 0;
     for (;;) {
-      const { endpoint, token } = await this.#targetFor(method, options, tried, deadline, last);
+      const { endpoint, token } = await this.#targetFor(
+        method,
+        options,
+        tried,
+        deadline,
+        lastError,
+      );
       // Does not repeat a write shortly before the deadline: it would probably end with an unknown outcome.
-      if (kind === "write" && last !== null) deadline.check(last, REPEAT_MIN_MS);
+      if (kind === "write" && lastError !== null) deadline.check(lastError, REPEAT_MIN_MS);
       try {
         if (kind === "write") await assertAlive(endpoint, timeoutMs);
         // The endpoint may have been closed while this call waited, for example by `setEndpoints`. Choose again.
@@ -166,12 +172,12 @@ export class Calls {
         return response;
       } catch (thrown) {
         if (!(thrown instanceof AttemptError)) throw thrown;
-        last = errorOf(kind, thrown, endpoint);
+        lastError = errorOf(kind, thrown, endpoint);
         const decision = this.#decideRetry(kind, thrown.failure, options, token);
-        if (decision === "fail" || rejections > REJECTIONS_MAX) throw last;
+        if (decision === "fail" || rejections > REJECTIONS_MAX) throw lastError;
         if (decision === "elsewhere") {
           // Both make the client prefer other members for a while. `avoid` does so for longer.
-          if (last.message === REDIRECTED) endpoint.avoid();
+          if (lastError.message === REDIRECTED) endpoint.avoid();
           else endpoint.failed();
           tried.add(endpoint);
         } else {
@@ -198,11 +204,13 @@ export class Calls {
     for (;;) {
       const { endpoint, token } = await this.#targetFor(method, options, new Set(), deadline, null);
       if (endpoint.isClosed) continue;
-      // A redirect ends the stream, and the client then opens another one. A client with a token but no password cannot count on
-      // that, because the token may have expired by then. Such a client does not consent. A stream to a named member still sends
-      // the header, which says "never".
-      const mayEnd = token === "" || this.hasCredentials || options.endpoint !== undefined;
-      const consent = mayEnd ? this.#consent(endpoint, options, deadline) : null;
+      // A redirect ends the stream, so the client consents only if it can open another one. With a token but no password it may
+      // be unable to, because the token may have expired by then.
+      const canReopen = token === "" || this.hasCredentials;
+      // For a named member, the header says "never", which is always safe to send.
+      const isMemberNamed = options.endpoint !== undefined;
+      const consent =
+        canReopen || isMemberNamed ? this.#consent(endpoint, options, deadline) : null;
       const maybeDiscardToken = ({ message }: ClientError): boolean => {
         if (!this.hasCredentials || !isTokenRejected(message, token === "")) return false;
         this.#tokens.discard(token);
@@ -232,27 +240,28 @@ export class Calls {
     { endpoint: name }: MemberCallOptions,
     tried: Set<Endpoint>,
     deadline: Deadline,
-    last: ClientError | null,
+    lastError: ClientError | null,
   ): Promise<{ readonly endpoint: Endpoint; readonly token: string }> {
-    const endpoint = await this.#endpointFor(name, tried, deadline, last);
-    // The login itself needs no token. Null means that this call must wait for a login.
-    const known = path === Auth.authenticate.path ? "" : this.#tokens.known;
-    if (known !== null) return { endpoint, token: known };
+    const endpoint = await this.#endpointFor(name, tried, deadline, lastError);
+    const isLogin = path === Auth.authenticate.path;
+    const knownToken = isLogin ? "" : this.#tokens.known;
+    if (knownToken !== null) return { endpoint, token: knownToken };
+    // There is no token yet, so this waits for a login.
     const token = await this.#tokens.get();
     if (name !== undefined) return { endpoint, token };
     // Choose again, because the login may have failed at the member that was chosen first.
-    return { endpoint: await this.endpoints.acquire(tried, deadline, last), token };
+    return { endpoint: await this.endpoints.acquire(tried, deadline, lastError), token };
   }
 
   async #endpointFor(
     name: string | undefined,
     tried: Set<Endpoint>,
     deadline: Deadline,
-    last: ClientError | null,
+    lastError: ClientError | null,
   ): Promise<Endpoint> {
-    if (name === undefined) return await this.endpoints.acquire(tried, deadline, last);
+    if (name === undefined) return await this.endpoints.acquire(tried, deadline, lastError);
     if (tried.size > 0) await deadline.wait(RETRY_SAME_MS);
-    return await this.endpoints.await(name, deadline, last);
+    return await this.endpoints.await(name, deadline, lastError);
   }
 
   /**
@@ -324,7 +333,7 @@ async function callOnce<Request, Response>(
   { endpoint, kind, timeoutMs, metadata, deadline }: Attempt,
 ): Promise<Response> {
   const allowedMs = Math.min(timeoutMs, deadline.leftMs);
-  let undo = (): void => {};
+  let removeAbortListener = (): void => {};
   let healthCheck: Timer | undefined;
   let aborted: ClientError | null = null;
   try {
@@ -342,7 +351,7 @@ async function callOnce<Request, Response>(
           if (error === null || isFromServer(error)) endpoint.heard();
         },
       );
-      undo = deadline.onAbort((signal) => {
+      removeAbortListener = deadline.onAbort((signal) => {
         const outcomeUnknown = kind === "write";
         aborted = abortedError(signal, { outcomeUnknown, endpoint: endpoint.name });
         call.cancel();
@@ -359,7 +368,7 @@ async function callOnce<Request, Response>(
   } catch (thrown) {
     throw aborted ?? thrown;
   } finally {
-    undo();
+    removeAbortListener();
     healthCheck?.cancel();
   }
 }

@@ -113,19 +113,19 @@ export function arrayOf<T>(inner: Rule<T>): Rule<readonly T[]> {
   };
 }
 
-/** Makes a rule for an object with these fields. Another field is rejected if `matters` returns true for it, and else ignored. */
+/** Makes a rule for an object with these fields. An unknown field is ignored, unless `rejectsUnknown` returns true for it. */
 export function object<T>(
   fields: Fields<T>,
-  matters?: (name: string, value: unknown) => boolean,
+  rejectsUnknown?: (name: string, value: unknown) => boolean,
 ): Rule<T> {
   const rules = Object.entries<Rule<never>>(fields);
   return (value) => {
     if (!isRecord(value)) return ` must be an object, not ${typeOf(value)}`;
     // Unknown fields come first: a misspelled name explains why a field is missing.
-    if (matters !== undefined) {
+    if (rejectsUnknown !== undefined) {
       for (const name in value) {
         if (Object.hasOwn(fields, name) || value[name] === undefined) continue;
-        if (matters(name, value[name]))
+        if (rejectsUnknown(name, value[name]))
           return `.${name} is unknown: the fields are ${Object.keys(fields).join(", ")}`;
       }
     }
@@ -139,7 +139,7 @@ export function object<T>(
 
 /**
  * Like `object`, but rejects unknown fields, for arguments that decide what is written or deleted. An unknown field is still
- * accepted if it is null, or if it only shapes the response.
+ * accepted if it is null, or if it is `previous` or `keysOnly`, which only shape the response.
  */
 export function exactly<T>(fields: Fields<T>): Rule<T> {
   return object(

@@ -152,12 +152,14 @@ const CLIENT_OPTIONS = object<ClientOptions>(
     attemptTimeoutMs: nullable(MILLISECONDS),
     useHttpsProxy: nullable(BOOLEAN),
   },
-  // Decides whether to reject an unknown field. One that is null or off does no harm. An object with `ca` is a misspelled `tls`.
-  (name, value) =>
-    value !== null &&
-    !OFF.has(value) &&
-    (SENSITIVE.test(name) || (isRecord(value) && "ca" in value)),
+  isUnsafeToIgnore,
 );
+
+function isUnsafeToIgnore(name: string, value: unknown): boolean {
+  if (value === null || OFF.has(value)) return false;
+  // An object with `ca` is a misspelled `tls`.
+  return SENSITIVE.test(name) || (isRecord(value) && "ca" in value);
+}
 
 const METHOD = object<
   Pick<MethodSpec<never, unknown>, "path" | "encodeRequest" | "decodeResponse">
@@ -195,7 +197,8 @@ export class Client implements AsyncDisposable {
       attemptTimeoutMs: options.attemptTimeoutMs ?? ATTEMPT_TIMEOUT_MS,
     };
     for (const [name, value] of Object.entries(this.#defaults)) {
-      if (!(value > 0) || (name === "attemptTimeoutMs" && value === Number.POSITIVE_INFINITY))
+      const isEndlessAttempt = name === "attemptTimeoutMs" && value === Number.POSITIVE_INFINITY;
+      if (!(value > 0) || isEndlessAttempt)
         throw new ClientError(
           "configuration",
           `${name} is ${value}: use a number of milliseconds above 0`,
@@ -313,6 +316,7 @@ export class Client implements AsyncDisposable {
     const probeTimeoutMs = Math.max(PROBE_MIN_MS, attemptTimeoutMs * PROBE_SHARE);
     return {
       credentials: this.#tls === null ? null : readCredentials(this.#tls),
+      // The option is one name or a list. The handshake uses the first, and the credentials accept any of them.
       serverName: [this.#tls?.serverName ?? []].flat()[0] ?? null,
       useHttpsProxy: this.#useHttpsProxy,
       dialTimeoutMs: attemptTimeoutMs,

@@ -54,6 +54,9 @@ const CHANNEL_OPTIONS: Readonly<Record<string, number>> = {
   "grpc.enable_retries": 0,
 };
 
+/** The argument with which `getConnectivityState` makes an idle channel connect. */
+const TRY_TO_CONNECT = true;
+
 export interface Cancelable {
   cancel(): void;
 }
@@ -98,13 +101,14 @@ export class Endpoint {
     return this.#closed;
   }
 
+  /** Whether the endpoint is connected. If it is not, reading this makes it begin to connect. */
   get isReady(): boolean {
-    return this.#connect() === connectivityState.READY;
+    return this.#connectAndGetState() === connectivityState.READY;
   }
 
   /** True if the endpoint has only just begun to connect, and has not failed yet, so that it is worth waiting for. */
   get isExpected(): boolean {
-    return this.#expectedMs(this.#connect()) > 0;
+    return this.#expectedMs(this.#connectAndGetState()) > 0;
   }
 
   /** True for a while after a failure. Other endpoints are preferred then. */
@@ -123,6 +127,7 @@ export class Endpoint {
     return `${reason} (through the proxy ${proxy})`;
   }
 
+  /** The time since anything was received from the member. */
   get silentMs(): number {
     return performance.now() - this.#heardAtMs;
   }
@@ -158,7 +163,7 @@ export class Endpoint {
 
   /** Resolves when `isExpected` may have changed. */
   progress(): Promise<void> {
-    const state = this.#connect();
+    const state = this.#connectAndGetState();
     const leftMs = this.#expectedMs(state);
     if (leftMs <= 0) return Promise.resolve();
     const deadline = Date.now() + Math.ceil(leftMs);
@@ -202,9 +207,9 @@ export class Endpoint {
   }
 
   /** Begins to connect if there is no connection. Returns the state before that. */
-  #connect(): connectivityState {
+  #connectAndGetState(): connectivityState {
     if (this.#closed) return connectivityState.SHUTDOWN;
-    const state = this.#client.getChannel().getConnectivityState(true);
+    const state = this.#client.getChannel().getConnectivityState(TRY_TO_CONNECT);
     if (state === connectivityState.READY) this.#expectedUntilMs = null;
     else
       this.#expectedUntilMs ??=
@@ -219,15 +224,15 @@ export class Endpoint {
   }
 
   #open(): Client {
-    const { serverName, credentials: shared } = this.#settings;
+    const { serverName, credentials: configured } = this.#settings;
     const { address, options, secure } = this.#route;
     // The endpoint's scheme decides whether TLS is used. Without a scheme, `secure` is null, and the settings decide.
-    let chosen = shared ?? credentials.createInsecure();
+    let chosen = configured ?? credentials.createInsecure();
     if (secure === false) chosen = credentials.createInsecure();
-    if (secure === true && shared === null) chosen = readCredentials({});
-    const named =
+    if (secure === true && configured === null) chosen = readCredentials({});
+    const nameOverride =
       serverName === null ? {} : { "grpc.ssl_target_name_override": withoutLastDot(serverName) };
-    return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...options, ...named });
+    return new Client(address, chosen, { ...CHANNEL_OPTIONS, ...options, ...nameOverride });
   }
 
   /** Opens a new connection in place of the current one. Calls that have begun continue on the old connection. */
@@ -241,18 +246,22 @@ export class Endpoint {
   async #dial(): Promise<void> {
     while (!this.isReady && this.#waiting > 0 && !this.#closed) {
       const channel = this.#client.getChannel();
-      const state = channel.getConnectivityState(true);
+      const state = channel.getConnectivityState(TRY_TO_CONNECT);
       if (state === connectivityState.TRANSIENT_FAILURE) {
         await this.#readConnectError();
         // Another connection may have taken its place meanwhile. A closed one cannot be watched.
         if (this.#closed || channel !== this.#client.getChannel()) continue;
       }
       const deadline = Date.now() + this.#settings.dialTimeoutMs;
-      const late = await new Promise<boolean>((resolve) => {
+      const hasTimedOut = await new Promise<boolean>((resolve) => {
         channel.watchConnectivityState(state, deadline, (error) => resolve(error !== undefined));
       });
       // TCP repeats lost packets at growing intervals. Once the network works again, a new connection is faster.
-      if (late && state === connectivityState.CONNECTING && channel === this.#client.getChannel())
+      if (
+        hasTimedOut &&
+        state === connectivityState.CONNECTING &&
+        channel === this.#client.getChannel()
+      )
         this.#replace();
     }
   }

@@ -27,6 +27,9 @@ interface RenewedLease {
 
 /** Maximum time between two checks for leases that are due. */
 const CHECK_MAX_MS = 1_000;
+/** The same while there is no stream. It is short, so that the next attempt to open one begins soon after it is due. */
+const CHECK_WITHOUT_STREAM_MS = 50;
+/** A lease is renewed after this fraction of its time to live. That time varies by the fraction `JITTER` in both directions. */
 const RENEW_AT = 1 / 3;
 const JITTER = 0.1;
 
@@ -64,16 +67,16 @@ export class KeepAlive {
       renewAt,
       sent: [],
     });
-    this.#change();
+    this.#wakeLoop();
     if (!this.#running) void this.#run();
   }
 
   /** Stops the renewals. `onLost` is not called any more. */
   remove(id: bigint): void {
-    if (this.#leases.delete(id)) this.#change();
+    if (this.#leases.delete(id)) this.#wakeLoop();
   }
 
-  #change(): void {
+  #wakeLoop(): void {
     this.#changed.resolve();
     this.#changed = deferred();
   }
@@ -94,8 +97,8 @@ export class KeepAlive {
         });
       }
       this.#renewDue();
-      // Without a stream, the loop wakes up often, so that the next attempt to open one begins soon after `openAt`.
-      const wakeMs = this.#stream === null ? Math.min(this.#nextMs(), 50) : this.#nextMs();
+      const dueMs = this.#msUntilDue();
+      const wakeMs = this.#stream === null ? Math.min(dueMs, CHECK_WITHOUT_STREAM_MS) : dueMs;
       await deadline.wait(wakeMs, this.#changed.promise);
     }
     this.#running = false;
@@ -105,7 +108,8 @@ export class KeepAlive {
 
   async #open(): Promise<void> {
     let ended = false;
-    let own: OpenStream<LeaseKeepAliveRequest> | null = null;
+    // The new stream, once it has become `#stream`.
+    let adopted: OpenStream<LeaseKeepAliveRequest> | null = null;
     try {
       const stream = await this.#calls.stream(
         LeaseService.leaseKeepAlive,
@@ -116,7 +120,7 @@ export class KeepAlive {
           onEnd: (error) => {
             ended = true;
             // A stream that was canceled while it opened may end after the next one has taken its place.
-            if (this.#stream === own) this.#onEnd(error);
+            if (this.#stream === adopted) this.#onEnd(error);
           },
         },
         { timeoutMs: CHECK_MAX_MS },
@@ -125,14 +129,14 @@ export class KeepAlive {
         stream.cancel();
         return;
       }
-      own = stream;
+      adopted = stream;
       this.#stream = stream;
       // The previous stream may have left renewals unanswered. A `renewAt` of 0 repeats them at once.
       for (const lease of this.#leases.values()) {
         if (lease.sent.length > 0) lease.renewAt = 0;
         lease.sent = [];
       }
-      this.#change();
+      this.#wakeLoop();
     } catch (thrown) {
       this.#lastError = toClientError(thrown);
     }
@@ -154,7 +158,7 @@ export class KeepAlive {
   }
 
   /** Returns the milliseconds until the next lease is due. */
-  #nextMs(): number {
+  #msUntilDue(): number {
     const now = performance.now();
     let next = now + CHECK_MAX_MS;
     for (const { renewAt, expiresAt } of this.#leases.values())
@@ -178,7 +182,7 @@ export class KeepAlive {
   #onEnd(error: ClientError | null): void {
     this.#stream = null;
     this.#lastError = error ?? this.#lastError;
-    this.#change();
+    this.#wakeLoop();
   }
 
   #loseAll(error: ClientError): void {

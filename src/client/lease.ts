@@ -108,7 +108,8 @@ export class KeptLease implements AsyncDisposable {
     } catch (thrown) {
       if (!(thrown instanceof ClientError)) throw thrown;
       if (thrown.is("leaseNotFound")) return;
-      if (this.#revokeKind === "write" || !isStreamRetryable(thrown.code)) throw thrown;
+      const wasRepeated = this.#revokeKind !== "write" && isStreamRetryable(thrown.code);
+      if (!wasRepeated) throw thrown;
       // The revocation was repeated like a read, so its error does not say that one of the attempts may have been applied.
       const { code, message, cause, endpoint } = thrown;
       throw new ClientError(code, message, { cause, endpoint, outcomeUnknown: true });
@@ -139,11 +140,9 @@ export class Leases {
   async grant(ttl: number, options: GrantOptions = {}): Promise<GrantedLease> {
     check("ttl", ttl, SECONDS);
     // A caller may pass an earlier lease as the options to grant it again, so a `ttl` field with the same value is accepted.
-    check(
-      "options",
-      options,
-      object(KEEP_FIELDS, (name, value) => name !== "ttl" || value !== ttl),
-    );
+    const rejectsUnknown = (name: string, value: unknown): boolean =>
+      name !== "ttl" || value !== ttl;
+    check("options", options, object(KEEP_FIELDS, rejectsUnknown));
     const request = { ttl: Math.ceil(ttl), id: options.id ?? 0n };
     // If the server chooses the id, the grant is safe to repeat: a lost response leaves only a lease without keys, which expires.
     const kind = request.id === 0n ? REPEATABLE : "write";
@@ -162,7 +161,8 @@ export class Leases {
       await this.renew(granted.id, options);
     }
     // Revoking an id that the caller chose is not repeatable: another client may grant that id again between two attempts.
-    return this.#hold(granted, grantedAt, options, options.id ? "write" : REPEATABLE);
+    const revokeKind: CallKind = options.id ? "write" : REPEATABLE;
+    return this.#hold(granted, grantedAt, options, revokeKind);
   }
 
   /**
@@ -172,7 +172,8 @@ export class Leases {
   hold(lease: GrantedLease, options: Pick<KeepOptions, "onLost"> = {}): KeptLease {
     check("lease", lease, LEASE);
     check("options", options, HOLD_OPTIONS);
-    return this.#hold(lease, performance.now(), options, "write");
+    const revokeKind: CallKind = "write";
+    return this.#hold(lease, performance.now(), options, revokeKind);
   }
 
   /** Renews a lease once, and returns its new time to live in seconds. Fails with "leaseNotFound" if it does not exist. */
@@ -186,7 +187,7 @@ export class Leases {
     check("options", options, READ_OPTIONS);
     const deadline = this.#calls.deadline(options);
     let rejections = 0;
-    // After a member rejects the token, the client logs in again, but only a few times.
+    // Counts a rejected token. The client logs in again after each, but only a few times.
     const mayLogIn = (): boolean => ++rejections <= REJECTIONS_MAX;
     for (;;) {
       deadline.check(null);

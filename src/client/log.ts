@@ -110,16 +110,20 @@ export class Log {
   async read(options: LogReadOptions = {}): Promise<LogReader> {
     check("options", options, LOG_READ_OPTIONS);
     const deadline = this.#calls.deadline({ signal: options.signal });
-    let last: ClientError | null = null;
+    let lastError: ClientError | null = null;
     let rejections = 0;
     for (let round = 0; ; round++) {
-      deadline.check(last);
+      deadline.check(lastError);
       try {
         return await this.#open(options);
       } catch (thrown) {
-        last = toClientError(thrown);
-        const isToken = this.#calls.hasCredentials && isTokenRejected(last.message);
-        if (isToken ? ++rejections > REJECTIONS_MAX : !isStreamRetryable(last.code)) throw last;
+        lastError = toClientError(thrown);
+        const needsLogin = this.#calls.hasCredentials && isTokenRejected(lastError.message);
+        if (needsLogin) rejections++;
+        const mayRetry = needsLogin
+          ? rejections <= REJECTIONS_MAX
+          : isStreamRetryable(lastError.code);
+        if (!mayRetry) throw lastError;
         await deadline.wait(retryPauseMs(round));
       }
     }
@@ -155,14 +159,14 @@ interface End {
 export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   readonly #calls: Calls;
   readonly #name: string;
+  /** Resolved by the member's first message. Rejected if the reader ends before that. */
   readonly #begun: Deferred<void> = deferred();
   readonly #queue: LogBatch[] = [];
   #stream: OpenStream<LogRequest> | null = null;
   /** Resolved when a batch is in the queue, or when the reader has ended. */
   #waiting: Deferred<void> | null = null;
   #end: End | null = null;
-  /** Removes the listener from the caller's signal. */
-  #undo: () => void = () => {};
+  #removeAbortListener: () => void = () => {};
   #acknowledged = 0;
   #acknowledgedAtMs = Number.NEGATIVE_INFINITY;
   #ackTimer: NodeJS.Timeout | null = null;
@@ -195,7 +199,8 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
       },
       { endpoint, signal },
     );
-    if (signal !== undefined) reader.#undo = onAborted(signal, () => reader.#abort(signal.reason));
+    if (signal !== undefined)
+      reader.#removeAbortListener = onAborted(signal, () => reader.#abort(signal.reason));
     await reader.#begun.promise;
     reader.#acknowledged = reader.#firstIndex - 1;
     reader.#keepElsewhere();
@@ -353,6 +358,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
     return this.#end?.error ?? new ClientError("cancelled", "the reader was closed");
   }
 
+  /** Like `#finish`, but drops the unread batches. */
   #abort(reason: unknown): void {
     this.#queue.length = 0;
     this.#finish(reason);
@@ -362,7 +368,7 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   #finish(error: unknown): void {
     if (this.#end !== null) return;
     this.#end = { error };
-    this.#undo();
+    this.#removeAbortListener();
     if (this.#ackTimer !== null) clearTimeout(this.#ackTimer);
     this.#stream?.cancel();
     const failure = this.#failure();
@@ -382,8 +388,9 @@ class Pings {
   readonly #calls: Calls;
   readonly #endpoint: string;
   #stream: Promise<OpenStream<LogRequest>> | null = null;
+  /** The unanswered pings, by their number. */
   readonly #waiting = new Map<number, Deferred<number>>();
-  #last = 0;
+  #lastNumber = 0;
   revision = 0;
   unixMs = 0;
 
@@ -393,14 +400,14 @@ class Pings {
   }
 
   async send(): Promise<number> {
-    const number = ++this.#last;
+    const number = ++this.#lastNumber;
     const pong = deferred<number>();
     this.#waiting.set(number, pong);
-    const first: LogRequest = { kind: { kind: "ping", value: { number } } };
+    const request: LogRequest = { kind: { kind: "ping", value: { number } } };
     if (this.#stream === null) {
-      this.#stream = this.#open(first);
+      this.#stream = this.#open(request);
       this.#stream.catch((error: unknown) => this.close(error));
-    } else this.#stream.then((stream) => stream.send(first)).catch(() => {});
+    } else this.#stream.then((stream) => stream.send(request)).catch(() => {});
     return await pong.promise;
   }
 

@@ -24,14 +24,14 @@ export function proxyFor(
   environment: Environment,
   useHttpsProxy: boolean,
 ): Proxy | null {
-  const first = (...names: string[]): string =>
+  const firstSet = (...names: string[]): string =>
     names.map((name) => environment[name] ?? "").find((value) => value !== "") ?? "";
   const url = useHttpsProxy
-    ? first("grpc_proxy", "HTTPS_PROXY", "https_proxy")
-    : first("grpc_proxy");
+    ? firstSet("grpc_proxy", "HTTPS_PROXY", "https_proxy")
+    : firstSet("grpc_proxy");
   const name = host.toLowerCase();
   if (url === "" || name === "localhost") return null;
-  const exceptions = `${LOOPBACK},${first("no_grpc_proxy", "NO_PROXY", "no_proxy")}`.split(",");
+  const exceptions = `${LOOPBACK},${firstSet("no_grpc_proxy", "NO_PROXY", "no_proxy")}`.split(",");
   const isDirect = exceptions.some((entry) => matches(entry.trim().toLowerCase(), name, port));
   return isDirect ? null : parseProxy(url);
 }
@@ -64,9 +64,10 @@ function matches(entry: string, host: string, port: number): boolean {
   if (entry === "*") return true;
   const [, network, bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
   if (network !== undefined) return isInNetwork(host, network, Number(bits));
-  const [, bracketed, plain, only] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(entry) ?? [];
-  if (only !== undefined && Number(only) !== port) return false;
-  const pattern = bracketed ?? plain ?? entry;
+  // Matches `[ipv6]:port` and `host:port`. An entry without a port is the pattern as a whole.
+  const [, ipv6, otherHost, entryPort] = /^(?:\[(.+)\]|([^:]+)):(\d+)$/.exec(entry) ?? [];
+  if (entryPort !== undefined && Number(entryPort) !== port) return false;
+  const pattern = ipv6 ?? otherHost ?? entry;
   if (isIP(host) !== 0) return isInNetwork(host, pattern, null);
   const domain = pattern.replace(/^\*\./, ".");
   if (domain === "") return false;

@@ -62,15 +62,19 @@ function secureChannel(
   const checkName = options.checkServerIdentity ?? checkHost;
   return new VerifyingChannel(lenient, (socket, host) => {
     if (socket.authorized) return null;
-    // Node.js does not check the name once OpenSSL has rejected the chain.
+    // OpenSSL has rejected the chain. The certificate is still accepted if it passes three checks.
     const leaf = leafOf(socket);
     if (leaf === null) return String(socket.authorizationError);
+    // 1. The usual check of the name, which Node.js skips after a rejected chain.
     const shown = { raw: leaf.raw, subject: {}, subjectaltname: leaf.subjectAltName };
     const wrongName = checkName(host, shown as PeerCertificate);
     if (wrongName !== undefined) return wrongName.message;
-    // OpenSSL has rejected the chain, so Go's rules decide. Then the name must also pass Go's stricter check.
-    const reasons = (names.length > 0 ? names : [host]).map((name) => findNameError(leaf, name));
-    if (!reasons.includes(null)) return reasons.join("; ");
+    // 2. The name, by Go's stricter rules.
+    const acceptedNames = names.length > 0 ? names : [host];
+    const nameErrors = acceptedNames.map((name) => findNameError(leaf, name));
+    const matchesOneName = nameErrors.includes(null);
+    if (!matchesOneName) return nameErrors.join("; ");
+    // 3. The chain, by Go's rules.
     trusted ??= parseCertificates(ca.toString("latin1"));
     return findRejection(socket, trusted, "server")?.reason ?? null;
   });
@@ -177,9 +181,11 @@ function identityCheck(
 ): NonNullable<VerifyOptions["checkServerIdentity"]> {
   return (_host, { raw }) => {
     const certificate = new X509Certificate(raw);
-    const isFor = (name: string): boolean =>
-      (/^[\d.]+$|:/.test(name) ? certificate.checkIP(name) : certificate.checkHost(name)) !==
-      undefined;
+    const isFor = (name: string): boolean => {
+      const isAddress = /^[\d.]+$|:/.test(name);
+      const match = isAddress ? certificate.checkIP(name) : certificate.checkHost(name);
+      return match !== undefined;
+    };
     return names.some(isFor)
       ? undefined
       : new Error(`the certificate is for none of ${names.join(", ")}`);

@@ -2,11 +2,11 @@
  * A watch delivers every change of its keys once and in order. If its stream breaks, it opens another one, also at another
  * member. Each watch has its own stream, so that a slow reader does not delay other watches.
  *
- * A new stream resumes at revision `#next`, which must not have been compacted. If only other keys change, no event advances
- * `#next`. So a watch that receives nothing for a while sends a progress request. The member answers with the revision up to
+ * A new stream resumes at `#nextRevision`, which must not have been compacted. If only other keys change, no event advances that
+ * revision. So a watch that receives nothing for a while sends a progress request. The member answers with the revision up to
  * which it has sent all events.
  *
- * Invariant: exactly the events below revision `#next` have been put into the queue.
+ * Invariant: exactly the events below `#nextRevision` have been put into the queue.
  */
 import { API_ERRORS, WATCH_REASONS } from "../api/api-errors.ts";
 import type { ResponseHeader } from "../api/gen/header.ts";
@@ -85,10 +85,11 @@ const WATCH_OPTIONS = object<WatchOptions>({
   endpoint: optional(STRING),
 });
 
-/** The stream is paused at `QUEUE_MAX` unread batches or `QUEUE_BYTES_MAX` of keys and values, and resumed at `QUEUE_RESUME`. */
+/** The stream is paused when the number or the size of unread batches reaches its maximum. It resumes when both are low. */
 const QUEUE_MAX = 64;
 const QUEUE_RESUME = 16;
 const QUEUE_BYTES_MAX = 8 * 1024 * 1024;
+const QUEUE_BYTES_RESUME = QUEUE_BYTES_MAX / 2;
 
 /** How long a watch hears nothing before it asks for its progress. Far below the minutes of history that clusters keep. */
 export const QUIET_MS = 15_000;
@@ -116,7 +117,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   #isOver = false;
   #error: ClientError | null = null;
   /** The next revision to deliver; 0 if the first response decides it. */
-  #next: number;
+  #nextRevision: number;
   /** Events of a response that is not complete yet. */
   #parts: Event[] = [];
   #stream: OpenStream<WatchRequest> | null = null;
@@ -124,13 +125,13 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   #isListening = false;
   /**
    * Whether the member is "hasty": it answers progress requests at once, even ahead of pending events, as etcd did before 3.5.8.
-   * Such an answer could advance `#next` past those events, so a quiet watch does not ask a hasty member. To detect one, each
-   * stream begins with a progress request before the watch is created. Only a hasty member answers that request.
+   * Such an answer could advance `#nextRevision` past those events, so a quiet watch does not ask a hasty member. To detect one,
+   * each stream begins with a progress request before the watch is created. Only a hasty member answers that request.
    */
   #isHasty = false;
   #quietTimer: NodeJS.Timeout | null = null;
   /** Whether the progress request of `#onQuiet` is still unanswered. A member that has events left to send does not answer. */
-  #hasAsked = false;
+  #isQuietRequestOpen = false;
   /** Whether the application has called `requestProgress`, and has not got its batch yet. */
   #isProgressWanted = false;
   /** Whether the current stream has delivered a response. If so, the pause before the next stream is the shortest one again. */
@@ -146,7 +147,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     this.#calls = calls;
     this.#range = range;
     this.#options = options;
-    this.#next = options.fromRevision ?? 0;
+    this.#nextRevision = options.fromRevision ?? 0;
     this.#started.promise.catch(() => {});
     this.#ended = this.#run();
   }
@@ -184,11 +185,11 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchBatch, void, undefined> {
     try {
       for (;;) {
-        const next = this.#queue.shift();
-        if (next !== undefined) {
-          this.#queuedBytes -= next.bytes;
+        const queued = this.#queue.shift();
+        if (queued !== undefined) {
+          this.#queuedBytes -= queued.bytes;
           this.#maybeResume();
-          yield next.batch;
+          yield queued.batch;
         } else if (this.#isOver) {
           if (this.#error !== null) throw this.#error;
           return;
@@ -205,7 +206,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   async #run(): Promise<void> {
     const { signal } = this.#options;
     const closer = this.#closer;
-    const undo = this.#calls
+    const removeAbortListener = this.#calls
       .deadline({ timeoutMs: Number.POSITIVE_INFINITY, signal })
       .onAbort(() => closer.abort());
     try {
@@ -219,7 +220,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     } catch (thrown) {
       this.#finish(closer.signal.aborted ? null : toClientError(thrown));
     } finally {
-      undo();
+      removeAbortListener();
     }
   }
 
@@ -233,19 +234,19 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   /** Reads one stream to its end. Throws if opening another one would not help. */
   async #listen(): Promise<void> {
-    const over = deferred<ClientError | null>();
+    const streamEnd = deferred<ClientError | null>();
     const { signal } = this.#closer;
     let stream: OpenStream<WatchRequest> | null = null;
     const cancel = (): void => stream?.cancel();
-    let undo = (): void => {};
+    let removeAbortListener = (): void => {};
     try {
       stream = await this.#calls.stream(
         WatchService.watch,
-        PROGRESS_REQUEST,
+        PROGRESS_REQUEST, // Detects a hasty member: see `#isHasty`.
         "read",
         {
-          onMessage: (message) => this.#onMessage(message, over),
-          onEnd: (error) => over.resolve(error),
+          onMessage: (message) => this.#onMessage(message, streamEnd),
+          onEnd: (error) => streamEnd.resolve(error),
         },
         { signal, timeoutMs: Number.POSITIVE_INFINITY, endpoint: this.#options.endpoint },
       );
@@ -253,16 +254,16 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
       stream.send(this.#createRequest());
       this.#quietTimer = setInterval(() => this.#onQuiet(), QUIET_MS).unref();
       if (this.#isPaused) stream.pause();
-      undo = onAborted(signal, cancel);
-      this.#onEnd(stream, await over.promise);
+      removeAbortListener = onAborted(signal, cancel);
+      this.#throwIfFatal(stream, await streamEnd.promise);
     } catch (thrown) {
       if (!isStreamRetryable(toClientError(thrown).code)) throw thrown;
     } finally {
       this.#stream = null;
       this.#parts = [];
-      this.#isListening = this.#isHasty = this.#hasAsked = false;
+      this.#isListening = this.#isHasty = this.#isQuietRequestOpen = false;
       clearInterval(this.#quietTimer ?? undefined);
-      undo();
+      removeAbortListener();
       stream?.cancel();
     }
   }
@@ -271,7 +272,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     const { previous, progress, only } = this.#options;
     const value = watchCreateRequest({
       ...toWireRange(this.#range),
-      startRevision: this.#next,
+      startRevision: this.#nextRevision,
       progressNotify: progress ?? false,
       prevKv: previous ?? false,
       filters: only === undefined ? [] : [only === "puts" ? FilterType.nodelete : FilterType.noput],
@@ -281,18 +282,18 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
   }
 
   /** Returns if the watch should open another stream after this error, and throws the error otherwise. */
-  #onEnd(stream: OpenStream<WatchRequest>, error: ClientError | null): void {
+  #throwIfFatal(stream: OpenStream<WatchRequest>, error: ClientError | null): void {
     if (error === null || isStreamRetryable(error.code)) return;
     // A watch that was running and has moved to a learner does not fail, but keeps looking for a voter.
     if (this.#wasCreated && error.is("notSupportedForLearner")) return;
     if (!stream.maybeDiscardToken(error) || ++this.#rejections > REJECTIONS_MAX) throw error;
   }
 
-  #onMessage(message: WatchResponse, over: Deferred<ClientError | null>): void {
+  #onMessage(message: WatchResponse, streamEnd: Deferred<ClientError | null>): void {
     const { header } = message;
     if (header === null) return;
     if (message.canceled) {
-      over.resolve(toCancelError(message, this.#stream?.endpoint.name ?? null));
+      streamEnd.resolve(toCancelError(message, this.#stream?.endpoint.name ?? null));
       return;
     }
     // The watch does not exist yet, so this answers the progress request with which the stream began.
@@ -309,7 +310,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   #onQuiet(): void {
     if (!this.#isListening || this.#isHasty || this.#isPaused) return;
-    this.#hasAsked = true;
+    this.#isQuietRequestOpen = true;
     this.#stream?.send(PROGRESS_REQUEST);
   }
 
@@ -317,27 +318,27 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     this.#wasCreated = this.#isListening = true;
     this.#rejections = 0;
     // From here on the revision is fixed, so that a later stream continues and does not skip changes.
-    if (this.#next <= 0) this.#next = revision + 1;
-    this.#started.resolve(this.#next);
+    if (this.#nextRevision <= 0) this.#nextRevision = revision + 1;
+    this.#started.resolve(this.#nextRevision);
     if (this.#isProgressWanted) this.requestProgress();
   }
 
   #onEvents(message: WatchResponse, header: ResponseHeader): void {
-    const first = this.#next;
+    const first = this.#nextRevision;
     for (const event of message.events) {
       if (event.kv !== null && event.kv.modRevision >= first) this.#parts.push(event);
     }
     if (message.fragment || this.#parts.length === 0) return;
     const events = this.#parts.map(toWatchEvent);
     this.#parts = [];
-    this.#next = (events.at(-1)?.row.modRevision ?? 0) + 1;
-    this.#push({ events, nextRevision: this.#next, header });
+    this.#nextRevision = (events.at(-1)?.row.modRevision ?? 0) + 1;
+    this.#push({ events, nextRevision: this.#nextRevision, header });
   }
 
   #onProgress({ watchId }: WatchResponse, header: ResponseHeader): void {
-    this.#next = Math.max(this.#next, header.revision + 1);
-    if (this.#hasAsked && watchId === ALL_WATCHES) {
-      this.#hasAsked = false;
+    this.#nextRevision = Math.max(this.#nextRevision, header.revision + 1);
+    if (this.#isQuietRequestOpen && watchId === ALL_WATCHES) {
+      this.#isQuietRequestOpen = false;
       // This answers the request of `#onQuiet`. If the application has asked too, ask again: this answer may be older than the
       // application's request, or the member may send only one answer to both.
       if (this.#isProgressWanted) this.requestProgress();
@@ -345,7 +346,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
     }
     if (!this.#options.progress && !this.#isProgressWanted) return;
     this.#isProgressWanted = false;
-    this.#push({ events: [], nextRevision: this.#next, header });
+    this.#push({ events: [], nextRevision: this.#nextRevision, header });
   }
 
   #push(batch: WatchBatch): void {
@@ -361,7 +362,7 @@ export class Watch implements AsyncIterable<WatchBatch>, AsyncDisposable {
 
   #maybeResume(): void {
     if (!this.#isPaused || this.#queue.length > QUEUE_RESUME) return;
-    if (this.#queuedBytes > QUEUE_BYTES_MAX / 2) return;
+    if (this.#queuedBytes > QUEUE_BYTES_RESUME) return;
     this.#isPaused = false;
     this.#stream?.resume();
   }

@@ -22,6 +22,9 @@ const BACKLOG = 65_535;
  */
 const LOCK_RETRY_MS = 20;
 const LOCK_ATTEMPTS = 500;
+/** Values for the last parameter of `listenOn`, which can force `reusePort` on an address that does not ask for it. */
+const FORCE_REUSE_PORT = true;
+const KEEP_ADDRESS_OPTIONS = false;
 
 /**
  * Resolves with the port, which is 0 for a Unix socket; rejects with the system's error. With `reusePort` several listeners have
@@ -54,14 +57,15 @@ export async function listenShared(
 ): Promise<number | null> {
   // Other systems do not distribute connections among listeners.
   if (process.platform !== "linux") return null;
-  const at = { ...wanted, port: wanted.port === 0 ? await probe(wanted) : wanted.port };
+  const at = { ...wanted, port: wanted.port === 0 ? await listenBriefly(wanted) : wanted.port };
   const lock = await lockPort(at.port);
   if (lock === null) return null;
   // A first listener with `reusePort`, which shows whether the system supports that option.
   const placeholder = createServer((socket) => socket.destroy());
   try {
-    await probe(at);
-    if ((await listenOn(placeholder, at, true).catch(() => null)) === null) return null;
+    await listenBriefly(at);
+    const placeholderPort = await listenOn(placeholder, at, FORCE_REUSE_PORT).catch(() => null);
+    if (placeholderPort === null) return null;
     // If the kernel chose the port, the placeholder keeps it from giving the port to another process while the threads start. At
     // a configured port the placeholder is closed, because clients would connect to it.
     if (wanted.port !== 0) placeholder.close();
@@ -74,9 +78,9 @@ export async function listenShared(
 }
 
 /** Listens for a moment, and returns the port. Rejects if the address is in use, unless `at.reusePort` allows sharing it. */
-async function probe(at: TcpAddress): Promise<number> {
+async function listenBriefly(at: TcpAddress): Promise<number> {
   const listener = createServer();
-  const port = await listenOn(listener, at, false);
+  const port = await listenOn(listener, at, KEEP_ADDRESS_OPTIONS);
   await new Promise((resolve) => listener.close(resolve));
   return port;
 }
@@ -90,7 +94,7 @@ async function lockPort(port: number): Promise<Server | null> {
   for (let left = LOCK_ATTEMPTS; left > 0; left--) {
     const lock = createServer((socket) => socket.destroy());
     try {
-      await listenOn(lock, { path: `\0quorate-port-${port}` }, false);
+      await listenOn(lock, { path: `\0quorate-port-${port}` }, KEEP_ADDRESS_OPTIONS);
       return lock;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") return null;

@@ -46,6 +46,7 @@ const DEADLINE_EXCEEDED = "context deadline exceeded";
 const TIMEOUT_MS_MIN = 1e-3;
 
 const UNFINISHED = "grpc: too many unfinished messages";
+
 export class Call
   implements UnaryCall, StreamCall, StreamConsumer, MessageSink, DeadlineEntry, TurnEndListener
 {
@@ -148,7 +149,8 @@ export class Call
 
   sendHeader(name: string, value: string): void {
     if (this.ended || this.#stream.headersSent) return;
-    this.#stream.writeHeaders(headersBlockWith(name, value), false);
+    const endStream = false;
+    this.#stream.writeHeaders(headersBlockWith(name, value), endStream);
   }
 
   reply(message: Uint8Array): void {
@@ -195,16 +197,17 @@ export class Call
     this.#stream.onSent(callback);
   }
 
-  onDrained(below: number, callback: () => void): void {
+  /** Calls back once, when the queue has shrunk to half of `limitBytes`. The other half is room for the next writes. */
+  onDrained(limitBytes: number, callback: () => void): void {
     if (this.ended) return;
-    this.#drainedBytes = below / 2;
+    this.#drainedBytes = limitBytes / 2;
     if (this.queuedBytes <= this.#drainedBytes) callback();
     else this.#onDrained = callback;
   }
 
   onConnectionDrained(callback: () => void): void {
     if (this.ended) return;
-    this.#leaveBacklog();
+    this.#stopWaitingForConnection();
     this.#onDrainedConnection = () => {
       this.#onDrainedConnection = null;
       this.#callBack(callback);
@@ -212,7 +215,7 @@ export class Call
     this.#stream.backlog.onDrained(this.#onDrainedConnection);
   }
 
-  #leaveBacklog(): void {
+  #stopWaitingForConnection(): void {
     if (this.#onDrainedConnection !== null) this.#stream.backlog.forget(this.#onDrainedConnection);
     this.#onDrainedConnection = null;
   }
@@ -234,14 +237,11 @@ export class Call
 
   onData(bytes: Buffer, from: number, end: number): void {
     if (this.ended) return;
-    // The fast path: the last frame contains the whole request, uncompressed, so that nothing is copied.
+    // The fast path: the last frame contains the whole request, so that nothing is copied.
     if (
       this.#stream.remoteEnded &&
       this.#reader === null &&
-      end - from >= MESSAGE_PREFIX_BYTES &&
-      bytes[from] === 0 &&
-      readUint32(bytes, from + 1) === end - from - MESSAGE_PREFIX_BYTES &&
-      end - from - MESSAGE_PREFIX_BYTES <= this.#host.engine.limits.messageBytesMax
+      this.#isPlainMessage(bytes, from, end)
     ) {
       this.#deliver(bytes.subarray(from + MESSAGE_PREFIX_BYTES, end));
       return;
@@ -250,13 +250,25 @@ export class Call
     this.#reader.read(bytes, from, end, this);
   }
 
+  /** Whether `bytes[from, end)` is exactly one message, uncompressed and within the size limit. */
+  #isPlainMessage(bytes: Buffer, from: number, end: number): boolean {
+    const bodyBytes = end - from - MESSAGE_PREFIX_BYTES;
+    // A message's prefix has a byte that says whether it is compressed, and then the length of its body.
+    return (
+      bodyBytes >= 0 &&
+      bytes[from] === 0 &&
+      readUint32(bytes, from + 1) === bodyBytes &&
+      bodyBytes <= this.#host.engine.limits.messageBytesMax
+    );
+  }
+
   onRemoteEnd(): void {
     if (this.ended) return;
     if (this.#reader !== null && this.#reader.isPartial) {
       this.#finish(Status.internal, "unexpected EOF");
       return;
     }
-    if (this.#method.kind === "unary") this.#runPending();
+    if (this.#method.kind === "unary") this.#runKeptRequest();
     else {
       try {
         this.#receiver?.onHalfClose();
@@ -341,6 +353,7 @@ export class Call
     );
   }
 
+  /** Counts `bytes` more memory for the request, or fewer if negative. If that is too much, fails the call and returns false. */
   onHold(bytes: number): boolean {
     if (this.#host.hold(this.#stream, bytes)) return true;
     this.#finish(Status.resourceExhausted, UNFINISHED);
@@ -359,20 +372,23 @@ export class Call
       } catch (error) {
         this.#onThrown(error);
       }
-    } else if (this.#stream.remoteEnded) this.#run(message);
-    else if (this.#request === null) {
-      if (this.onHold(message.length)) this.#request = Buffer.from(message);
-    } else this.#finish(Status.internal, "grpc: more than one message in a unary request");
+    } else if (this.#stream.remoteEnded) {
+      this.#runHandler(message);
+    } else if (this.#request !== null) {
+      this.#finish(Status.internal, "grpc: more than one message in a unary request");
+    } else if (this.onHold(message.length)) {
+      this.#request = Buffer.from(message);
+    }
   }
 
-  #runPending(): void {
+  #runKeptRequest(): void {
     const request = this.#request;
     this.#request = null;
-    if (request !== null) this.#run(request);
+    if (request !== null) this.#runHandler(request);
     else if (!this.#handled) this.#finish(Status.internal, "grpc: no message in a unary request");
   }
 
-  #run(message: Buffer): void {
+  #runHandler(message: Buffer): void {
     // Ignores a second message in the last frame.
     if (this.#handled || this.#method.kind !== "unary") return;
     this.#handled = true;
@@ -436,7 +452,7 @@ export class Call
     const { engine } = this.#host;
     if (this.deadlineSlot >= 0) engine.deadlines.leave(this);
     this.#onDrained = null;
-    this.#leaveBacklog();
+    this.#stopWaitingForConnection();
     if (this.#expectedBytes > 0) {
       this.#stream.backlog.expectedBytes -= this.#expectedBytes;
       this.#expectedBytes = 0;
@@ -465,5 +481,6 @@ export class Call
 
 /** Ends a call of an unknown method. It does not appear in the metrics. */
 export function rejectCall(stream: Stream, status: Status, text: string): void {
-  stream.finish(statusBlock(status, text, true));
+  const trailersOnly = true;
+  stream.finish(statusBlock(status, text, trailersOnly));
 }

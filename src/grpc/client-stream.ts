@@ -61,6 +61,8 @@ export interface ClientStreamEvents {
 
 /** The connection has only this stream. */
 const STREAM_ID = 1;
+/** The value of `writePing`'s parameter `ack` for the answer to a PING. */
+const AS_ACK = true;
 const PREFACE = Buffer.from(CLIENT_PREFACE, "latin1");
 
 export class ClientStream
@@ -93,7 +95,8 @@ export class ClientStream
 
   constructor(target: ClientTarget, events: ClientStreamEvents) {
     this.#events = events;
-    this.#stream = new Stream(this, STREAM_ID, DEFAULT_WINDOW_BYTES, false);
+    const remoteEnded = false;
+    this.#stream = new Stream(this, STREAM_ID, DEFAULT_WINDOW_BYTES, remoteEnded);
     this.#stream.consumer = this;
     const at = this.output.reserve(PREFACE.length);
     this.output.bytes.set(PREFACE, at);
@@ -106,7 +109,8 @@ export class ClientStream
       ["te", "trailers"],
       ["content-type", "application/grpc"],
     ]);
-    this.#stream.writeHeaders(head, false);
+    const endStream = false;
+    this.#stream.writeHeaders(head, endStream);
   }
 
   /** Takes over a connected socket, and sends what was queued for it. */
@@ -210,7 +214,7 @@ export class ClientStream
     if (this.#block.openStream !== 0 && type !== FrameType.continuation) {
       throw new ConnectionError(ErrorCode.protocolError, "another frame within a header block");
     }
-    if (type === FrameType.data) this.#onData(flags, streamId, bytes, from, end);
+    if (type === FrameType.data) this.#onDataFrame(flags, streamId, bytes, from, end);
     else if (type === FrameType.headers) {
       this.#block.onHeaders(flags, expectOurs(streamId), bytes, from, end);
     } else if (type === FrameType.continuation) {
@@ -237,7 +241,7 @@ export class ClientStream
         break;
       case FrameType.ping:
         expectLength(end - from, 8);
-        if (!ack) writePing(this.output, true, bytes, from);
+        if (!ack) writePing(this.output, AS_ACK, bytes, from);
         break;
       case FrameType.rstStream:
         expectLength(end - from, 4);
@@ -261,10 +265,10 @@ export class ClientStream
   }
 
   #onSettings(bytes: Buffer, from: number, end: number): void {
-    const change = this.#settings.apply(bytes, from, end);
+    const windowChange = this.#settings.apply(bytes, from, end);
     this.frameBytesMax = this.#settings.frameBytesMax;
-    if (this.#stream.sendWindow + change > WINDOW_MAX) throw tooWide();
-    this.#stream.sendWindow += change;
+    if (this.#stream.sendWindow + windowChange > WINDOW_MAX) throw tooWide();
+    this.#stream.sendWindow += windowChange;
     writeSettingsAck(this.output);
     this.#resume();
   }
@@ -273,17 +277,18 @@ export class ClientStream
   #widen(streamId: number, increment: number): void {
     if (increment === 0)
       throw new ConnectionError(ErrorCode.protocolError, "WINDOW_UPDATE with an increment of 0");
-    const at = streamId === 0 ? this : this.#stream;
-    if (at.sendWindow + increment > WINDOW_MAX) throw tooWide();
-    at.sendWindow += increment;
+    const windowOwner = streamId === 0 ? this : this.#stream;
+    if (windowOwner.sendWindow + increment > WINDOW_MAX) throw tooWide();
+    windowOwner.sendWindow += increment;
     this.#resume();
   }
 
+  /** Moves queued messages into the output, as far as the windows and the socket allow. */
   #resume(): void {
     if (!this.#stream.gone) this.#stream.pump(Number.POSITIVE_INFINITY);
   }
 
-  #onData(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
+  #onDataFrame(flags: number, streamId: number, bytes: Buffer, from: number, end: number): void {
     expectOurs(streamId);
     const isPadded = (flags & Flag.padded) !== 0;
     const at = isPadded ? from + 1 : from;

@@ -1,6 +1,7 @@
 /**
  * The server's side of one HTTP/2 connection: handles its frames, and ends it with a GOAWAY if the client violates the protocol.
- * Its streams are in `stream-table.ts`, its sending side in `connection-writer.ts`.
+ * Its streams are in `stream-table.ts`, its sending side in `connection-writer.ts`. Frames are written into the writer's
+ * `output`, and `touch` schedules the flush.
  *
  * A connection goes through these states, and can skip any but the first and the last:
  * - Open.
@@ -171,8 +172,7 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     if (this.#drainedAtMs !== null || this.#endedAtMs !== null) return;
     this.#drainedAtMs = this.engine.clock.now();
     writeGoaway(this.#writer.output, STREAM_ID_MAX, ErrorCode.noError, "graceful_stop");
-    writePing(this.#writer.output, false, DRAIN_PING, 0);
-    this.#writer.touch();
+    this.#sendPing(DRAIN_PING);
   }
 
   /** See `ServerCall.reconnect`. */
@@ -188,36 +188,50 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
    * if a timeout is short.
    */
   sweep(nowMs: number): void {
-    const { limits } = this.engine;
     if (this.#endedAtMs !== null) {
-      // The client has `GOAWAY_GRACE_MS` to close its half. After a drain, that time counts from when the last reply was sent,
-      // which may take up to `LAST_REPLY_MS`.
-      const isInTime = this.#drainedAtMs !== null && nowMs - this.#endedAtMs < LAST_REPLY_MS;
-      if (isInTime && this.#writer.hasUnsent) this.#sendingAtMs = nowMs;
-      if (nowMs - Math.max(this.#endedAtMs, this.#sendingAtMs) >= GOAWAY_GRACE_MS) this.destroy();
+      this.#maybeDestroyEnded(nowMs, this.#endedAtMs);
       return;
     }
     if (this.#drainedAtMs !== null && nowMs - this.#drainedAtMs >= GOAWAY_GRACE_MS)
       this.#ignoreNewStreams();
-    const blockIsLate =
+    const { handshakeTimeoutMs } = this.engine.limits;
+    const isHeaderBlockLate =
       this.#streams.block.openStream !== 0 &&
-      nowMs - this.#blockSinceMs >= Math.min(limits.handshakeTimeoutMs, HEADER_BLOCK_MS_MAX);
-    if (
-      blockIsLate ||
-      (!this.#settingsSeen && nowMs - this.#openedAtMs >= limits.handshakeTimeoutMs)
-    ) {
-      this.destroy();
-    } else if (this.#pingSentAtMs !== null) {
+      nowMs - this.#blockSinceMs >= Math.min(handshakeTimeoutMs, HEADER_BLOCK_MS_MAX);
+    const isHandshakeLate = !this.#settingsSeen && nowMs - this.#openedAtMs >= handshakeTimeoutMs;
+    if (isHeaderBlockLate || isHandshakeLate) this.destroy();
+    else this.#checkKeepalive(nowMs);
+    if (this.#lost) return;
+    this.#writer.sweep(nowMs);
+    this.#streams.sweep(nowMs);
+  }
+
+  /**
+   * Destroys an ended connection if the client has not closed its half within `GOAWAY_GRACE_MS`. After a drain, that time counts
+   * from when the last reply was sent, which may take up to `LAST_REPLY_MS`.
+   */
+  #maybeDestroyEnded(nowMs: number, endedAtMs: number): void {
+    const mayStillSend = this.#drainedAtMs !== null && nowMs - endedAtMs < LAST_REPLY_MS;
+    if (mayStillSend && this.#writer.hasUnsent) this.#sendingAtMs = nowMs;
+    if (nowMs - Math.max(endedAtMs, this.#sendingAtMs) >= GOAWAY_GRACE_MS) this.destroy();
+  }
+
+  /** Sends a PING to a silent client, and destroys the connection if nothing at all arrives in time after that. */
+  #checkKeepalive(nowMs: number): void {
+    const { limits } = this.engine;
+    if (this.#pingSentAtMs !== null) {
       if (this.#lastReadMs >= this.#pingSentAtMs) this.#pingSentAtMs = null;
       else if (nowMs - this.#pingSentAtMs >= limits.keepaliveTimeoutMs) this.destroy();
     } else if (nowMs - this.#lastReadMs >= limits.keepaliveIntervalMs) {
       this.#pingSentAtMs = nowMs;
-      writePing(this.#writer.output, false, KEEPALIVE_PING, 0);
-      this.#writer.touch();
+      this.#sendPing(KEEPALIVE_PING);
     }
-    if (this.#lost) return;
-    this.#writer.sweep(nowMs);
-    this.#streams.sweep(nowMs);
+  }
+
+  #sendPing(payload: Buffer): void {
+    const ack = false;
+    writePing(this.#writer.output, ack, payload, 0);
+    this.#writer.touch();
   }
 
   onFrame(
@@ -376,9 +390,9 @@ export class Connection implements FrameSink, ConnectionWriterOwner, StreamTable
     }
     this.#settingsSeen = true;
     this.#abuse.note(Abuse.settings, this.engine.clock.now());
-    const change = this.#settings.apply(bytes, from, end);
+    const windowChange = this.#settings.apply(bytes, from, end);
     this.#writer.frameBytesMax = this.#settings.frameBytesMax;
-    this.#streams.shiftWindows(change);
+    this.#streams.shiftWindows(windowChange);
     writeSettingsAck(this.#writer.output);
     this.#writer.touch();
   }

@@ -48,18 +48,20 @@ export class HpackDecoder {
     while (this.#at < end) {
       const first = bytes[this.#at] as number;
       // The first bits select the representation (section 6): 1 is an indexed field, 01 a literal that is added to the table, 001
-      // a table size update, and 000 a literal that is not added.
-      if (first >= 0x80) {
+      // a table size update, and 000 a literal that is not added. An integer begins in the last bits of the same byte.
+      if (first >= 0b1000_0000) {
         const index = this.#integer(bytes, end, 7);
         this.#push(this.#nameAt(index), this.#valueAt(index));
-      } else if (first >= 0x40) this.#literal(bytes, end, 6, true);
-      else if (first >= 0x20) {
+      } else if (first >= 0b0010_0000 && first < 0b0100_0000) {
         if (!mayResize) throw corrupt("a table size update after a field");
         const size = this.#integer(bytes, end, 5);
         if (size > TABLE_BYTES_MAX) throw corrupt(`a table size update to ${size}`);
         this.#table.resize(size);
         continue;
-      } else this.#literal(bytes, end, 4, false);
+      } else {
+        const isAdded = first >= 0b0100_0000;
+        this.#literal(bytes, end, isAdded);
+      }
       mayResize = false;
     }
   }
@@ -69,11 +71,13 @@ export class HpackDecoder {
     this.names.length = this.values.length = this.count = 0;
   }
 
-  #literal(bytes: Buffer, end: number, prefixBits: number, store: boolean): void {
+  /** Reads a field whose value is spelled out. Its name is a table entry, or is spelled out too if the index is 0. */
+  #literal(bytes: Buffer, end: number, isAdded: boolean): void {
+    const prefixBits = isAdded ? 6 : 4;
     const index = this.#integer(bytes, end, prefixBits);
     const name = index === 0 ? this.#string(bytes, end) : this.#nameAt(index);
     const value = this.#string(bytes, end);
-    if (store) this.#table.insert(name, value);
+    if (isAdded) this.#table.insert(name, value);
     this.#push(name, value);
   }
 
@@ -104,7 +108,10 @@ export class HpackDecoder {
     return age;
   }
 
-  /** Reads an integer (section 5.1) with at most four continuation bytes: a valid block needs no more. */
+  /**
+   * Reads an integer (section 5.1) from the last `prefixBits` bits of the current byte. If they are all ones, continuation bytes
+   * add seven bits each. At most four of those are read: a valid block needs no more.
+   */
   #integer(bytes: Buffer, end: number, prefixBits: number): number {
     const mask = (1 << prefixBits) - 1;
     let value = (bytes[this.#at++] as number) & mask;
@@ -144,6 +151,7 @@ export function encodeFields(fields: readonly (readonly [name: string, value: st
   for (const [name, value] of fields) {
     if (name === ":status" && value === "200") parts.push(Buffer.of(0x88));
     else {
+      // The byte 0 begins a literal that is not added to the table, and whose name is spelled out.
       const head: number[] = [0];
       pushInteger(head, name.length);
       parts.push(Buffer.from(head), Buffer.from(name, "latin1"));

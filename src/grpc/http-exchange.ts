@@ -94,6 +94,7 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     this.#guard(() => {
       this.#receiver = streams.open(this.#headOf(), this);
     });
+    // If the service answered inside `open`, `#finish` found no receiver yet. Its `onClose` must still be called.
     if (this.#answered) this.#closeReceiver();
   }
 
@@ -160,20 +161,25 @@ export class HttpExchange implements StreamConsumer, HttpStream {
   }
 
   writeHead(status: number, headers: Readonly<Record<string, string>>): void {
-    if (!this.#answered && !this.#headSent) this.#writeHead(status, headers, null, false);
+    if (this.#answered || this.#headSent) return;
+    const unknownLength = null;
+    const endStream = false;
+    this.#writeHead(status, headers, unknownLength, endStream);
   }
 
   write(bytes: Uint8Array): void {
     if (!this.#answered && this.#headSent && bytes.length > 0) this.#stream.writeBody(bytes);
   }
 
-  onDrained(below: number, callback: () => void): void {
+  /** Calls back once, when the queue has shrunk to half of `limitBytes`. The other half is room for the next writes. */
+  onDrained(limitBytes: number, callback: () => void): void {
     if (this.#answered) return;
-    this.#drainedBytes = below / 2;
+    this.#drainedBytes = limitBytes / 2;
     if (this.queuedBytes <= this.#drainedBytes) callback();
     else this.#onDrained = callback;
   }
 
+  /** Ends a reply that began with `writeHead`. `finish("data")` ends the stream with an empty DATA frame, without trailers. */
   end(): void {
     if (this.#answered || !this.#headSent) return;
     this.#stream.finish("data");
@@ -186,10 +192,8 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     for (const [at, name] of names.entries()) {
       const value = values[at] ?? "";
       const before = headers.get(name);
-      headers.set(
-        name,
-        before === undefined ? value : `${before}${name === "cookie" ? "; " : ", "}${value}`,
-      );
+      const separator = name === "cookie" ? "; " : ", ";
+      headers.set(name, before === undefined ? value : `${before}${separator}${value}`);
     }
     const authority = headers.get(":authority");
     if (authority !== undefined && !headers.has("host")) headers.set("host", authority);

@@ -36,7 +36,7 @@ export class Http1Connection {
     crowding.watch(socket, () => this.#wasUnused());
   }
 
-  /** Counts memory until the connection's requests are answered. Returns false if there is not enough left. */
+  /** Counts memory until the connection's requests are answered. Returns false if that is too much, but counts it even then. */
   hold(bytes: number): boolean {
     this.#heldBytes += bytes;
     this.#budget.bytesLeft -= bytes;
@@ -74,6 +74,7 @@ export class Http1Connection {
     return true;
   }
 
+  /** Whether the connection was idle since the last call. If connections are scarce, `Crowding` closes such connections. */
   #wasUnused(): boolean {
     const wasUnused = !this.#hasAnswered && this.#unanswered === 0;
     this.#hasAnswered = false;
@@ -87,8 +88,11 @@ export class Http1Connection {
   #onParsed(bytes: number): void {
     if (this.#isUpgraded || this.#socket.destroyed) return;
     if (this.#receiving === null) {
-      if (!this.hold(bytes)) this.#socket.destroy();
-    } else if (this.#receiving.complete) this.#receiving = null;
+      const fits = this.hold(bytes);
+      if (!fits) this.#socket.destroy();
+    } else if (this.#receiving.complete) {
+      this.#receiving = null;
+    }
   }
 
   #release(): void {

@@ -97,9 +97,10 @@ export class Http1Stream implements HttpStream {
     this.#chunkBytesLeft = bytes;
   }
 
-  onDrained(below: number, callback: () => void): void {
+  /** Calls back once, when the queue has shrunk to half of `limitBytes`. The other half is room for the next writes. */
+  onDrained(limitBytes: number, callback: () => void): void {
     if (this.#response.destroyed) return;
-    this.#drainedBytes = below / 2;
+    this.#drainedBytes = limitBytes / 2;
     if (this.#queued <= this.#drainedBytes) callback();
     else this.#onDrained = callback;
   }

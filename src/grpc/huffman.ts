@@ -18,6 +18,7 @@ const LENGTHS: readonly number[] = [
   19, 21, 26, 27, 27, 26, 27, 24, 21, 21, 26, 26, 28, 27, 27, 27, 20, 24, 20, 21, 22, 21, 21, 23, 22, 22,
   25, 25, 24, 24, 26, 23, 26, 27, 26, 26, 27, 27, 27, 27, 27, 28, 27, 27, 27, 27, 27, 26, 30,
 ];
+/** The symbol "end of string", which must not occur in a text. */
 const EOS = 256;
 /** States are the inner nodes of the code's tree: one fewer than its leaves. */
 const STATES = LENGTHS.length - 1;
@@ -25,7 +26,10 @@ const STATES = LENGTHS.length - 1;
 /** The code of each symbol, in its last `lengthOf(symbol)` bits. */
 export const codes: Uint32Array = canonicalCodes();
 const FAIL = -1;
-/** `steps[state << 4 | half byte]` is `next state << 16 | symbol + 1` (0: no symbol), or FAIL for EOS. */
+/**
+ * The decoder's transitions, indexed by `state << 4 | half byte`. The high 16 bits of a step are the next state. The low 16 bits
+ * are the decoded symbol plus one, or 0 if no code ends in this half byte. A step is FAIL if the symbol is EOS.
+ */
 const steps: Int32Array = new Int32Array(STATES * 16);
 /** Whether the bits since the last symbol are valid padding: fewer than eight ones. */
 const accepting: Uint8Array = new Uint8Array(STATES);
@@ -72,16 +76,16 @@ function buildSteps(): void {
   for (let state = 0; state < STATES; state++) {
     for (let half = 0; half < 16; half++) {
       let node = state;
-      let symbol = 0;
-      for (let bit = 3; bit >= 0 && symbol !== FAIL; bit--) {
+      let symbolPlusOne = 0;
+      for (let bit = 3; bit >= 0 && symbolPlusOne !== FAIL; bit--) {
         const child = children[node * 2 + ((half >>> bit) & 1)] as number;
-        if (child === -(EOS + 1)) symbol = FAIL;
+        if (child === -(EOS + 1)) symbolPlusOne = FAIL;
         else if (child < 0) {
-          symbol = -child;
+          symbolPlusOne = -child;
           node = 0;
         } else node = child;
       }
-      steps[(state << 4) | half] = symbol === FAIL ? FAIL : (node << 16) | symbol;
+      steps[(state << 4) | half] = symbolPlusOne === FAIL ? FAIL : (node << 16) | symbolPlusOne;
     }
   }
   // Padding is the beginning of EOS, which is all ones.

@@ -54,14 +54,19 @@ export class ConnectionIntake {
   readonly #streams: Pick<NumberMap<Stream>, "values">;
   /** Received since the last WINDOW_UPDATE for the connection; at most CONNECTION_WINDOW_BYTES. */
   #receivedBytes = 0;
+  /** Received since the last check of the memory in use. */
   #uncheckedBytes = 0;
   /** The server's SETTINGS_INITIAL_WINDOW_SIZE. A stream's window is this minus its `receivedBytes`. */
   #initialBytes: number = STREAM_WINDOW_BYTES;
-  /** SETTINGS that the client has not acknowledged. Until it has, it may use the old window. */
+  /**
+   * The number of SETTINGS frames that the client has not acknowledged, starting with the one that opens the connection. Until it
+   * has, it may use the old window.
+   */
   #unacknowledged = 1;
   /** Streams whose message needs more window than they have, in order, each with the time at which it began to wait. */
   readonly #waiting: Map<Stream, number> = new Map();
   readonly #admitted: Map<Stream, AdmittedMessage> = new Map();
+  /** Total size of the admitted messages that have not stalled. */
   #admittedBytes = 0;
   /** When a large message last got its window. */
   #admittedAtMs = Number.NEGATIVE_INFINITY;
@@ -86,6 +91,10 @@ export class ConnectionIntake {
     return this.#unacknowledged > 0 ? STREAM_WINDOW_BYTES : this.#initialBytes;
   }
 
+  #hasFullWindows(): boolean {
+    return this.#initialBytes === STREAM_WINDOW_BYTES;
+  }
+
   onSettingsAcknowledged(): void {
     if (this.#unacknowledged > 0) this.#unacknowledged--;
     if (this.#engine.intake.isMemoryShort) this.shrinkWindows();
@@ -104,10 +113,10 @@ export class ConnectionIntake {
       if (intake.isMemoryShort) intake.shrinkWindows();
       else if (intake.isLimited && heldBytes >= MEMORY_BYTES) this.shrinkWindows();
     }
-    if (this.#receivedBytes >= CONNECTION_WINDOW_BYTES / 4) this.#returnWindow();
+    if (this.#receivedBytes >= CONNECTION_WINDOW_BYTES / 4) this.#returnConnectionWindow();
   }
 
-  #returnWindow(): void {
+  #returnConnectionWindow(): void {
     writeWindowUpdate(this.#writer.output, 0, this.#receivedBytes);
     this.#receivedBytes = 0;
     this.#writer.touch();
@@ -126,8 +135,9 @@ export class ConnectionIntake {
       if (missing > 0 && missing <= windowBytes) return;
       this.#endAdmission(stream, admitted);
     }
-    if (this.#initialBytes === STREAM_WINDOW_BYTES || missing <= windowBytes) {
-      if (stream.receivedBytes >= this.#initialBytes / 2) this.#widen(stream, stream.receivedBytes);
+    if (this.#hasFullWindows() || missing <= windowBytes) {
+      const isHalfUsed = stream.receivedBytes >= this.#initialBytes / 2;
+      if (isHalfUsed) this.#widenStream(stream, stream.receivedBytes);
     } else if (!this.#waiting.has(stream)) {
       this.#waiting.set(stream, this.#engine.clock.now());
       this.#engine.intake.enter(this);
@@ -136,7 +146,7 @@ export class ConnectionIntake {
 
   /** Called when the client sends no more on this stream. */
   onEnded(stream: Stream): void {
-    if (this.#initialBytes === STREAM_WINDOW_BYTES && this.#admitted.size === 0) return;
+    if (this.#hasFullWindows() && this.#admitted.size === 0) return;
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) this.#endAdmission(stream, admitted);
     if (this.#waiting.delete(stream) && this.#waiting.size === 0) this.#engine.intake.leave(this);
@@ -149,18 +159,12 @@ export class ConnectionIntake {
     const [stream, sinceMs] = next;
     const nowMs = this.#engine.clock.now();
     const missing = stream.consumer?.missingBytes ?? 0;
-    // A connection without an admitted message may send one of any size if there is any room, and after `WAIT_MS_MAX` even if
-    // there is none. So clients that never finish their messages cannot block the others. A further message must fit into the
-    // room, and into the half of `LARGE_MESSAGES_BYTES` that one connection may use.
-    const fits =
-      this.#admittedBytes === 0
-        ? roomBytes > 0 || nowMs - Math.max(sinceMs, this.#admittedAtMs) >= WAIT_MS_MAX
-        : missing <= roomBytes && this.#admittedBytes + missing <= LARGE_MESSAGES_BYTES / 2;
-    if (!fits) return false;
+    const hasWaitedLong = nowMs - Math.max(sinceMs, this.#admittedAtMs) >= WAIT_MS_MAX;
+    if (!this.#mayAdmit(missing, roomBytes, hasWaitedLong)) return false;
     this.#waiting.delete(stream);
     this.#admittedAtMs = nowMs;
     const windowBytes = this.#initialBytes - stream.receivedBytes;
-    if (missing > windowBytes) this.#widen(stream, missing - windowBytes);
+    if (missing > windowBytes) this.#widenStream(stream, missing - windowBytes);
     const { bodyBytes } = stream;
     const admitted = {
       bytes: missing,
@@ -174,6 +178,14 @@ export class ConnectionIntake {
     return true;
   }
 
+  #mayAdmit(missing: number, roomBytes: number, hasWaitedLong: boolean): boolean {
+    // A connection without an admitted message may send one of any size if there is any room, and after a long wait even if there
+    // is none. So clients that never finish their messages cannot block the others.
+    if (this.#admittedBytes === 0) return roomBytes > 0 || hasWaitedLong;
+    const connectionBytesMax = LARGE_MESSAGES_BYTES / 2;
+    return missing <= roomBytes && this.#admittedBytes + missing <= connectionBytesMax;
+  }
+
   /**
    * Called about once a second. Restores the full windows when memory is no longer short. While other messages wait, an admitted
    * message that stalls no longer counts against the limits. If an admitted message is still incomplete after
@@ -182,8 +194,8 @@ export class ConnectionIntake {
   sweep(nowMs: number, heldBytes: number): void {
     // On a slow link, a client's checks that the server is alive wait behind the client's own large message. The WINDOW_UPDATE
     // tells the client that its bytes still arrive.
-    if (heldBytes > 0 && this.#receivedBytes >= PROGRESS_BYTES) this.#returnWindow();
-    if (this.#initialBytes === STREAM_WINDOW_BYTES) return;
+    if (heldBytes > 0 && this.#receivedBytes >= PROGRESS_BYTES) this.#returnConnectionWindow();
+    if (this.#hasFullWindows()) return;
     if (this.#waiting.size === 0) {
       const isMemoryShort = heldBytes >= MEMORY_BYTES / 2 || this.#engine.intake.isMemoryShort;
       if (this.#admitted.size === 0 && !isMemoryShort) this.#restoreWindows();
@@ -230,7 +242,7 @@ export class ConnectionIntake {
     this.#writer.touch();
   }
 
-  #widen(stream: Stream, bytes: number): void {
+  #widenStream(stream: Stream, bytes: number): void {
     writeWindowUpdate(this.#writer.output, stream.id, bytes);
     stream.receivedBytes -= bytes;
     this.#writer.touch();

@@ -16,6 +16,9 @@ export interface HeaderBlockSink {
 /** A compressed block may be this many times as large as the limit for the uncompressed headers. */
 const COMPRESSED_RATIO_MAX = 2;
 
+/** The priority of a HEADERS frame: one flag bit, the 31-bit id of the stream that this one depends on, and a weight. */
+const PRIORITY_BYTES = 5;
+
 /** Joins HEADERS and CONTINUATION frames. In between, no other frame may arrive on the connection. */
 export class HeaderBlockReader {
   readonly #sink: HeaderBlockSink;
@@ -46,8 +49,9 @@ export class HeaderBlockReader {
     const stop = isPadded ? unpaddedEnd(bytes, from, end) : end;
     this.selfDependent = false;
     if ((flags & Flag.priority) !== 0) {
-      if (stop - at >= 5) this.selfDependent = (readUint32(bytes, at) & 0x7fff_ffff) === streamId;
-      at += 5;
+      if (stop - at >= PRIORITY_BYTES)
+        this.selfDependent = (readUint32(bytes, at) & 0x7fff_ffff) === streamId;
+      at += PRIORITY_BYTES;
     }
     if (at > stop)
       throw new ConnectionError(ErrorCode.protocolError, "padding longer than its frame");

@@ -26,8 +26,7 @@ export function dropGatherBuffers(): void {
 /** Takes a spare buffer for `bytes`, at most twice as large. Returns null if there is none. */
 function takeSpare(bytes: number): Buffer | null {
   if (bytes > SPARE_BYTES_MAX) return null;
-  // The binary logarithm, rounded up.
-  const place = 32 - Math.clz32(Math.max(bytes, SPARE_BYTES_MIN) - 1);
+  const place = log2RoundedUp(Math.max(bytes, SPARE_BYTES_MIN));
   const spare = spares[place] ?? null;
   spares[place] = null;
   return spare;
@@ -37,7 +36,11 @@ function giveSpare(buffer: Buffer): void {
   const { length } = buffer;
   const isPower = (length & (length - 1)) === 0;
   if (!isPower || length < SPARE_BYTES_MIN || length > SPARE_BYTES_MAX) return;
-  spares[31 - Math.clz32(length)] = buffer;
+  spares[log2RoundedUp(length)] = buffer;
+}
+
+function log2RoundedUp(value: number): number {
+  return 32 - Math.clz32(value - 1);
 }
 
 export interface MessageSink {
@@ -64,7 +67,7 @@ export class MessageReader {
     return this.#gathered > 0;
   }
 
-  /** Bytes still missing from the message that has begun; 0 if none has. */
+  /** Bytes still missing from the message that has begun; 0 if none has. While its length is unknown, the size of a prefix. */
   get missingBytes(): number {
     if (this.#gathered === 0 || this.#stopped) return 0;
     if (this.#gathered < MESSAGE_PREFIX_BYTES || this.#buffer === null) return MESSAGE_PREFIX_BYTES;
@@ -74,11 +77,8 @@ export class MessageReader {
   read(bytes: Buffer, from: number, end: number, sink: MessageSink): void {
     let at = from;
     while (at < end && !this.#stopped) {
-      if (this.#gathered > 0) {
-        at = this.#gather(bytes, at, end, sink);
-        continue;
-      }
-      if (end - at < MESSAGE_PREFIX_BYTES) {
+      const isPrefixSplit = end - at < MESSAGE_PREFIX_BYTES;
+      if (this.#gathered > 0 || isPrefixSplit) {
         at = this.#gather(bytes, at, end, sink);
         continue;
       }
@@ -169,9 +169,10 @@ export class MessageReader {
  * doubles up to `total`, so that copying stays cheap. If the buffer can become a spare, the size is rounded up to a power of two.
  */
 function sizeFor(needed: number, total: number, held: number): number {
-  const least = Math.max(needed, Math.min(total, Math.max(held * 2, GATHER_BYTES_MIN)));
+  const doubled = Math.max(held * 2, GATHER_BYTES_MIN);
+  const least = Math.max(needed, Math.min(total, doubled));
   if (total <= GATHER_BYTES_MIN || least > SPARE_BYTES_MAX) return least;
-  return 2 ** (32 - Math.clz32(least - 1));
+  return 2 ** log2RoundedUp(least);
 }
 
 function allocate(size: number): Buffer {
