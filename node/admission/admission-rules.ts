@@ -108,7 +108,7 @@ export function stepAdmission(state: AdmissionState, input: AdmissionInput): Adm
       return compareSides(state, input);
     case "contradiction":
       if (input.found === "lostEntries") return { state, effects: [SUSPEND] };
-      if (isFinal(state)) return { state, effects: [] };
+      if (isKeptOutForGood(state)) return { state, effects: [] };
       return {
         state: { kind: "keptOut", reason: "conflictingEntry", hasMetPeers: hasMetPeers(state) },
         effects: [REPORT],
@@ -116,29 +116,32 @@ export function stepAdmission(state: AdmissionState, input: AdmissionInput): Adm
   }
 }
 
-function isFinal(state: AdmissionState): boolean {
+function isKeptOutForGood(state: AdmissionState): boolean {
   return state.kind === "keptOut" && state.reason === "conflictingEntry";
 }
 
 /**
- * Returns the effect of an accusation. The member is suspended, except in two cases in which it settles (disregards) the
- * sighting. A member that has already served would only cost the cluster its quorum, unless the peer has entries that a
- * suspension can still save. A sole voter has no other voter to catch up with.
+ * Returns the effect of an accusation. The member is suspended, unless that comes too late or it is the sole voter. In those two
+ * cases it settles the sighting, which then no longer counts against it.
  */
 function answerAccusation(accusation: Accusation): AdmissionEffect {
   const { own, theirs, seen, kinship, self, hasServed, knowsThisRun } = accusation;
   const isSoleVoter = [...own.voters, ...votersOf(theirs, own)].every((id) => id === self);
-  const canSave = kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
-  // The suspension comes too late only if the sighting is older than this run.
-  const isTooLate = hasServed && !canSave && !knowsThisRun;
-  return isTooLate || (isSoleVoter && own.suspension === 0n)
+  const peerHasMoreEntries =
+    kinship === "shared" && (theirs.standing?.lastIndex ?? 0) > own.lastIndex;
+  // Once the member has served, a suspension would only cost the cluster its quorum. It is still worth that if it can save the
+  // peer's further entries, or if the peer has seen a run that came after this one.
+  const isTooLate = hasServed && !peerHasMoreEntries && !knowsThisRun;
+  // A sole voter has no other voter to catch up with, so it does not begin a suspension.
+  const isSuspended = own.suspension !== 0n;
+  return isTooLate || (isSoleVoter && !isSuspended)
     ? { kind: "settle", runId: seen.runId }
     : { kind: "suspend", seen };
 }
 
 /**
- * Keeps this member out if its side has no majority, or if it must yield to a peer. Otherwise lets the member back in. The
- * member's side is those of its voters that are not known to have another history.
+ * Decides whether this member is kept out. Its side is those of its voters that are not known to have another history. It is kept
+ * out if that side is not a majority, or if it must yield to a peer, whose history then prevails. Otherwise it is let back in.
  */
 function compareSides(state: AdmissionState, histories: Histories): AdmissionStep {
   const { own, apart } = histories;
@@ -149,7 +152,7 @@ function compareSides(state: AdmissionState, histories: Histories): AdmissionSte
   // If a member yields although its side has a quorum, it is suspended as well. Otherwise its side would keep serving, even after
   // a restart.
   const effects = yields && hasMajority ? [SUSPEND] : [];
-  if (isFinal(state)) return { state, effects };
+  if (isKeptOutForGood(state)) return { state, effects };
   if (!yields && hasMajority)
     return { state: { kind: hasMetPeers(state) ? "admitted" : "meetingPeers" }, effects };
   if (state.kind === "keptOut") return { state, effects };
@@ -172,8 +175,8 @@ function mustYield(
   const { from, standing, sighting } = theirs;
   if (standing === null || sighting === null || isRemoved(from)) return false;
   if (!hasForgotten(own, sighting) && !hasReplaced(own, standing, sighting)) return false;
-  // The peer still lists the voters that this side has removed. If those voters were running on the peer's side, the peer would
-  // have a leader. So they count for this side unless the peer has a leader.
+  // The peer still lists the voters that this side has removed. They count for this side, or else replacing members would stop a
+  // healthy cluster. But if the peer has a leader, they may be running on its side, and both sides would serve.
   const isOnSide = (id: bigint): boolean =>
     side.includes(id) || (isRemoved(id) && !standing.hasLeader);
   const voters = votersOf(theirs, own);

@@ -61,7 +61,7 @@ export class Admission {
     this.#recollection = new Recollection(context, recalled);
     this.#own = new OwnStanding(context, this.#recollection, recalled);
     this.#isBlank = recalled.isBlank;
-    this.#updateOwn();
+    this.#updateOwnStanding();
   }
 
   /** While this is false, the member sends and receives no Raft messages. */
@@ -115,7 +115,7 @@ export class Admission {
     if (verdict?.kinship === "different") return;
     // A peer without a sighting may still know from its member list that this member has run before.
     if (sighting === null)
-      this.#maybeAsk(peer, this.#context.machine.members.get(from)?.peerUrls ?? peerUrls);
+      this.#maybeAskForMembers(peer, this.#context.machine.members.get(from)?.peerUrls ?? peerUrls);
     if (reinstatement !== null)
       this.#own.onReinstatement(reinstatement.suspension, reinstatement.index);
     this.#checkContested(peer, theirs);
@@ -184,7 +184,7 @@ export class Admission {
   /** Called when the member learns of a leader. From then on the member may publish its client URLs, so it is no longer blank. */
   onLeader(leader: MemberId): void {
     this.#isBlank = false;
-    this.#updateOwn();
+    this.#updateOwnStanding();
     // Followers compare the new leadership with their histories before they get its first entry.
     if (leader === this.#context.identity.memberId) this.#context.links.announce();
   }
@@ -196,20 +196,26 @@ export class Admission {
 
   /** Rechecks the peers, and does the work that waits for time or for Raft's progress. Called at each heartbeat. */
   tick(nowMs: number): void {
-    const { links, loop } = this.#context;
     for (const [id, peer] of this.#peers) {
-      if (nowMs - (peer.contested?.lastMs ?? nowMs) > RUNNING_MS) peer.contested = null;
+      // This member's ID is no longer contested once the peer has stopped reporting another process with that ID.
+      const msSinceContested = nowMs - (peer.contested?.lastMs ?? nowMs);
+      if (msSinceContested > RUNNING_MS) peer.contested = null;
       if (peer.apart !== null) this.#setApart(peer.apart, this.#judge(peer.apart));
-      // If this member leads and a peer's suspension may end, a handshake tells the peer. That is done once for each suspension.
-      if (peer.reinstated === peer.suspension || loop.reinstatementOf(id as MemberId) === null)
-        continue;
-      peer.reinstated = peer.suspension;
-      links.announce();
+      this.#maybeAnnounceReinstatement(id, peer);
     }
     this.#maybeAdmit();
-    this.#updateOwn();
+    this.#updateOwnStanding();
     this.#own.tick();
     this.#recollection.tick(nowMs);
+  }
+
+  /** If this member leads and the peer's suspension may end, sends handshakes that say so, once for each suspension. */
+  #maybeAnnounceReinstatement(id: bigint, peer: KnownPeer): void {
+    const { links, loop } = this.#context;
+    const isAnnounced = peer.reinstated === peer.suspension;
+    if (isAnnounced || loop.reinstatementOf(id as MemberId) === null) return;
+    peer.reinstated = peer.suspension;
+    links.announce();
   }
 
   #peer(id: bigint): KnownPeer {
@@ -218,12 +224,12 @@ export class Admission {
     return peer;
   }
 
-  #updateOwn(): void {
+  #updateOwnStanding(): void {
     this.#own.update((id) => this.#peers.get(id)?.heard?.standing?.history ?? []);
   }
 
   #standing(): Standing {
-    this.#updateOwn();
+    this.#updateOwnStanding();
     return this.#own.describe(this.#state.kind === "admitted");
   }
 
@@ -280,12 +286,12 @@ export class Admission {
   }
 
   /** Notes whether the peer is connected to another run of this member, and ends this process if that lasts too long. */
-  #checkContested(peer: KnownPeer, { sighting, running }: Handshake): void {
+  #checkContested(peer: KnownPeer, { sighting, running: isSightedRunAlive }: Handshake): void {
     const isThisRun = sighting?.runId === (this.#recollection.runs.ids.at(-1) ?? 0n);
     peer.knowsThisRun ||= isThisRun;
     const lastMs = performance.now();
     const firstMs = peer.contested?.firstMs ?? lastMs;
-    peer.contested = running && !isThisRun ? { firstMs, lastMs } : null;
+    peer.contested = isSightedRunAlive && !isThisRun ? { firstMs, lastMs } : null;
     if (peer.contested !== null && lastMs - firstMs > CONTESTED_MS_MAX)
       this.#onFatal(duplicate(this.#context.identity.memberId));
   }
@@ -299,9 +305,11 @@ export class Admission {
     if (peer.apart !== null)
       return `${name} has another history than member ${this.#context.identity.memberId.toString(16)}`;
     const seen = this.#recollection.sightingOf(from);
+    // A peer that has forgotten data is accepted only once it reports its suspension. A delayed handshake from before a known
+    // suspension is rejected for the same reason.
     const mustBeSuspended = isAccused({ standing, seen }) || peer.isSuspendedSince(standing);
-    // A peer that has forgotten data is accepted only once it reports its suspension. 0 means that it reports none.
-    return mustBeSuspended && standing.suspension === 0n
+    const reportsSuspension = standing.suspension !== 0n;
+    return mustBeSuspended && !reportsSuspension
       ? `${name} has run with data that its disk lacks, or the network has delayed this connection`
       : "";
   }
@@ -318,15 +326,21 @@ export class Admission {
     peer.heard = theirs;
     peer.stream = stream;
     peer.heardAtMs = performance.now();
+    const isSuspended = peer.suspension !== 0n;
     if (peer.suspension !== before.suspension) {
       // Marking a peer as suspended makes the leader forget the peer's progress. If a suspension ends with a new run, that run
       // may have another disk, so the progress must be forgotten then too. The peer is therefore marked and unmarked at once.
-      if (peer.suspension !== 0n || peer.runId !== before.runId) loop.setSuspended(from, true);
-      if (peer.suspension === 0n) loop.setSuspended(from, false);
+      const mustForgetProgress = isSuspended || peer.runId !== before.runId;
+      if (mustForgetProgress) loop.setSuspended(from, true);
+      if (!isSuspended) loop.setSuspended(from, false);
     }
     const { standing } = theirs;
-    if (standing === null || peer.suspension !== 0n) return;
+    if (standing === null || isSuspended) return;
     this.#own.learnFrom(standing.history);
+    this.#recordSighting(from, standing);
+  }
+
+  #recordSighting(from: MemberId, standing: Standing): void {
     const { run, term, appliedIndex } = standing;
     const seen = this.#recollection.sightingOf(from);
     // The sighting keeps the highest applied index, unless the earlier sighting shows data that the peer's disk no longer has.
@@ -352,7 +366,7 @@ export class Admission {
    * Asks a peer for its member list, to learn whether this blank member has run before. A peer of an earlier release has no
    * sightings, but its list has the client URLs of each member that has run.
    */
-  #maybeAsk(peer: KnownPeer, [url]: readonly string[]): void {
+  #maybeAskForMembers(peer: KnownPeer, [url]: readonly string[]): void {
     if (!this.#isBlank || peer.asked !== "no" || url === undefined) return;
     const { memberId } = this.#context.identity;
     peer.asked = "pending";

@@ -20,8 +20,9 @@ export function hasForgotten(disk: Disk, seen: Sighting | null): boolean {
 function lacksRun({ run, runIds }: Disk, seen: Sighting | null): boolean {
   if (seen === null) return false;
   if (seen.run > run) return true;
-  // The IDs end with the current run, so this index counts from the end. A run that is too old to be listed counts as present.
-  const id = runIds.at(seen.run - run - 1);
+  // The last ID is that of the current run. A run that is too old to be listed counts as present.
+  const runsAgo = run - seen.run;
+  const id = runIds.at(-1 - runsAgo);
   return id !== undefined && id !== seen.runId;
 }
 
@@ -67,12 +68,15 @@ export function judge(own: Party, peer: Party): Verdict {
 }
 
 /**
- * Whether the party's disk may have a history of its own. A disk that lacks only the end of the sighted run is merely an earlier
- * state of the sighted disk. Any other disk that has forgotten may have branched.
+ * Whether the party's disk may have entries that the sighted disk never had. That is so if the disk lacks the sighted run, or if
+ * its member has settled the sighting and carried on. A disk that only lacks the end of the sighted run is merely an earlier
+ * state of the sighted disk.
  */
 function mayHaveBranched(party: Party): boolean {
   const { standing, seen } = party;
-  return lacksRun(standing, seen) || (hasForgotten(standing, seen) && !isAccused(party));
+  if (lacksRun(standing, seen)) return true;
+  const hasSettled = hasForgotten(standing, seen) && !isAccused(party);
+  return hasSettled;
 }
 
 /** Returns the error for a disk that lacks data of its member. The message begins like etcd's. */

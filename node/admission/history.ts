@@ -53,6 +53,7 @@ function startOf(log: LogTerms, index: number, term: number): number {
   return high;
 }
 
+/** Returns the term that precedes `term` in any of the histories, or null if none of them has one. */
 function termBefore(sources: readonly History[], term: number): number | null {
   for (const source of sources) {
     const before = source[source.findIndex((each) => each.term === term) - 1];
@@ -64,9 +65,9 @@ function termBefore(sources: readonly History[], term: number): number | null {
 /** Returns `own` with missing IDs filled in from `other`. Two histories that share a leadership also share all earlier ones. */
 export function completeHistory(own: History, other: History): History {
   const idOf = (term: number): bigint => other.find((its) => its.term === term)?.id ?? 0n;
-  const shared = own.findLastIndex(({ term, id }) => id !== 0n && id === idOf(term));
+  const lastSharedAt = own.findLastIndex(({ term, id }) => id !== 0n && id === idOf(term));
   const canFillIn = ({ term, id }: Leadership, at: number): boolean =>
-    at < shared && id === 0n && idOf(term) !== 0n;
+    at < lastSharedAt && id === 0n && idOf(term) !== 0n;
   if (!own.some(canFillIn)) return own;
   return own.map((each, at) => (canFillIn(each, at) ? { ...each, id: idOf(each.term) } : each));
 }
@@ -82,7 +83,11 @@ export type Kinship = "shared" | "different" | "unknown";
  * matter.
  */
 export function compareHistories(one: Described, other: Described): Kinship {
-  if (reuseTerm(one.history, other.history) || overrules(one, other) || overrules(other, one))
+  if (
+    hasTermWithTwoIds(one.history, other.history) ||
+    overrules(one, other) ||
+    overrules(other, one)
+  )
     return "different";
   const isShared = (index: number): boolean => {
     const id = leadershipAt(one, index)?.id ?? 0n;
@@ -102,14 +107,15 @@ export function compareHistories(one: Described, other: Described): Kinship {
  */
 export function hasReplaced(own: Described, witness: Described, seen: Sighting): boolean {
   const index = Math.min(seen.index, witness.commit);
-  const [now, then] = [leadershipAt(own, index), leadershipAt(witness, index)];
+  const [current, witnessed] = [leadershipAt(own, index), leadershipAt(witness, index)];
+  if (current === undefined || witnessed === undefined) return false;
   // If the witness's entry has a later term than the sighting, it is not the entry that was seen: the witness has branched there.
-  if (now === undefined || then === undefined || then.term > seen.term) return false;
-  return now.term !== then.term || reuseTerm([now], [then]);
+  if (witnessed.term > seen.term) return false;
+  return current.term !== witnessed.term || hasTermWithTwoIds([current], [witnessed]);
 }
 
-/** Whether a term has two IDs. */
-function reuseTerm(one: History, other: History): boolean {
+/** Whether different leaders have used the same term in the two histories. */
+function hasTermWithTwoIds(one: History, other: History): boolean {
   return one.some(
     ({ term, id }) =>
       id !== 0n && other.some((its) => its.term === term && its.id !== 0n && its.id !== id),
@@ -121,23 +127,25 @@ function haveSameLeaders(one: History, other: History): boolean {
   const identified = (history: History): History =>
     history.slice(history.findLastIndex(({ id }) => id === 0n) + 1);
   const terms = new Set(identified(other).map(({ term }) => term));
-  return !reuseTerm(one, other) && identified(one).some(({ term }) => terms.has(term));
+  return !hasTermWithTwoIds(one, other) && identified(one).some(({ term }) => terms.has(term));
 }
 
 /**
- * Whether `other` has a different entry at an index that `one` has committed, and would keep that entry. `other` keeps the entry
- * if it has committed it too, or if its log could win the vote of `one`.
+ * Whether `rival` has a different entry at an index that `committer` has committed, and would keep that entry. `rival` keeps the
+ * entry if it has committed it too, or if its log could win the vote of `committer`.
  */
-function overrules(other: Described, one: Described): boolean {
-  const couldWin = lastTermOf(other) >= lastTermOf(one);
-  const last = Math.min(one.commit, couldWin ? other.lastIndex : other.commit);
+function overrules(rival: Described, committer: Described): boolean {
+  const couldWin = lastTermOf(rival) >= lastTermOf(committer);
+  const lastKept = couldWin ? rival.lastIndex : rival.commit;
+  const last = Math.min(committer.commit, lastKept);
   // Terms change only where a leadership starts, so it is enough to compare the logs at those indexes.
-  return [...one.history, ...other.history].some(({ start }) => {
-    const [own, its] = [leadershipAt(one, start), leadershipAt(other, start)];
+  return [...committer.history, ...rival.history].some(({ start }) => {
+    const [own, its] = [leadershipAt(committer, start), leadershipAt(rival, start)];
     return start <= last && own !== undefined && its !== undefined && own.term !== its.term;
   });
 }
 
+/** Returns the leadership that wrote the entry `index`, or undefined if the history does not reach back that far. */
 function leadershipAt({ history }: Described, index: number): Leadership | undefined {
   return history.findLast(({ start }) => start <= index);
 }

@@ -32,6 +32,7 @@ export class OwnStanding {
   #history: History;
   /** The leader at the last update. Its entries may have arrived after that. */
   #lastLeader: bigint = NO_MEMBER;
+  /** The newest term that is known to be on disk. Only this term is reported, so that a crash cannot look like forgetting. */
   #durableTerm: number;
   /** A random ID of the current suspension, or 0 without one. It lets the member ignore reports about an earlier suspension. */
   #suspension = 0n;
@@ -41,7 +42,7 @@ export class OwnStanding {
    */
   readonly #forgottenRuns = new Set<bigint>();
   /** Once this entry is applied, the suspension ends. */
-  #reinstatedAt: number | null = null;
+  #reinstatementIndex: number | null = null;
   #hasServed = false;
 
   constructor(context: StandingContext, recollection: Recollection, { seen, term }: Recalled) {
@@ -103,10 +104,10 @@ export class OwnStanding {
     const isSoleVoter = role === "leader" && membership.voters.length === 1;
     if (isSoleVoter && (!hasCommitted || membership.learners.length === 0)) return;
     // The leader's history has the current term even before this member's log has an entry of that term.
-    const current = [this.#history, historyOf(leader)].find(
+    const withCurrentTerm = [this.#history, historyOf(leader)].find(
       (history) => history.at(-1)?.term === term,
     );
-    this.#recollection.follow(current ?? this.#history);
+    this.#recollection.follow(withCurrentTerm ?? this.#history);
   }
 
   /** Brings the history up to the end of the log. */
@@ -115,18 +116,18 @@ export class OwnStanding {
     historyOf: (peer: bigint) => History,
   ): void {
     const { loop } = this.#context;
-    const before = this.#lastLeader;
+    const previousLeader = this.#lastLeader;
     if (leader !== NO_MEMBER) this.#lastLeader = leader;
     const last = this.#history.at(-1);
-    const isCurrent = last?.term === loop.termAt(lastIndex) && last.start <= lastIndex;
-    // An ID of 0 is unknown, and a peer may have sent the real ID by now.
-    if (isCurrent && last.id !== 0n) return;
-    const own = [{ term, start: lastIndex, id: this.#leadershipId }];
+    const coversLog = last?.term === loop.termAt(lastIndex) && last.start <= lastIndex;
+    // If the last ID is unknown (0), the history is rebuilt anyway, because a peer may have sent the real ID by now.
+    if (coversLog && last.id !== 0n) return;
+    const ownLeadership = [{ term, start: lastIndex, id: this.#leadershipId }];
     const log = { lastIndex, termAt: (index: number) => loop.termAt(index as Index) };
     const history = buildHistory(log, [
       this.#history,
-      role === "leader" ? own : historyOf(leader),
-      historyOf(before),
+      role === "leader" ? ownLeadership : historyOf(leader),
+      historyOf(previousLeader),
     ]);
     if (!isDeepStrictEqual(history, this.#history)) this.#history = history;
   }
@@ -150,7 +151,7 @@ export class OwnStanding {
 
   /** Called when a leader reports that every voter has the entry `index`, which it appended after that suspension began. */
   onReinstatement(suspension: bigint, index: number): void {
-    if (this.isSuspended && suspension === this.#suspension) this.#reinstatedAt ??= index;
+    if (this.isSuspended && suspension === this.#suspension) this.#reinstatementIndex ??= index;
   }
 
   tick(): void {
@@ -165,13 +166,14 @@ export class OwnStanding {
   #maybeReinstate(): void {
     const { identity, links, logger, loop } = this.#context;
     // If this member is the leader itself, its own Raft state names the entry.
-    const index = (this.#reinstatedAt ??= loop.reinstatementOf(identity.memberId));
+    const index = (this.#reinstatementIndex ??= loop.reinstatementOf(identity.memberId));
     if (index === null || Math.min(loop.applied, this.#context.wal.lastIndex()) < index) return;
-    if (!this.#recollection.reinstate()) return;
+    const isSaved = this.#recollection.reinstate();
+    if (!isSaved) return; // the disk is full, and the next tick tries again
     for (const runId of this.#forgottenRuns) this.#recollection.settle(runId);
     this.#forgottenRuns.clear();
     this.#suspension = 0n;
-    this.#reinstatedAt = null;
+    this.#reinstatementIndex = null;
     loop.setSuspended(identity.memberId, false);
     logger.info({ index }, "this member has caught up, and votes again");
     links.announce();

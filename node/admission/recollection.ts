@@ -4,7 +4,8 @@
  * index.
  *
  * `SEEN` also records whether this member is suspended, which means that it has forgotten data and its vote does not count toward
- * a majority. A suspension is stored as a sighting of the member itself that its disk does not match.
+ * a majority. A suspension is stored as a made-up sighting of the member itself, with a run number that its disk has not reached.
+ * The suspension ends when the member raises its run number past that one.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { Sighting } from "../../src/api/gen/peer.ts";
@@ -22,6 +23,8 @@ const SAVE_MS = 5_000;
  * has reported yet.
  */
 const SKIPPED_RUNS = 2 ** 16;
+/** The run ID in the sighting that stands for a suspension, which names no real run. */
+const NO_RUN_ID = 0n;
 /** How many settled runs are kept. See `settle`. */
 const SETTLED_MAX = 16;
 
@@ -54,7 +57,7 @@ export class Recollection {
     this.#runs = runs;
     this.#seen = seen;
     const disk = { run: runs.count, runIds: runs.ids, term, lastIndex };
-    // If the disk matches the suspension's sighting, the suspension has ended, and only `SEEN` was not saved afterward.
+    // If `RUNS` is past the suspension's run number, the suspension has ended, and only `SEEN` was not saved afterward.
     if (!hasForgotten(disk, this.#suspension)) seen.sightings.delete(context.identity.memberId);
     this.#isSuspensionSaved = this.isSuspended;
   }
@@ -93,6 +96,7 @@ export class Recollection {
     return this.#seen.sightings.get(member) ?? null;
   }
 
+  /** Records a sighting. It is saved at once, unless only its applied index has changed. */
   note(member: bigint, sighting: Sighting): void {
     const before = this.sightingOf(member);
     this.#seen.sightings.set(member, sighting);
@@ -101,17 +105,15 @@ export class Recollection {
     else if (before.index !== index && this.#due === "never") this.#due = "later";
   }
 
-  /**
-   * Records a suspension as a sighting of this member itself, with a run number far beyond `seenRun`. The disk matches that
-   * sighting only after `reinstate`.
-   */
+  /** Records a suspension. `seenRun` is the run number in the peer's sighting that caused it, or 0 if there is none. */
   suspend(seenRun: number): void {
     const before = this.#suspension;
-    // Nothing changes if a suspension with a high enough number is recorded already. Its run ID is 0, since it names no real run.
-    if (before?.runId === 0n && before.run > Math.max(seenRun, this.#runs.count)) return;
-    const run = Math.max(seenRun, before?.run ?? 0, this.#runs.count) + SKIPPED_RUNS;
+    const highestUsedRun = Math.max(seenRun, this.#runs.count);
+    const isRecorded = before?.runId === NO_RUN_ID && before.run > highestUsedRun;
+    if (isRecorded) return;
+    const run = Math.max(highestUsedRun, before?.run ?? 0) + SKIPPED_RUNS;
     this.#isSuspensionSaved = false;
-    this.note(this.#context.identity.memberId, { run, runId: 0n, term: 0, index: 0 });
+    this.note(this.#context.identity.memberId, { run, runId: NO_RUN_ID, term: 0, index: 0 });
   }
 
   /**
@@ -120,8 +122,10 @@ export class Recollection {
    */
   reinstate(): boolean {
     const { dataDir, identity } = this.#context;
-    const runs = skipRuns(dataDir, this.#runs, (this.#suspension?.run ?? this.#runs.count) + 1);
-    if (runs === this.#runs) return false;
+    const pastSuspension = (this.#suspension?.run ?? this.#runs.count) + 1;
+    const runs = skipRuns(dataDir, this.#runs, pastSuspension);
+    const isSaved = runs !== this.#runs;
+    if (!isSaved) return false;
     this.#runs = runs;
     this.#seen.sightings.delete(identity.memberId);
     this.#saveNow();

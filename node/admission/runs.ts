@@ -1,7 +1,10 @@
 /**
  * Keeps the evidence that a disk is the one that its member used last. A run is the time from one start of a member to its end.
- * `RUNS` lists this member's runs, and `SEEN` has the newest run of each peer. A disk that lacks a run that a peer has seen is
- * empty, or is a copy. node/admission/DESIGN.md has the rules.
+ * The file `RUNS` lists this member's runs. The file `SEEN` has a sighting of each peer: the newest run (its number and its ID),
+ * term, and applied index that the peer has reported.
+ *
+ * Members send each other their sightings. A disk matches a sighting if it has that run, and has reached that term and index. A
+ * disk that does not match is empty or an older copy, so its member has forgotten data. node/admission/DESIGN.md has the rules.
  */
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -21,16 +24,19 @@ export interface Runs {
   readonly ids: readonly bigint[];
 }
 
-/** The content of `SEEN`. */
+/**
+ * The content of `SEEN`. Its first line has the cluster ID, the number of settled runs, their IDs, and the history. Earlier
+ * releases read only the cluster ID there. One line for each sighting follows.
+ */
 export interface Seen {
   /**
-   * What was last seen of each member, by member ID. A sighting of this member itself marks a suspension: the member has
-   * forgotten data, and its vote does not count toward a majority until its disk matches that sighting.
+   * The sighting of each peer, by member ID. While this member is suspended for having forgotten data, the map also has a
+   * made-up sighting of the member itself, whose run number is higher than any that it has used.
    */
   readonly sightings: Map<bigint, Sighting>;
   /**
-   * The IDs of this member's runs whose sightings no longer count against it. This field and `history` follow the cluster ID in
-   * the file's first line, where earlier releases ignore them.
+   * The IDs of this member's runs whose loss has been dealt with, for example by catching up. A peer's sighting of such a run no
+   * longer suspends the member, even though the disk does not match it.
    */
   readonly settled: readonly bigint[];
   /**
@@ -56,8 +62,9 @@ export function beginRun(dataDir: DataDir, before: Runs): Runs {
 }
 
 /**
- * Gives the current run the number `count` durably, and drops the IDs of earlier runs. No sighting with a lower number can then
- * show a missing run. Returns the new runs, or `before` if the disk is full.
+ * Raises the number of the current run to `count` durably, and drops the IDs of earlier runs. A suspended member does this once
+ * it has caught up, so that its disk no longer seems to lack any run with a lower number. Returns the new runs, or `before` if
+ * the disk is full.
  */
 export function skipRuns(dataDir: DataDir, before: Runs, count: number): Runs {
   return writeRuns(dataDir, before, { count, ids: before.ids.slice(-1) });

@@ -88,17 +88,18 @@ export async function adopt<T>(
   await using held = new AsyncDisposableStack();
   held.adopt(await takeLock(dataDir), (lock) => lock.close());
   if (!needsAdoption(dataDir)) return await check(); // another process was faster
+  // The name of the directories in which etcd's files are kept.
   let kept = dataDir.readText("ADOPTING")?.trim() ?? null;
   let checked: T;
-  // If the directory named `kept` exists, an earlier attempt has completed step 2, and only step 3 is left.
+  // If `snap` already has that name, an earlier attempt has completed step 2, and only step 3 is left.
   if (kept !== null && existsSync(join(dataDir.member, kept))) checked = await check();
   else {
     kept = freeName(dataDir, "kept-etcd");
     try {
       checked = await takeOver({ config, logger, dataDir }, kept, check);
     } catch (error) {
-      // Once `snap` is renamed, the attempt is not undone. The next start completes it.
-      if (existsSync(join(dataDir.member, kept))) throw error;
+      const isSnapRenamed = existsSync(join(dataDir.member, kept));
+      if (isSnapRenamed) throw error; // too late to undo, so the next start completes the attempt
       dropAttempt(dataDir);
       rmSync(dataDir.lockPath, { recursive: true, force: true });
       throw error;
@@ -142,14 +143,14 @@ async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promis
   logger.info(found, "adopting etcd's data directory");
   const { options, failed } = quietOptions(config);
   dropAttempt(dataDir);
-  await Promise.race([build(options, dataDir, etcd, kept), failed]).catch(explain);
+  await Promise.race([createData(options, dataDir, etcd, kept), failed]).catch(explain);
   raiseFence(wal);
   renameSync(snapOf(dataDir), join(member, kept));
   return checked;
 }
 
 /** Step 1: creates the store, the log, and the identity. */
-async function build(
+async function createData(
   options: OpenOptions,
   dataDir: DataDir,
   etcd: StoppedEtcd,
@@ -203,7 +204,7 @@ async function copyDatabase(
     }
     await store.finish(appliedIndex, termOf(etcd));
     const { clusterVersion } = reading.facts();
-    // Setting a bit rules out 1, which is the incarnation of a cluster that was not restored.
+    // With `| 2n`, the result cannot be 1, which is the incarnation of a cluster that was not restored.
     return { incarnation: hash.digest().readBigUInt64BE() | 2n, clusterVersion };
   } finally {
     await backend.close();
@@ -218,6 +219,7 @@ function termOf({ log }: StoppedEtcd): number {
   return isFreshlyRestored(log) ? BOOTSTRAP_TERM : Math.max(log.term, BOOTSTRAP_TERM);
 }
 
+/** Applies the entries that etcd's WAL has and its database lacks to the store at `path`. */
 async function applyPending(
   options: OpenOptions,
   path: string,

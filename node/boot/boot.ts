@@ -30,6 +30,9 @@ const POLL_MS = 1_000;
  * The pause after a failed attempt to force a new cluster. It is long, since the cause may last and each attempt reads all data.
  */
 const FORCE_RETRY_MS = 15_000;
+/** Whether `#reportIdentity` also reads and reports how far the member's log reaches. */
+const WITH_LOG_END = true;
+const WITHOUT_LOG_END = false;
 
 export interface BootOptions {
   readonly config: Config;
@@ -61,9 +64,9 @@ export class Boot {
   /** The state of the disk. It is cached once a member has run, so that a disk that may be slow is not read every second. */
   #disk: BootDisk | null = null;
   /** The nonce (the unique ID) of the ticket by which this process forces a new cluster. */
-  #forcing: string | null = null;
+  #forceNonce: string | null = null;
   /** What was wrong with the boot file when it was last read; null if it was valid. */
-  #fault: string | null = null;
+  #fileError: string | null = null;
 
   constructor(options: BootOptions) {
     const { config, directory } = options;
@@ -81,7 +84,7 @@ export class Boot {
       const start = await this.#next();
       let pauseMs = POLL_MS;
       if (start !== null) {
-        this.#reportIdentity(false);
+        this.#reportIdentity(WITHOUT_LOG_END);
         this.#options.status.set("Starting", "opening the log and the store");
         this.#startPolling();
         try {
@@ -134,13 +137,13 @@ export class Boot {
         this.#report("AwaitingTicket", decision.reason);
         return null;
       case "fenced":
-        if (status.phase !== "Fenced") this.#reportIdentity(true);
+        if (status.phase !== "Fenced") this.#reportIdentity(WITH_LOG_END);
         this.#report("Fenced", decision.reason);
         return null;
       case "forceNew": {
         const { nonce, incarnation } = decision.ticket;
         logger.warn({ nonce, incarnation }, "boot ticket forces a new cluster from this member");
-        this.#forcing = nonce;
+        this.#forceNonce = nonce;
         return { bootstrap: null, force: { nonce, fenceIncarnation: incarnation } };
       }
       default:
@@ -169,20 +172,20 @@ export class Boot {
     const disk = this.#disk ?? readBootDisk(this.#dataDir, pod);
     status.copyOf = disk.copyOf ?? null;
     let file: BootFile = EMPTY_BOOT_FILE;
-    let fault: string | null = null;
+    let fileError: string | null = null;
     try {
       file = await readBootFile(this.#path);
     } catch (error) {
-      fault = QuorateError.from(error).message;
+      fileError = QuorateError.from(error).message;
     }
-    if (fault !== null && fault !== this.#fault) {
-      this.#options.logger.error({ reason: fault }, "invalid boot file");
+    if (fileError !== null && fileError !== this.#fileError) {
+      this.#options.logger.error({ reason: fileError }, "invalid boot file");
     }
-    this.#fault = fault;
+    this.#fileError = fileError;
     const decision = decideBoot(file, disk);
     // A removed member reports its removal even if the file is invalid.
-    if (fault === null || disk.removed) return decision;
-    return { kind: disk.identity === null ? "await" : "fenced", reason: fault };
+    if (fileError === null || disk.removed) return decision;
+    return { kind: disk.identity === null ? "await" : "fenced", reason: fileError };
   }
 
   /** Reads the boot file and acts on it. Runs while the member starts, while it runs, and after it was stopped. */
@@ -192,7 +195,7 @@ export class Boot {
     try {
       const decision = await this.#decide();
       // An invalid file does not stop a running member, unless the cluster has removed the member.
-      if (this.#fault === null || this.#disk?.removed === true) await this.#apply(decision);
+      if (this.#fileError === null || this.#disk?.removed === true) await this.#apply(decision);
     } catch (error) {
       this.#options.logger.warn(
         { reason: QuorateError.from(error).message },
@@ -208,9 +211,10 @@ export class Boot {
     const { status } = this.#options;
     switch (status.phase) {
       case "Running":
-        if (decision.kind === "fenced")
-          await this.#stopMember("Fenced", decision.reason, decision.byUser === true);
-        else if (decision.kind === "forceNew") {
+        if (decision.kind === "fenced") {
+          const graceful = decision.byUser === true;
+          await this.#stopMember("Fenced", decision.reason, graceful);
+        } else if (decision.kind === "forceNew") {
           await this.#stopMember("Starting", "forcing a new cluster from this member");
           this.#restart();
         }
@@ -222,9 +226,10 @@ export class Boot {
       default: {
         // The member is being opened, which cannot be canceled. If the file now asks for something else, the process restarts,
         // and then follows the new file at once. The ticket that is already being carried out is no reason to restart.
-        const isUnderWay = decision.kind === "forceNew" && decision.ticket.nonce === this.#forcing;
-        const ends = decision.kind === "fenced" || decision.kind === "forceNew";
-        if (ends && !isUnderWay) this.#restart();
+        const isUnderWay =
+          decision.kind === "forceNew" && decision.ticket.nonce === this.#forceNonce;
+        const forbidsStart = decision.kind === "fenced" || decision.kind === "forceNew";
+        if (forbidsStart && !isUnderWay) this.#restart();
       }
     }
   }
@@ -235,7 +240,7 @@ export class Boot {
     // The status keeps showing the member's last state after the member has stopped.
     status.freeze("");
     status.set(phase, reason);
-    probes.use(null);
+    probes.use(null); // the boot status answers the probes again
     await this.#stop?.(graceful);
   }
 
@@ -252,7 +257,7 @@ export class Boot {
   #onFailure(error: unknown): void {
     const known = QuorateError.from(error);
     if (error instanceof ForceNewError) {
-      this.#reportIdentity(true);
+      this.#reportIdentity(WITH_LOG_END);
       this.#report("Fenced", known.message);
       return;
     }
@@ -271,11 +276,11 @@ export class Boot {
     if (status.set(phase, reason)) logger.warn({ phase, reason }, "member is not serving");
   }
 
-  /** Reports the identity on the disk while no member runs, and the end of its log if `withLog`. */
-  #reportIdentity(withLog: boolean): void {
+  /** Reports the identity on the disk while no member runs. */
+  #reportIdentity(withLogEnd: boolean): void {
     const { status } = this.#options;
     if (!this.#dataDir.hasMember) return status.identify(null);
     const identity = this.#dataDir.readIdentity();
-    status.identify(identity, withLog ? readProgress(this.#dataDir, identity) : null);
+    status.identify(identity, withLogEnd ? readProgress(this.#dataDir, identity) : null);
   }
 }

@@ -231,12 +231,13 @@ export async function findMembership(
       continue;
     }
     const joined = joinAs(self.id, described);
-    // A member publishes its client URLs when it starts for the first time.
+    // A member publishes its client URLs when it starts for the first time. Once one list has shown them, the member counts as
+    // started, even if a later list lacks them.
     if (self.clientUrls.length > 0) started.set(self.id, joined);
     if (!started.has(self.id)) return { kind: "found", bootstrap: joined, started: false };
   }
-  const [first] = started.values();
-  if (first !== undefined) return { kind: "found", bootstrap: first, started: true };
+  const [firstStarted] = started.values();
+  if (firstStarted !== undefined) return { kind: "found", bootstrap: firstStarted, started: true };
   return { kind: "missing", answered, reason: reasons.join("; ") };
 }
 
@@ -250,16 +251,16 @@ async function findSelf(
   own: readonly string[],
   others: readonly string[],
 ): Promise<DescribeResponse["members"][number] | undefined> {
-  const named = members.find(({ peerUrls }) => pairsOf(peerUrls, own).some(isSamePair));
-  if (named !== undefined) return named;
-  const unknown = members.filter(({ peerUrls }) => !pairsOf(peerUrls, others).some(isSamePair));
-  const places = await Promise.all(
-    unknown.map(({ peerUrls }) =>
+  const byUrl = members.find(({ peerUrls }) => pairsOf(peerUrls, own).some(isSamePair));
+  if (byUrl !== undefined) return byUrl;
+  const candidates = members.filter(({ peerUrls }) => !pairsOf(peerUrls, others).some(isSamePair));
+  const comparisons = await Promise.all(
+    candidates.map(({ peerUrls }) =>
       Promise.all(pairsOf(peerUrls, own).map((pair) => comparePlaces(...pair))),
     ),
   );
-  const found = unknown.filter((_member, at) => places[at]?.includes("same"));
-  return found.length === 1 ? found[0] : undefined;
+  const byAddress = candidates.filter((_member, at) => comparisons[at]?.includes("same"));
+  return byAddress.length === 1 ? byAddress[0] : undefined;
 }
 
 /** Pairs each of `urls` with each of `others`. All URLs get the scheme http, because the cluster may be moving to TLS or back. */

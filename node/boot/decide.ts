@@ -36,19 +36,21 @@ export type BootDecision =
   /** Force a new cluster with this member alone. */
   | { readonly kind: "forceNew"; readonly ticket: BootTicket };
 
+const LOWEST_INCARNATION = 1;
 const BY_USER = "a user has fenced this member; it does not serve until it is unfenced";
 const REMOVED = "this member was removed from the cluster: its disk can be erased";
 
 export function decideBoot(file: BootFile, disk: BootDisk): BootDecision {
   if (disk.removed) return { kind: "fenced", reason: REMOVED };
-  const copied =
+  const copyReason =
     disk.copyOf == null
       ? null
       : `it is a copy from namespace ${disk.copyOf}, and must not join the cluster there`;
-  if (disk.identity === null) return decideEmpty(file, disk.foreign ?? copied);
+  if (disk.identity === null) return decideEmpty(file, disk.foreign ?? copyReason);
   const decision = decideWithData(file, disk.identity);
   // A copy may force a new cluster, because that cluster gets a new ID and cannot disturb the original.
-  if (copied !== null && decision.kind !== "forceNew") return { kind: "fenced", reason: copied };
+  if (copyReason !== null && decision.kind !== "forceNew")
+    return { kind: "fenced", reason: copyReason };
   return file.fencedByUser === true && decision.kind === "start"
     ? { kind: "fenced", reason: BY_USER, byUser: true }
     : decision;
@@ -79,31 +81,32 @@ function decideEmpty({ ticket, fence }: BootFile, obstacle: string | null): Boot
   }
 }
 
-/**
- * Decides for a disk that has data. A ticket that this disk has already used is ignored. An unused ticket permits something only
- * if it is a `forceNew` ticket with a higher incarnation than the disk's. The nonce alone would not prove that the ticket is new:
- * the disk remembers only the last nonce, so a stale file may have an older one. A stale file never has a higher incarnation.
- */
+/** Decides for a disk that has data. A ticket that this disk has already used permits nothing. */
 function decideWithData({ ticket, fence }: BootFile, own: Identity): BootDecision {
-  const unused = ticket !== null && ticket.nonce !== own.usedNonce ? ticket : null;
-  if (unused?.mode === "forceNew" && unused.incarnation > own.fenceIncarnation) {
-    // The ticket must be meant for this disk, and must not be older than the fence. Incarnations start at 1.
-    const reason =
-      clusterError(unused.clusterId, own) ??
-      memberError(fence?.memberId, own) ??
-      incarnationError(fence?.incarnation ?? 1, unused.incarnation);
-    return reason === null ? { kind: "forceNew", ticket: unused } : { kind: "fenced", reason };
-  }
+  const unusedTicket = ticket !== null && ticket.nonce !== own.usedNonce ? ticket : null;
+  // The nonce alone does not prove that a ticket is new: the disk remembers only the last nonce, so a stale file may have an
+  // older one. But a stale file never has a higher incarnation than the disk.
+  if (unusedTicket?.mode === "forceNew" && unusedTicket.incarnation > own.fenceIncarnation)
+    return decideForceNew(unusedTicket, fence, own);
+  // Any other unused ticket permits nothing either. It does name an incarnation and a cluster, so it is checked like a fence.
+  const ticketReason =
+    unusedTicket === null ? null : fenceError({ ...unusedTicket, memberId: null }, own);
   // If this disk has used the file's `forceNew` ticket, it has a new cluster id. The fence in the same file cannot have that id
   // yet, so its cluster id is not checked.
-  const forced = ticket !== null && unused === null && ticket.mode === "forceNew";
-  // An unused ticket also names an incarnation and a cluster, so it is checked like a fence.
-  const reasons = [
-    unused === null ? null : fenceError({ ...unused, memberId: null }, own),
-    fence === null ? null : fenceError(forced ? { ...fence, clusterId: null } : fence, own),
-  ];
-  const reason = reasons.find((each) => each !== null) ?? null;
+  const hasForced = ticket !== null && unusedTicket === null && ticket.mode === "forceNew";
+  const fenceReason =
+    fence === null ? null : fenceError(hasForced ? { ...fence, clusterId: null } : fence, own);
+  const reason = ticketReason ?? fenceReason;
   return reason === null ? { kind: "start" } : { kind: "fenced", reason };
+}
+
+/** Allows a new `forceNew` ticket if it is meant for this disk, and is not older than the fence. */
+function decideForceNew(ticket: BootTicket, fence: BootFile["fence"], own: Identity): BootDecision {
+  const reason =
+    clusterError(ticket.clusterId, own) ??
+    memberError(fence?.memberId, own) ??
+    incarnationError(fence?.incarnation ?? LOWEST_INCARNATION, ticket.incarnation);
+  return reason === null ? { kind: "forceNew", ticket } : { kind: "fenced", reason };
 }
 
 /**

@@ -61,8 +61,10 @@ export function needsAdoption(dataDir: DataDir): boolean {
     return false;
   }
   if (!hasDatabase && !hasWal) return false;
-  if (existsSync(join(root, MIGRATED, "member")) || existsSync(join(wal, FENCE))) {
-    const walDir = hasWal && wal !== join(member, "wal") ? ` --wal-dir=${join(wal, MIGRATED)}` : "";
+  const wasMigrated = existsSync(join(root, MIGRATED, "member")) || existsSync(join(wal, FENCE));
+  if (wasMigrated) {
+    const hasSeparateWal = hasWal && wal !== join(member, "wal");
+    const walDir = hasSeparateWal ? ` --wal-dir=${join(wal, MIGRATED)}` : "";
     throw refusal(
       `${root} holds etcd's data, which was migrated earlier: start this member with --data-dir=${join(root, MIGRATED)}${walDir}. To serve etcd's data instead, move ${join(root, MIGRATED)} elsewhere, and delete ${join(wal, FENCE)} if it exists`,
     );
@@ -132,11 +134,12 @@ export async function fenceMigrated(
   // In a live migration, this member follows that etcd, which must keep running. The switch that ends the migration makes etcd
   // reject writes.
   if (follow.endpoints.length > 0) return;
-  const outer = (path: string | null): string | null =>
+  // Returns DIR for the path DIR/quorate, and null for any other path.
+  const etcdDirOf = (path: string | null): string | null =>
     path !== null && basename(resolve(path)) === MIGRATED ? dirname(resolve(path)) : null;
-  const root = outer(dataDir);
+  const root = etcdDirOf(dataDir);
   if (root === null) return;
-  const etcd = new DataDir(root, outer(walDir));
+  const etcd = new DataDir(root, etcdDirOf(walDir));
   if (!existsSync(databaseOf(etcd)) || !hasEtcdWal(etcd.wal)) return;
   const fence = join(etcd.wal, FENCE);
   try {

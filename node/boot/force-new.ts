@@ -86,10 +86,11 @@ export async function forceNew(parts: ForceParts, options: ForceOptions | null):
  */
 export function noteFlag(dataDir: DataDir, options: ForceOptions | null): void {
   // Options without a nonce come from the flag.
-  const isSet = options?.nonce === null;
-  if (isSet === (dataDir.readText("FORCED") !== null)) return;
+  const hasFlag = options?.nonce === null;
+  const hadFlag = dataDir.readText("FORCED") !== null;
+  if (hasFlag === hadFlag) return;
   try {
-    dataDir.writeText("FORCED", isSet ? "" : null);
+    dataDir.writeText("FORCED", hasFlag ? "" : null); // null deletes the file
   } catch (error) {
     if (!isDiskFull(error)) throw error; // the member must start, and the next start tries again
   }
@@ -105,12 +106,14 @@ function isLeftOver({ dataDir, logger }: ForceParts, options: ForceOptions): boo
   // A member whose vote is suspended, because it has forgotten data, records a sighting of itself. Such a member cannot elect
   // itself, so it needs a new cluster even if it has no peers.
   const isSuspended = readSeen(dataDir, identity).sightings.has(identity.memberId);
-  if (dataDir.readText("PEERS")?.trim() === "" && !isSuspended) {
+  const isAlone = dataDir.readText("PEERS")?.trim() === "";
+  if (isAlone && !isSuspended) {
     logger.warn({}, "this member is already the only one: remove --force-new-cluster");
     return true;
   }
-  if (dataDir.readText("FORCED") === null && !wasForcedByEarlierRelease(dataDir, identity))
-    return false;
+  const hadFlag =
+    dataDir.readText("FORCED") !== null || wasForcedByEarlierRelease(dataDir, identity);
+  if (!hadFlag) return false;
   logger.warn(
     {},
     "--force-new-cluster is ignored, because it was used before: remove it. To force another cluster, start once without it",
@@ -123,7 +126,7 @@ function isLeftOver({ dataDir, logger }: ForceParts, options: ForceOptions): boo
  * data after the old cluster id, and derived the present cluster id from the old one.
  */
 function wasForcedByEarlierRelease(dataDir: DataDir, { clusterId }: Identity): boolean {
-  // Those releases wrote no `RUNS` file either, so a newer release has started here since.
+  // Those releases wrote no `RUNS` file either. If it exists, a newer release has started here since, and `FORCED` is reliable.
   if (dataDir.readText("RUNS") !== null) return false;
   return readdirSync(dataDir.root).some((name) => {
     const label = /^member\.before-([0-9a-f]{1,16})$/.exec(name)?.[1];
@@ -156,15 +159,18 @@ async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceR
     fenceIncarnation: options.fenceIncarnation ?? before.fenceIncarnation + 1,
     usedNonce: options.nonce ?? before.usedNonce,
   };
-  const { index, term } = await fill(parts, before, path);
+  const { index, term } = await fillNewStore(parts, before, path);
   const request = { identity, store: basename(path), index, term };
   onStage("recording the new identity");
   writeForceRequest(dataDir, request);
   return request;
 }
 
-/** Step 2: brings the store in `path` to the end of the log, and adds the last entry. */
-async function fill(
+/**
+ * Step 2: applies the whole log to the store in `path`, and then the entry that removes the other members. Returns the index and
+ * the term of that entry.
+ */
+async function fillNewStore(
   { config, logger, openLog, openState }: ForceParts,
   identity: Identity,
   path: string,
@@ -178,21 +184,21 @@ async function fill(
         throw new QuorateError("storage", "it has joined the cluster, but never received its data");
       }
       // The member's own record is read now, because the remaining entries may remove the member.
-      const known = machine.members.get(memberId);
+      const selfBefore = machine.members.get(memberId);
       const { appliedIndex: from } = machine;
       const hasOtherVoters = (): boolean =>
         machine.membership().voters.some((id) => id !== memberId);
       const hadOtherVoters = hasOtherVoters();
       await replayWholeLog(machine, wal, null);
-      // Only other voters can have used further revisions. A standby does not raise its revision either. It uses the revisions of
-      // the cluster that it follows, and fetches missing ones again.
-      if ((hadOtherVoters || hasOtherVoters()) && !machine.following.isActive)
-        machine.store.raise(BUMP_REVISION);
+      // Only other voters can have used revisions that this member does not have.
+      const mayLackRevisions = hadOtherVoters || hasOtherVoters();
+      // A standby keeps its revision. It uses the revisions of the cluster that it follows, and fetches missing ones again.
+      if (mayLackRevisions && !machine.following.isActive) machine.store.raise(BUMP_REVISION);
       const index = (machine.appliedIndex + 1) as Index;
       const term = (Math.max(recovery.hardState.term, machine.appliedTerm) + 1) as Term;
       const { name, advertisePeerUrls: peerUrls, advertiseClientUrls: clientUrls } = config;
-      const self = machine.members.get(memberId) ?? known;
-      const alone =
+      const self = machine.members.get(memberId) ?? selfBefore;
+      const soleMember =
         self ??
         storedMember({
           id: memberId,
@@ -200,7 +206,7 @@ async function fill(
           peerUrls: [...peerUrls],
           clientUrls: [...clientUrls],
         });
-      machine.keepOnly([alone], index, term);
+      machine.keepOnly([soleMember], index, term);
       await machine.buffer.drain();
       await machine.buffer.flush();
       const { commit } = recovery.hardState;

@@ -206,7 +206,7 @@ async function openLocked(
   await using undo = new AsyncDisposableStack();
   const attempt = { options, dataDir, lastRun, undo };
   const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
-  const recollection = recall(dataDir, data);
+  const recollection = beginRunAndRecall(dataDir, data);
   const logTimes = await LogTimes.open(dataDir.timesPath, options.logger, dataDir.space);
   const authors = await Authors.open({
     path: dataDir.authorsPath,
@@ -229,12 +229,12 @@ async function openNew(attempt: Attempt): Promise<Data> {
     options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
   if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
   dataDir.dropUnfinished();
-  // Store format 2 keeps large values in value files, and older releases cannot read it. Only a new cluster (`members` is not
-  // null) starts with that format. A member that joins may do so in the middle of an upgrade, and must be able to go back to the
-  // previous release.
-  if (members !== null && options.config.storeFormat !== "1") dataDir.writeStoreFormat(2);
+  const isNewCluster = members !== null;
+  // Store format 2 keeps large values in value files, and older releases cannot read it. Only a new cluster starts with that
+  // format. A member that joins may do so in the middle of an upgrade, and must be able to go back to the previous release.
+  if (isNewCluster && options.config.storeFormat !== "1") dataDir.writeStoreFormat(2);
   const data = await openLogAndStore(attempt, identity);
-  if (members !== null) {
+  if (isNewCluster) {
     data.machine.bootstrap(members, BOOTSTRAP_INDEX, BOOTSTRAP_TERM);
     await data.machine.buffer.drain();
     await data.machine.buffer.flush();
@@ -250,6 +250,7 @@ async function openExisting(attempt: Attempt): Promise<Data> {
   const { options, dataDir } = attempt;
   await forceIfAsked(options, dataDir);
   const identity = dataDir.readIdentity();
+  // A member that finds its data damaged leaves this request for its next start.
   const request = readRebuildRequest(dataDir);
   if (request === null) assertLogExists(dataDir);
   // A rebuild may replace the log. The member's last vote is restored below, so that it cannot vote twice in a term.
@@ -305,7 +306,10 @@ async function openLogAndStore(
 }
 
 /** Records on the disk that a new run (a lifetime of the process) has begun, and returns what the disk knew at this start. */
-function recall(dataDir: DataDir, { identity, hardState: { term }, wal }: Data): Recalled {
+function beginRunAndRecall(
+  dataDir: DataDir,
+  { identity, hardState: { term }, wal }: Data,
+): Recalled {
   const runs = beginRun(dataDir, readRuns(dataDir));
   const seen = readSeen(dataDir, identity);
   // Blank means that the member has never heard of a leader. The term shows that, because every election raises it.
@@ -435,12 +439,10 @@ async function rebuild(
  * forced cluster does not count as lost.
  */
 function assertLogExists(dataDir: DataDir): void {
-  if (
-    dataDir.hasLog ||
-    readRebuildRequest(dataDir)?.log === true ||
-    readForceRequest(dataDir) !== null
-  )
-    return;
+  if (dataDir.hasLog) return;
+  const isMovedAway =
+    readRebuildRequest(dataDir)?.log === true || readForceRequest(dataDir) !== null;
+  if (isMovedAway) return;
   throw new QuorateError(
     "storage",
     `${dataDir.wal} holds no log, but this member had one: mount its disk or correct --wal-dir; if the log is lost, ${REPLACE_HINT}`,
@@ -453,9 +455,11 @@ function assertLogExists(dataDir: DataDir): void {
  */
 function assertNoOrphanedLog(dataDir: DataDir): void {
   // The interrupted start may have had other flags, and so another identity.
-  const { map, hardState } = recoverReadOnly(new ReadOnlyDevice(dataDir.wal), null);
+  const anyIdentity = null;
+  const { map, hardState } = recoverReadOnly(new ReadOnlyDevice(dataDir.wal), anyIdentity);
   const { term, vote } = hardState;
-  if (map.last <= BOOTSTRAP_INDEX && term <= BOOTSTRAP_TERM && vote === NO_MEMBER) return;
+  const isUnused = map.last <= BOOTSTRAP_INDEX && term <= BOOTSTRAP_TERM && vote === NO_MEMBER;
+  if (isUnused) return;
   throw new QuorateError(
     "configuration",
     `${dataDir.wal} is the log of a member whose data directory is missing: mount its disk or correct --data-dir, or choose another --wal-dir`,

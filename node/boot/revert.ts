@@ -53,6 +53,7 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
   const dataDir = new DataDir(config.dataDir, config.walDir);
   await using held = new AsyncDisposableStack();
   held.defer(() => giveToOwner(dataDir));
+  // The name of the directories in which Quorate's files are kept.
   let kept = dataDir.readText("REVERTING")?.trim() ?? null;
   // If `REVERTING` exists, an earlier attempt has completed step 2, and only step 3 is left.
   if (kept !== null) held.adopt(await takeLock(dataDir), (lock) => lock.close());
@@ -88,9 +89,9 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
   const { dataDir, identity, machine, wal, hardState } = opened;
   // Entries after the commit index are applied only once the committed ones have shown that this member is the only one.
   await replayLog(machine, wal, hardState.commit, signal);
-  soleMember(opened);
+  requireSoleMember(opened);
   await replayLog(machine, wal, wal.lastIndex(), signal);
-  const self = soleMember(opened);
+  const self = requireSoleMember(opened);
   dropNewFiles(dataDir);
   const [newSnap, newWal] = [join(dataDir.member, NEW_FILES), join(dataDir.wal, NEW_FILES)];
   for (const directory of [newSnap, newWal]) makeDirectoryNow(directory);
@@ -170,7 +171,7 @@ function giveToOwner({ member, wal }: DataDir): void {
 }
 
 /** Returns this member's record. Throws "configuration" unless it is the only member of the cluster. */
-function soleMember({ dataDir, identity, machine }: Opened): Member {
+function requireSoleMember({ dataDir, identity, machine }: Opened): Member {
   const [self, other] = machine.members.list();
   if (self?.id === identity.memberId && other === undefined) return self;
   throw oneOfSeveral(dataDir);

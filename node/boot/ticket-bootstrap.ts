@@ -57,6 +57,7 @@ async function createCluster(
       initialCluster: new Map([[config.name, urls.own]]),
       initialClusterToken: `${config.initialClusterToken}#${ticket.nonce}`,
     };
+    // Without a logger, this does not wait for names to resolve. The caller repeats the whole attempt instead.
     await checkAdvertised(alone, null);
     return created(ticket, bootstrapNew(alone));
   } catch (error) {
@@ -74,6 +75,7 @@ async function join(
   urls: {
     readonly own: readonly string[];
     readonly others: readonly string[];
+    /** The only member ID that the boot file allows, in hexadecimal; null allows any. */
     readonly memberId: string | null;
   },
 ): Promise<TicketBootstrap> {

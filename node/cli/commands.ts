@@ -139,23 +139,24 @@ async function runNamed(words: string, args: readonly string[], io: CommandIo): 
   if (module !== undefined && "run" in module) return await module.run(args, io);
   const { runOffline, usageError } = await import("./offline/command.ts");
   if (module !== undefined) return await runOffline(words, module.COMMAND, args, io);
-  const names = nextWords(COMMANDS, words);
+  const subcommands = nextWords(COMMANDS, words);
   const [first = "help"] = args;
-  // Flags may precede the word, as in `wal --data-dir DIR verify`.
-  const word = (first.startsWith("-") ? args : [first]).find((arg) => names.includes(arg));
+  // Flags may precede the subcommand, as in `wal --data-dir DIR verify`.
+  const candidates = first.startsWith("-") ? args : [first];
+  const word = candidates.find((arg) => subcommands.includes(arg));
   if (word !== undefined)
     return await runNamed(`${words} ${word}`, args.toSpliced(args.indexOf(word), 1), io);
   if (first === "help" || args.includes("--help") || args.includes("-h")) {
     const lines = commandLines(within(COMMANDS, words));
     printHelp(
       io,
-      `Usage: ${programOf()} ${words} ${names.join("|")} [arguments]\n\n${lines}\nEach has a --help of its own.\n`,
+      `Usage: ${programOf()} ${words} ${subcommands.join("|")} [arguments]\n\n${lines}\nEach has a --help of its own.\n`,
     );
     return 0;
   }
   const { hint, similar } = await import("./base/hints.ts");
   throw usageError(
-    `unknown command '${first}': ${hint(similar(first, names), `${programOf()} ${words}`)}`,
+    `unknown command '${first}': ${hint(similar(first, subcommands), `${programOf()} ${words}`)}`,
   );
 }
 

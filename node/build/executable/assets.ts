@@ -20,7 +20,7 @@ const require = createRequire(import.meta.url);
 const PACKAGES = Object.keys({ ...MANIFEST.dependencies, ...MANIFEST.optionalDependencies });
 const addon = (path: Addon): { path: string; external: true } => ({ path, external: true });
 
-/** Replaces the modules that look for files beside themselves. */
+/** Replaces the modules that load an addon or a thread's script from a file, since the standalone program is only one file. */
 const WITHOUT_FILES: Plugin = {
   name: "without-files",
   setup(bundler) {
@@ -35,8 +35,9 @@ const WITHOUT_FILES: Plugin = {
 };
 
 /**
- * Loads on-demand packages from bundles of their own, because in a split bundle, `import()` of a CommonJS package would give only
- * a default export. The stub exports `then`, which decides what importing the stub resolves to.
+ * Replaces each package that is loaded with `import()` by a stub, which calls `require` for the package's own bundle. Otherwise,
+ * in a split bundle, `import()` of a CommonJS package would give only a default export. The stub exports `then`, so `import()`
+ * treats it like a promise, and resolves with the package.
  */
 const ON_DEMAND: Plugin = {
   name: "on-demand",
@@ -67,7 +68,7 @@ export async function bundleScripts(): Promise<Scripts> {
     outdir: "assets",
     write: false,
   } as const;
-  const whole = { ...common, splitting: false, banner: {}, plugins: [WITHOUT_FILES] };
+  const unsplit = { ...common, splitting: false, banner: {}, plugins: [WITHOUT_FILES] };
   const program = await build({
     ...common,
     entryPoints: Object.entries(MEMBER_SCRIPTS).map(([out, path]) => ({ in: `${path}.ts`, out })),
@@ -76,7 +77,7 @@ export async function bundleScripts(): Promise<Scripts> {
   });
   // Bundles the packages that the program still refers to by name: the on-demand ones, and those loaded through `createRequire`.
   const packages = await build({
-    ...whole,
+    ...unsplit,
     format: "cjs",
     entryPoints: PACKAGES.filter((name) =>
       program.outputFiles.some(({ text }) => text.includes(`("${name}")`)),
@@ -84,7 +85,7 @@ export async function bundleScripts(): Promise<Scripts> {
     outExtension: { ".js": ".cjs" },
   });
   const loader = await build({
-    ...whole,
+    ...unsplit,
     format: "iife",
     entryPoints: [{ in: "node/executable/loader.ts", out: basename(LOADER, ".js") }],
   });

@@ -60,12 +60,13 @@ export function buildExecutable(node: Buffer, cpu: Processor, application: Appli
   const fuse = node.indexOf(`${FUSE}0`);
   if (node.readUInt16LE(FILE.type) !== ET_EXEC || fuse < 0)
     throw new Error("this Node has no fixed addresses, or cannot hold an application");
-  const old = Array.from({ length: node.readUInt16LE(FILE.count) }, (_, index) =>
+  const nodeSegments = Array.from({ length: node.readUInt16LE(FILE.count) }, (_, index) =>
     node.subarray(read64(node, FILE.segments) + index * SEGMENT.bytes).subarray(0, SEGMENT.bytes),
   );
-  const loaded = old.filter((each) => typeOf(each) === PT_LOAD);
-  const endOf = (start: number, size: number): number =>
-    Math.max(...loaded.map((each) => read64(each, start) + read64(each, size)));
+  const loaded = nodeSegments.filter((each) => typeOf(each) === PT_LOAD);
+  // Returns where the loaded segments end, either in memory or in the file, depending on the two fields.
+  const endOf = (startField: number, sizeField: number): number =>
+    Math.max(...loaded.map((each) => read64(each, startField) + read64(each, sizeField)));
   const base = Math.min(...loaded.map((each) => read64(each, SEGMENT.address)));
   // Encodes a segment's header. Its address is `base` plus its offset, because Linux before 5.18 expects the segment table at the
   // same distance from the start in memory as in the file.
@@ -77,14 +78,15 @@ export function buildExecutable(node: Buffer, cpu: Processor, application: Appli
 
   // The new parts begin after all memory that Node's segments use. The table gets the three headers that are appended below.
   const tableAt = roundUp(endOf(SEGMENT.address, SEGMENT.memorySize), PAGE) - base;
-  const count = old.length + 3;
+  const count = nodeSegments.length + 3;
   const tableBytes = count * SEGMENT.bytes;
-  const prologue = buildPrologue(cpu, base + tableAt + tableBytes, read64(node, FILE.entry));
+  const nodeEntry = read64(node, FILE.entry);
+  const prologue = buildPrologue(cpu, base + tableAt + tableBytes, nodeEntry);
   const codeBytes = tableBytes + prologue.bytes.length;
   const noteAt = roundUp(tableAt + codeBytes, PAGE);
   const note = noteOf(application);
   const table = [
-    ...old.map((each) =>
+    ...nodeSegments.map((each) =>
       typeOf(each) === PT_PHDR ? segment(PT_PHDR, READ, tableAt, tableBytes) : each,
     ),
     segment(PT_LOAD, READ_EXECUTE, tableAt, codeBytes),

@@ -97,10 +97,10 @@ export function buildPrologue(
   const strings = `${[NO_EXECUTABLE_MEMORY, ...ADDONS].join("\0")}\0`;
   const data = Buffer.alloc(Math.ceil(strings.length / 4) * 4);
   data.write(strings);
-  const at = (text: string): number => address + strings.indexOf(text);
-  // `saved` preserves the dynamic linker's argument for Node's entry point. `kept` holds the result of a system call, which a
-  // later call passes on with the argument "kept".
-  const [saved, kept] = cpu.spare;
+  const addressOf = (text: string): number => address + strings.indexOf(text);
+  // One spare register preserves the dynamic linker's argument for Node's entry point. The other, `kept`, holds the result of a
+  // system call. In the arguments of a later call, "kept" stands for that result.
+  const [linkerArgument, kept] = cpu.spare;
   const keepResult = cpu.copy(kept, cpu.result);
   const call = (name: Call, ...args: readonly (number | "kept")[]): Code => [
     ...cpu.registers.flatMap((register, index) => {
@@ -112,24 +112,25 @@ export function buildPrologue(
   const explain = call(
     "write",
     STANDARD_ERROR,
-    at(NO_EXECUTABLE_MEMORY),
+    addressOf(NO_EXECUTABLE_MEMORY),
     NO_EXECUTABLE_MEMORY.length,
   );
   const code = [
-    cpu.copy(saved, cpu.passed),
+    cpu.copy(linkerArgument, cpu.passed),
+    // Tries to map one byte, at any address, that is both writable and executable.
     call("mmap", 0, 1, READ_WRITE_EXECUTE, PRIVATE_ANONYMOUS),
     keepResult,
     // A failed mmap only prints the explanation. V8 decides whether the process can run.
     cpu.ifNegative(kept, explain),
     call("munmap", "kept", 1),
     ...ADDONS.flatMap((addon) => [
-      call("memfd_create", at(addon), MFD_CLOEXEC),
+      call("memfd_create", addressOf(addon), MFD_CLOEXEC),
       keepResult,
       // If a standard stream was closed, the new file has taken that stream's descriptor, so the file is moved to a higher one.
       call("fcntl", "kept", F_DUPFD_CLOEXEC, STANDARD_ERROR + 1),
       call("close", "kept"),
     ]),
-    cpu.copy(cpu.passed, saved),
+    cpu.copy(cpu.passed, linkerArgument),
     cpu.set(kept, next),
     cpu.jump(kept),
   ];

@@ -71,7 +71,7 @@ export function usageText(report: UsageReport, width: number | null, writers: st
     limits.length === 0 ? "" : columns(["LIMITED PREFIX", "LIVE", "LIMIT"], limits, width),
     values.length === 0 ? "" : columns(["LARGEST VALUES", "SIZE"], values, width),
     writers,
-    ...[sentences(report).join(" "), warningOf(report)].map(
+    ...[summarySentences(report).join(" "), warningOf(report)].map(
       (text) => text && `${fitText(text, width)}\n`,
     ),
   ]
@@ -114,16 +114,16 @@ function warningOf({ space }: UsageReport): string {
 
 /**
  * Whether recent growth would fill the quota soon. `growthMs` is the period over which the growth was measured. A forecast from a
- * long or unknown period gets no warning, and appears in `sentences` instead.
+ * long or unknown period gets no warning, and appears in the summary instead.
  */
 function isNearlyFull({ fullInMs, growthMs }: UsageSpace): boolean {
   return (fullInMs ?? Infinity) < NEAR_FULL_MS && (growthMs ?? Infinity) < TREND_MS_MIN;
 }
 
 /** Returns the summary below the tables: when the keys were counted, what has grown, and how much of the quota is used. */
-function sentences(report: UsageReport): string[] {
+function summarySentences(report: UsageReport): string[] {
   const { revision, ageMs, sinceUnixMs, space } = report;
-  const ago = ageMs === null ? "" : ageMs < 2_000 ? " just now" : ` ${age(ageMs)} ago`;
+  const ago = agoText(ageMs);
   const said = [`Counted${ago} at revision ${revision}.`];
   if (sinceUnixMs !== null)
     said.push(`Growth is since ${age(Date.now() - sinceUnixMs)} ago${growerOf(report)}.`);
@@ -131,11 +131,17 @@ function sentences(report: UsageReport): string[] {
   const { dbBytes, quotaUsedBytes, quotaBytes, fullInMs, growthMs } = space;
   const takes = `The database takes ${size(quotaBytes === null ? dbBytes : quotaUsedBytes)}`;
   if (quotaBytes === null) return [...said, `${takes}.`];
-  const isDue = fullInMs !== null && fullInMs > 0 && fullInMs < FORECAST_MS_MAX;
+  const hasForecast = fullInMs !== null && fullInMs > 0 && fullInMs < FORECAST_MS_MAX;
   const rate = growthMs === null ? "this rate" : `the rate of the last ${age(growthMs)}`;
-  const due =
-    isDue && !isNearlyFull(space) ? `, and reaches it in ${age(fullInMs)} at ${rate}` : "";
-  return [...said, `${takes} of its quota of ${size(quotaBytes)}${due}.`];
+  // If the quota is nearly full, the warning has the forecast.
+  const forecast =
+    hasForecast && !isNearlyFull(space) ? `, and reaches it in ${age(fullInMs)} at ${rate}` : "";
+  return [...said, `${takes} of its quota of ${size(quotaBytes)}${forecast}.`];
+}
+
+function agoText(ageMs: UsageReport["ageMs"]): string {
+  if (ageMs === null) return "";
+  return ageMs < 2_000 ? " just now" : ` ${age(ageMs)} ago`;
 }
 
 /** Returns a clause that names the row that grew the most, with its share of the growth. It is empty if nothing grew. */

@@ -21,7 +21,9 @@ const LOADS: readonly Load[] = [
 ];
 
 const DURATION_MS = 60_000;
+/** The length of a key after its prefix. It begins with random bytes, and is padded with zeros. */
 const KEY_BYTES = 256;
+const RANDOM_BYTES = 10;
 const VALUE: Buffer = Buffer.alloc(1_024);
 const THROUGHPUT_SHARE_MIN = 0.9;
 const SLOWEST_SECONDS_MAX = 0.5;
@@ -86,6 +88,7 @@ async function measure(
   const writeSeconds: number[] = [];
   const errors = new Map<string, number>();
   const beganMs = performance.now();
+  // All clients share one schedule. Each takes the next free time for its write.
   let nextMs = beganMs;
   const write = async (client: Client): Promise<void> => {
     for (;;) {
@@ -97,8 +100,8 @@ async function measure(
       if (signal.aborted) return;
       const key = Buffer.concat([
         Buffer.from(prefix),
-        randomBytes(10),
-        Buffer.alloc(KEY_BYTES - 10),
+        randomBytes(RANDOM_BYTES),
+        Buffer.alloc(KEY_BYTES - RANDOM_BYTES),
       ]);
       const sentMs = performance.now();
       try {

@@ -11,8 +11,8 @@ import { GLOBAL_FLAGS } from "./globals.ts";
 import { ctlWith, findCommand, type Found } from "./tool.ts";
 
 /**
- * Pairs of a flag and another flag that takes precedence over it. If the first flag is on the command line, the environment
- * variable of the second flag is ignored, so that the command line wins.
+ * If the first flag of a pair is on the command line, the environment variable of the second flag is ignored. Otherwise that
+ * variable would win over the command line, because the second flag takes precedence when both are set.
  */
 const OVERRULING = [
   ["endpoints", "discovery-srv"],
@@ -98,5 +98,6 @@ async function loadCommand(args: readonly string[]): Promise<Found | string> {
   const load = FREQUENT_COMMANDS.get(takeWord(GLOBAL_FLAGS, args).word ?? "");
   if (load === undefined) return findCommand((await import("./commands.ts")).CTL, args);
   const commands = await load();
-  return findCommand(ctlWith(commands, commands), args);
+  const abbreviated = commands; // the name of each frequent command may be abbreviated
+  return findCommand(ctlWith(commands, abbreviated), args);
 }

@@ -11,6 +11,8 @@ import { type Context, command } from "./context.ts";
 import { badArgs, CtlError, Exit, messageOf } from "./exit.ts";
 
 const FORMATS = ["simple", "fields", "json", "table"] as const;
+/** Hashes the history as the snapshot has it, and not as if it were compacted at a later revision. */
+const NO_FURTHER_COMPACTION = 0;
 
 /** Prints a result. `labels` are the names that the format `fields` uses for the values of `result.json`, in the same order. */
 function show(ctl: Context, result: Result, labels: readonly string[]): void {
@@ -40,7 +42,8 @@ export const SNAPSHOT_FILE_COMMANDS = [
     atSignal: "cleansUp",
     misuse: "snapshot restore requires exactly one argument",
     async run({ flags, io }, [path]) {
-      if ((flags["bump-revision"] ?? 0) > 0 !== flags["mark-compacted"])
+      const bumpsRevision = (flags["bump-revision"] ?? 0) > 0;
+      if (bumpsRevision !== flags["mark-compacted"])
         throw badArgs("--mark-compacted required if --bump-revision > 0, and only then");
       const { restore } = await import("../offline/snapshot-restore.ts");
       io.stderr.write((await restore(path, flags, io)).report);
@@ -62,7 +65,7 @@ export const HASHKV_COMMAND = command({
     if (path === undefined || more.length > 0)
       throw new CtlError(Exit.error, `accepts 1 arg(s), received ${ctl.args.length}`);
     const { hashOfFile, hashResult } = await import("../offline/hashkv.ts");
-    const hash = await hashOfFile(path, ctl.flags.rev, 0, ctl.io);
+    const hash = await hashOfFile(path, ctl.flags.rev, NO_FURTHER_COMPACTION, ctl.io);
     show(ctl, hashResult(hash), ["Hash", "Hash revision", "Compact revision"]);
   },
 });

@@ -79,16 +79,12 @@ function versionOf(statuses: readonly StatusResponse[]): Finding {
     return major < OLDEST.major || (major === OLDEST.major && minor < OLDEST.minor);
   });
   const clusters = new Set(statuses.map(({ header }) => header?.clusterId));
-  return {
-    name: "version",
-    text: versions.join(", "),
-    problem:
-      clusters.size > 1
-        ? "the endpoints belong to different clusters: name the members of one"
-        : old === undefined
-          ? null
-          : `version ${old} is older than ${OLDEST.major}.${OLDEST.minor}: upgrade that cluster first`,
-  };
+  let problem: string | null = null;
+  if (clusters.size > 1)
+    problem = "the endpoints belong to different clusters: name the members of one";
+  else if (old !== undefined)
+    problem = `version ${old} is older than ${OLDEST.major}.${OLDEST.minor}: upgrade that cluster first`;
+  return { name: "version", text: versions.join(", "), problem };
 }
 
 function sizeOf(statuses: readonly StatusResponse[]): Finding {
@@ -106,15 +102,12 @@ function sizeOf(statuses: readonly StatusResponse[]): Finding {
 async function alarmsOf(client: Client): Promise<Finding> {
   const alarms = await client.maintenance.alarms();
   const names = alarms.map(({ alarm }) => (alarm === AlarmType.nospace ? "NOSPACE" : "CORRUPT"));
-  return {
-    name: "alarms",
-    text: names.length === 0 ? "none" : names.join(", "),
-    problem: alarms.some(({ memberId }) => isFreezeId(memberId))
-      ? "that cluster was frozen, because another one has taken over from it"
-      : names.length === 0
-        ? null
-        : "an alarm is raised: repair that cluster first",
-  };
+  let problem: string | null = null;
+  // A cluster is frozen through an alarm with a special member ID.
+  if (alarms.some(({ memberId }) => isFreezeId(memberId)))
+    problem = "that cluster was frozen, because another one has taken over from it";
+  else if (names.length > 0) problem = "an alarm is raised: repair that cluster first";
+  return { name: "alarms", text: names.length === 0 ? "none" : names.join(", "), problem };
 }
 
 async function contentOf(client: Client): Promise<Finding> {
@@ -162,6 +155,7 @@ async function certificatesOf(
  * snapshot's revision, so that revision must not be compacted in the meantime.
  */
 async function historyOf(client: Client, endpoint: string): Promise<Finding> {
+  // Two reads give the rate of writes. Any key would do, but this one also shows whether a kube-apiserver compacts the cluster.
   const before = await client.kv.range(KUBERNETES_KEY);
   const began = performance.now();
   const copyMs = await copyTime(client, endpoint);
@@ -176,14 +170,14 @@ async function historyOf(client: Client, endpoint: string): Promise<Finding> {
   const isKubernetes = before.count > 0;
   const keptMs = isKubernetes ? Math.min(historyMs, KUBERNETES_MS) : historyMs;
   const kept = Number.isFinite(keptMs) ? `the last ${rounded(keptMs)}` : "everything so far";
-  const needed = START_MS + copyMs * SNAPSHOT_STEPS;
+  const neededMs = START_MS + copyMs * SNAPSHOT_STEPS;
   return {
     name: "history",
     text: `has ${kept}; a snapshot takes about ${rounded(copyMs)}`,
     problem:
-      needed < keptMs
+      neededMs < keptMs
         ? null
-        : `starting members from a snapshot takes about ${rounded(needed)}, and revisions are compacted sooner than that: compact less often${isKubernetes ? ", with a larger --etcd-compaction-interval of the kube-apiservers" : ""}`,
+        : `starting members from a snapshot takes about ${rounded(neededMs)}, and revisions are compacted sooner than that: compact less often${isKubernetes ? ", with a larger --etcd-compaction-interval of the kube-apiservers" : ""}`,
   };
 }
 

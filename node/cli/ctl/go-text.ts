@@ -13,6 +13,7 @@ const ESCAPES: Readonly<Record<string, number>> = {
   "'": 39,
   '"': 34,
 };
+/** The escapes that `quote` writes, by character code. Within double quotes, a single quote needs none. */
 const NAMED: ReadonlyMap<number, string> = new Map(
   Object.entries(ESCAPES)
     .filter(([letter]) => letter !== "'")
@@ -53,7 +54,9 @@ function sequenceSize(buffer: Buffer, at: number): number {
   if (first < 0x80) return 1;
   const size = first >= 0xf0 ? 4 : first >= 0xe0 ? 3 : 2;
   const part = buffer.subarray(at, at + size);
-  return part.length === size && Buffer.from(part.toString()).equals(part) ? size : 0;
+  // Decoding replaces invalid bytes, so only a valid sequence is the same after decoding and encoding.
+  const isValid = part.length === size && Buffer.from(part.toString()).equals(part);
+  return isValid ? size : 0;
 }
 
 function hexOf(value: number, digits: number): string {
@@ -119,9 +122,9 @@ export function bytesOfWord(word: string): Buffer {
   if (word.isWellFormed()) return Buffer.from(word);
   const pieces = Array.from(word, (char) => {
     const code = char.charCodeAt(0);
-    return char.length === 1 && code > BYTE_SURROGATE + 0x7f && code <= BYTE_SURROGATE + 0xff
-      ? Buffer.of(code - BYTE_SURROGATE)
-      : Buffer.from(char);
+    const standsForByte =
+      char.length === 1 && code > BYTE_SURROGATE + 0x7f && code <= BYTE_SURROGATE + 0xff;
+    return standsForByte ? Buffer.of(code - BYTE_SURROGATE) : Buffer.from(char);
   });
   return Buffer.concat(pieces);
 }

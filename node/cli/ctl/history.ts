@@ -137,9 +137,11 @@ async function printVersion(
   const { change, gaps } = await readVersion(await ctl.client(), { key, point, archive, signal });
   const versions = await describeChanges([change], { showsSecrets: ctl.flags["show-secrets"] });
   const report = { key: shownKey(key), versions, nextBeforeRevision: null, gaps };
+  // The only other format is JSON, which needs no text.
   if (ctl.format !== "simple") return showReport(ctl, report, () => "");
   const output = await outputOf(ctl, change, versions[0]?.value ?? null, asManifest);
-  ctl.io.stderr.write(historyText(report, false, columnsOf(ctl.io.stderr)));
+  const hasDiffs = false;
+  ctl.io.stderr.write(historyText(report, hasDiffs, columnsOf(ctl.io.stderr)));
   for (const gap of gaps) ctl.warn(gap);
   ctl.print(output);
 }
@@ -155,6 +157,7 @@ async function outputOf(
   asManifest: boolean,
 ): Promise<string | Uint8Array> {
   const { applicable } = await import("../../../src/reports/value.ts");
+  // A hidden value takes this branch only to fail: `applicable` reports it as unavailable, with the reason.
   if (asManifest || shown?.isHidden) {
     const found = await applicable(kv.key, kv.value, { showsSecrets: ctl.flags["show-secrets"] });
     if (found.kind === "unavailable") {
@@ -166,12 +169,14 @@ async function outputOf(
       for (const note of found.notes) ctl.warn(note);
       return found.text;
     }
+    // The value is not a Kubernetes object. If only the form of KEY asked for a manifest, the stored value is printed instead.
     if (ctl.flags.manifest)
       throw new CtlError(Exit.error, "the value is not a Kubernetes object: leave out --manifest");
   } else if (!ctl.flags.raw && shown?.format.startsWith("kubernetes-"))
     ctl.warn("This is the stored value. For kubectl apply, --manifest prints a manifest.");
   // A terminal gets the printable text, because the raw bytes could contain control sequences.
-  return columnsOf(ctl.io.stdout) === null ? kv.value : `${shown?.text ?? ""}\n`;
+  const isTerminal = columnsOf(ctl.io.stdout) !== null;
+  return isTerminal ? `${shown?.text ?? ""}\n` : kv.value;
 }
 
 function historyText({ versions }: HistoryReport, hasDiffs: boolean, width: number | null): string {
@@ -193,10 +198,10 @@ function headline({
   cause,
   value,
 }: KeyVersion): string {
-  // Rounded up, so that --at with this time finds this version.
+  // The time is rounded up to a whole second, so that --at with this time finds this version.
   const time = unixMs === null ? "" : `${isTimeVague ? "before " : ""}${timeText(unixMs + 999)}  `;
-  const author =
-    user === null ? ", user unknown" : cause === "leaseExpired" ? `: ${by}` : ` by ${by}`;
+  let author = ", user unknown";
+  if (user !== null) author = cause === "leaseExpired" ? `: ${by}` : ` by ${by}`;
   const manager = value?.manager ? ` (latest field manager: ${value.manager})` : "";
   return `${time}revision ${revision} ${kind}${author}${manager}`;
 }

@@ -49,8 +49,11 @@ export class Input {
     terminal?.setRawMode(true);
     stderr.write(prompt);
     try {
+      const allowsInvalidBytes = use === "login";
       const text =
-        terminal === null ? (await this.#lineOrRest(use === "login")).text : await this.#typed();
+        terminal === null
+          ? (await this.#lineOrRest(allowsInvalidBytes)).text
+          : await this.#typedPassword();
       return text.trim();
     } finally {
       terminal?.setRawMode(false);
@@ -65,7 +68,7 @@ export class Input {
     this.#stdin.pause();
   }
 
-  async #typed(): Promise<string> {
+  async #typedPassword(): Promise<string> {
     const entry = new PasswordEntry();
     for (;;) {
       for (let [byte] = this.#rest.take(1); byte !== undefined; [byte] = this.#rest.take(1)) {
@@ -77,13 +80,15 @@ export class Input {
     }
   }
 
+  /** Returns the next line. At the end of the input, returns the text after the last newline, with `isWhole` false. */
   async #lineOrRest(
-    isLoose = false,
+    allowsInvalidBytes = false,
   ): Promise<{ readonly text: string; readonly isWhole: boolean }> {
     for (;;) {
-      const text = this.#rest.next(isLoose);
+      const text = this.#rest.next(allowsInvalidBytes);
       if (text !== null) return { text, isWhole: true };
-      if (!(await this.#receive())) return { text: this.#rest.last(isLoose), isWhole: false };
+      if (!(await this.#receive()))
+        return { text: this.#rest.last(allowsInvalidBytes), isWhole: false };
     }
   }
 

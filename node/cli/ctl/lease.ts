@@ -17,6 +17,7 @@ import { bytesOf, latin } from "./kv-text.ts";
 import { REPORT_FORMATS } from "./report.ts";
 
 const BAD_ID = "bad lease ID arg";
+const RENEWALS_PER_TTL = 3;
 
 function idField(id: bigint, isHex: boolean): string {
   return `"ID" : ${isHex ? hex16(id) : id}\n`;
@@ -195,7 +196,7 @@ export const LEASE_COMMANDS = [
         });
         if (answer === null) break;
         show(answer);
-        await sleep(systemTime, (answer.ttl * 1000) / 3, ctl.io.signal);
+        await sleep(systemTime, (answer.ttl * 1000) / RENEWALS_PER_TTL, ctl.io.signal);
       }
       if (ctl.format === "simple" && !ctl.io.signal.aborted)
         ctl.print(`lease ${hex16(id)} expired or revoked.\n`);
