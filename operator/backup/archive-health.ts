@@ -47,8 +47,8 @@ export function proofPeriodMs({ prove }: Pick<DefaultedArchiveSpec, "prove">): n
  */
 export function archiveState(facts: ArchiveFacts): ArchiveState {
   const [status, reason, message] = judge(facts);
-  const known = facts.report.known ? statusOf(facts.report.value) : facts.before;
-  const { message: _, ...fields } = known ?? {};
+  const lastKnown = facts.report.known ? statusOf(facts.report.value) : facts.before;
+  const { message: _, ...fields } = lastKnown ?? {};
   const next: ArchiveStatus = { ...fields, ...(status === "True" ? {} : { message }) };
   return {
     condition: { type: "ArchiveReady", status, reason, message },
@@ -61,10 +61,14 @@ export function archiveState(facts: ArchiveFacts): ArchiveState {
  * The archiver's problems that often end by themselves, as when a member restarts. They are reported only once the archive is
  * behind.
  */
-const OF_MEMBERS: ReadonlySet<string> = new Set(["ClusterUnavailable", "Interrupted", "Failed"]);
+const TRANSIENT_PROBLEMS: ReadonlySet<string> = new Set([
+  "ClusterUnavailable",
+  "Interrupted",
+  "Failed",
+]);
 
 /** The message for each reason why the archiver is stopped on purpose. */
-const RESTS = {
+const STOPPED_MESSAGES = {
   Hibernating: "spec.replicas is 0: the data does not change, so nothing is archived",
   Following: "archiving starts when this cluster begins to accept writes",
   NotBegun: "archiving starts once the cluster has been created or recovered",
@@ -77,12 +81,13 @@ type Judgment = readonly [
   message: string,
 ];
 
+/** Returns the condition. Each of the checks `judge…` returns null if it has nothing to report, and the first report counts. */
 function judge(facts: ArchiveFacts): Judgment {
   const { report, obstacle, rest } = facts;
   if (obstacle !== null) return ["False", obstacle.reason, obstacle.message];
-  if (rest !== null) return ["Unknown", rest, RESTS[rest]];
+  if (rest !== null) return ["Unknown", rest, STOPPED_MESSAGES[rest]];
   const problem = report.known ? report.value.problem : null;
-  if (problem !== null && !OF_MEMBERS.has(problem.reason))
+  if (problem !== null && !TRANSIENT_PROBLEMS.has(problem.reason))
     return ["False", "StoreFails", problem.message];
   return (
     judgeLag(facts) ??
@@ -92,20 +97,20 @@ function judge(facts: ArchiveFacts): Judgment {
 }
 
 function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null {
-  const to = report.known ? report.value.restorableTo : (before?.restorableTo ?? null);
+  const restorableTo = report.known ? report.value.restorableTo : (before?.restorableTo ?? null);
   const why = report.known ? (report.value.problem?.message ?? "") : report.why;
   const because = why === "" ? "" : `: ${why}`;
-  if (to === null) return ["False", "Behind", `no full snapshot is complete yet${because}`];
+  if (restorableTo === null)
+    return ["False", "Behind", `no full snapshot is complete yet${because}`];
   const lagSeconds = report.known ? report.value.lagSeconds : null;
-  const lagMs = lagSeconds === null ? now - Date.parse(to) : lagSeconds * 1000;
-  // The archive may lag by a minute plus two of its intervals. While the pod does not answer, the lag comes from the previous
-  // status. That status can be a minute old, so another minute is allowed.
-  const lagMsMax =
-    MINUTE_MS + 2 * durationMs(spec.interval) + (lagSeconds === null ? MINUTE_MS : 0);
+  const lagMs = lagSeconds === null ? now - Date.parse(restorableTo) : lagSeconds * 1000;
+  // While the pod does not answer, the lag comes from the previous status, which can be a minute old.
+  const statusAgeMsMax = lagSeconds === null ? MINUTE_MS : 0;
+  const lagMsMax = MINUTE_MS + 2 * durationMs(spec.interval) + statusAgeMsMax;
   if (lagMs <= lagMsMax) return null;
-  const until =
+  const what =
     "the latest changes are not stored; status.archive.restorableTo shows the last restorable time";
-  return ["False", "Behind", `${until}${because}`];
+  return ["False", "Behind", `${what}${because}`];
 }
 
 /**
@@ -141,9 +146,13 @@ function judgeProof({
     return ["False", "NotProved", `the last test restore failed: ${proofFailure}`];
   const proved = report.known ? report.value.provedAt : (before?.provedAt ?? null);
   // Two periods may pass after the last successful proof. If there has been none, they count from the start of the archive.
-  const at = Math.max(since, Date.parse(proved ?? "") || 0);
-  if (now - at <= 2 * periodMs) return null;
-  return ["False", "NotProved", `the archive has not passed a test restore since ${timeText(at)}`];
+  const countedFrom = Math.max(since, Date.parse(proved ?? "") || 0);
+  if (now - countedFrom <= 2 * periodMs) return null;
+  return [
+    "False",
+    "NotProved",
+    `the archive has not passed a test restore since ${timeText(countedFrom)}`,
+  ];
 }
 
 /** Converts the archiver's report to the cluster's `status.archive`. */

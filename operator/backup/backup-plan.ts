@@ -37,7 +37,7 @@ export function planBackup(facts: ObservedBackup): BackupDecision {
   const spec = withBackupDefaults(backup.spec);
   if (backup.metadata.deletionTimestamp !== undefined) return planRemoval(facts, spec);
   const phase = backup.status?.phase;
-  if (phase === "Complete" || phase === "Failed") return afterwards(facts);
+  if (phase === "Complete" || phase === "Failed") return planAfterEnd(facts);
   const hasFinalizer = backup.metadata.finalizers?.includes(FILE_FINALIZER) ?? false;
   // The finalizer keeps the backup until its file is deleted, so it has to be set before anything is stored.
   if (spec.deletionPolicy === "Delete" && !hasFinalizer)
@@ -49,17 +49,17 @@ export function planBackup(facts: ObservedBackup): BackupDecision {
       "JobExists",
       `the Job ${job.job.metadata.name} exists and does not belong to this backup: delete it, or choose another name for the backup`,
     );
-  return planEnd(facts, spec, job, jobOutcome(job.job, job.pods, facts.now));
+  return planWithJob(facts, spec, job, jobOutcome(job.job, job.pods, facts.now));
 }
 
 /**
  * Plans for a backup that has ended. An unfinished Job is deleted, because another container, such as a sidecar, may keep it
  * running.
  */
-function afterwards({ backup, job }: ObservedBackup): BackupDecision {
-  const isLeft =
+function planAfterEnd({ backup, job }: ObservedBackup): BackupDecision {
+  const isJobLeftRunning =
     job !== null && isOwned(job.job, backup) && !isFinished(job.job) && !isTerminating(job.job);
-  const action = isLeft ? ({ kind: "deleteJob", job: job.job } as const) : NONE;
+  const action = isJobLeftRunning ? ({ kind: "deleteJob", job: job.job } as const) : NONE;
   return { status: null, action, afterMs: null };
 }
 
@@ -143,7 +143,7 @@ export function clusterBlocker(
 }
 
 /** Plans for a backup that has a Job, according to the Job's outcome so far. */
-function planEnd(
+function planWithJob(
   facts: ObservedBackup,
   spec: DefaultedBackupSpec,
   { job, pods }: ObservedJob,
@@ -170,14 +170,14 @@ function planEnd(
           );
     case "failed": {
       // At the deadline, Kubernetes deletes the pod. Only the previous status then says what the pod was waiting for.
-      const before = pods.length === 0 ? (facts.backup.status?.message ?? "") : "";
+      const lastStatus = pods.length === 0 ? (facts.backup.status?.message ?? "") : "";
       const message =
-        before === "" ? outcome.message : `${outcome.message}; last status: ${before}`;
+        lastStatus === "" ? outcome.message : `${outcome.message}; last status: ${lastStatus}`;
       return failed(facts, outcome.reason, message);
     }
     default:
-      // The Job succeeded, but its result was lost with its pod. The next reconcile creates a new Job, which finds that the
-      // backup is already stored, and reports the result again.
+      // The outcome is "lost": the Job succeeded, but its result is gone with its pod. The next reconcile creates a new Job,
+      // which finds that the backup is already stored, and reports the result again.
       return { status: null, action: { kind: "deleteJob", job }, afterMs: 1_000 };
   }
 }

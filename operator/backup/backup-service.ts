@@ -56,6 +56,7 @@ export class BackupService implements BackupPort {
     this.#ask = ask;
   }
 
+  /** Reads the progress of the restore Job. If there is no Job, the result says where the snapshot is, for use with `start`. */
   async progress(
     job: ObjectRef,
     source: RestoreSource,
@@ -71,10 +72,10 @@ export class BackupService implements BackupPort {
     return { kind: "absent", source: await this.#find(job, source, origin) };
   }
 
-  async start(order: RestoreRequest): Promise<void> {
-    const image = { image: order.image, ...pulled(order.pull) };
-    const job = buildRestoreJob({ ...order, image, deadlineSeconds: DEADLINE_SECONDS });
-    await this.#kube.create(JOB, withProgram(job, order));
+  async start(request: RestoreRequest): Promise<void> {
+    const image = { image: request.image, ...pullSettingsOf(request.pull) };
+    const job = buildRestoreJob({ ...request, image, deadlineSeconds: DEADLINE_SECONDS });
+    await this.#kube.create(JOB, withProgram(job, request));
   }
 
   async checked(
@@ -86,24 +87,24 @@ export class BackupService implements BackupPort {
   ): Promise<CheckProgress> {
     const check = await readCheck(this.#kube, job, now);
     if (check?.kind === "sound" && check.sizeBytes !== undefined) {
-      // An intact snapshot still fails the check if it does not fit on the first member's volume. Unknown free space passes.
+      // The snapshot is intact, but must also fit on the first member's volume. Unknown free space counts as enough.
       const message = spaceShortage((await freeBytes()) ?? Infinity, check.sizeBytes);
       if (message !== null) return { kind: "failed", message };
     }
     return check ?? { kind: "absent", source: await this.#find(job, source, origin) };
   }
 
-  async check(order: CheckRequest): Promise<void> {
-    const image = { image: order.image, ...pulled(order.pull) };
-    const job = buildCheckJob({ ...order, image, deadlineSeconds: DEADLINE_SECONDS });
-    await this.#kube.create(JOB, withProgram(job, order));
+  async check(request: CheckRequest): Promise<void> {
+    const image = { image: request.image, ...pullSettingsOf(request.pull) };
+    const job = buildCheckJob({ ...request, image, deadlineSeconds: DEADLINE_SECONDS });
+    await this.#kube.create(JOB, withProgram(job, request));
   }
 
   async relayed(job: ObjectRef, now: number): Promise<RelayProgress> {
     const seen = await readJob(this.#kube, job);
     if (seen === null) return { kind: "absent" };
     const outcome = jobOutcome(seen.job, seen.pods, now);
-    // The image is from an earlier release, which has no relay.
+    // The program rejects the command if its image is from an earlier release, which has no relay.
     if (outcome.kind === "failed" && /unknown (command|flag|option)/i.test(outcome.message))
       return { kind: "unsupported" };
     if (outcome.kind !== "running") return { kind: "ended" };
@@ -113,12 +114,12 @@ export class BackupService implements BackupPort {
     return isComplete ? runningJob(seen, outcome.note, now) : { kind: "absent" };
   }
 
-  async relay({ pull, hasNetworkPolicy, ...order }: RelayRequest): Promise<void> {
+  async relay({ pull, hasNetworkPolicy, ...request }: RelayRequest): Promise<void> {
     const kube = this.#kube;
-    const ref = { namespace: order.namespace, name: order.name };
-    const image = { image: order.image, ...pulled(pull) };
+    const ref = { namespace: request.namespace, name: request.name };
+    const image = { image: request.image, ...pullSettingsOf(pull) };
     // The relay serves the claim's files first to the check and then to the restore, so it gets the time for both.
-    const wanted = buildRelayJob({ ...order, image, deadlineSeconds: 2 * DEADLINE_SECONDS });
+    const wanted = buildRelayJob({ ...request, image, deadlineSeconds: 2 * DEADLINE_SECONDS });
     const job =
       (await kube.get<Job>(JOB, ref)) ??
       (await kube.create(JOB, onNode(wanted, await attachedNode(kube, wanted))));
@@ -162,7 +163,7 @@ export class BackupService implements BackupPort {
   }
 }
 
-function pulled({
+function pullSettingsOf({
   pullPolicy,
   pullSecrets = [],
 }: DefaultedImageSpec): Omit<TransferImage, "image"> {

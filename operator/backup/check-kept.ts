@@ -49,9 +49,9 @@ export async function checkKept(
   const check: Check = { ...context, schedule };
   const kept = backups.filter((each) => each.status?.phase === "Complete" && !isTerminating(each));
   const name = existsJobName(schedule.metadata.name);
-  const seen = await readJob(context.kube, { ...refOf(schedule), name });
-  if (seen !== null && isOwned(seen.job, schedule)) {
-    await followJob(check, seen, kept);
+  const existing = await readJob(context.kube, { ...refOf(schedule), name });
+  if (existing !== null && isOwned(existing.job, schedule)) {
+    await followJob(check, existing, kept);
     return true;
   }
   const batch = dueBatch(kept, context.wall());
@@ -64,10 +64,11 @@ export async function checkKept(
     }
     return true;
   }
-  const finding =
-    seen === null
-      ? await startJob(check, first, batch)
-      : { error: `the Job ${name} belongs to another owner: delete it` };
+  const isNameFree = existing === null;
+  const finding = isNameFree
+    ? await startJob(check, first, batch)
+    : { error: `the Job ${name} belongs to another owner: delete it` };
+  // There is no finding yet if the Job has started. A later reconcile reads its result.
   if (finding !== null) await record(check, batch, finding);
   return true;
 }
@@ -151,12 +152,14 @@ async function followJob(
   await kube.delete(JOB, refOf(job), { preconditions, propagation: "Background" });
 }
 
+/** Returns the finding for one file. The Job reports a missing file by its position in the Job's list of keys. */
 function findingIn(result: TransferResult, position: number): Finding {
   return result.kind === "exists"
     ? { missing: result.missing.includes(position) }
     : { error: `unexpected result of the Job: ${JSON.stringify(result)}` };
 }
 
+/** Writes the finding to `status.lastCheck` of each backup. Emits an event for a newly missing snapshot, and for an error. */
 async function record(
   { kube, recorder, schedule, wall }: Check,
   backups: readonly QuorateBackup[],

@@ -25,6 +25,9 @@ import { bucketOf, storageOn } from "./observed-backup.ts";
 import { storedUid } from "./record.ts";
 import { type VolumeSnapshot, NOT_SERVED, errorText, restoreBytes } from "./volume-snapshot.ts";
 
+/** Only the status of a QuorateBackup says whether authentication was enabled when the snapshot was taken. */
+const AUTH_UNKNOWN = null;
+
 /**
  * Resolves to the location of the snapshot, or to the reason why the snapshot cannot be used: "missing" if it may still appear,
  * and "refused" if it never will. Reads from the API server without a cache, and rejects with the API server's errors.
@@ -38,12 +41,12 @@ export async function findSnapshot(
   if (source.store !== undefined) {
     const { storeRef, key, sha256 = null } = source.store;
     const found = await findStore(kube, { namespace, name: storeRef.name });
-    return fileIn(found, trimmed(key), sha256, null);
+    return fileIn(found, trimmed(key), sha256, AUTH_UNKNOWN);
   }
   if (source.pvc !== undefined) {
     const { claimName, path, sha256 = null } = source.pvc;
     const found = await findClaim(kube, { namespace, name: claimName });
-    return fileIn(found, trimmed(path), sha256, null);
+    return fileIn(found, trimmed(path), sha256, AUTH_UNKNOWN);
   }
   if (source.volumeSnapshot !== undefined)
     return await ofVolume(kube, { namespace, name: source.volumeSnapshot.name });
@@ -68,7 +71,8 @@ async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise
       message: `there is no QuorateBackup ${name}: create it, or specify the store and the path of the backup file`,
     };
   const { metadata, status } = backup;
-  switch (metadata.deletionTimestamp === undefined ? status?.phase : "Deleting") {
+  const phase = metadata.deletionTimestamp === undefined ? status?.phase : "Deleting";
+  switch (phase) {
     case "Complete":
       break;
     case "Failed":

@@ -28,10 +28,11 @@ export function backupHealth(
   const missing = kept.filter(({ status }) => status?.lastCheck?.missing === true);
   const unchecked = kept.filter(({ status }) => status?.lastCheck?.error !== undefined);
   const error = unchecked[0]?.status?.lastCheck?.error;
-  const doubt =
+  const checkNote =
     error === undefined ? "" : `; the last check of ${namesOf(unchecked)} failed: ${error}`;
-  if (missing.length === 0) return { ...recency, message: `${recency.message}${doubt}` };
-  const loss = `the snapshots of these backups no longer exist: ${namesOf(missing)}. Put the files back, or delete the QuorateBackups${doubt}`;
+  if (missing.length === 0) return { ...recency, message: `${recency.message}${checkNote}` };
+  const loss = `the snapshots of these backups no longer exist: ${namesOf(missing)}. Put the files back, or delete the QuorateBackups${checkNote}`;
+  // An overdue schedule or a failed backup remains the reason, and the loss is only added to the message.
   return recency.status === "False"
     ? { ...recency, message: `${recency.message}; ${loss}` }
     : condition("BackupHealthy", false, "Missing", loss);

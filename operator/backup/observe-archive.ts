@@ -59,10 +59,10 @@ export async function observeArchive(
   const { archive: spec } = withDefaults(cluster.spec);
   if (spec === undefined) return null;
   const { name, namespace = "" } = cluster.metadata;
-  const at = (object: string): ObjectRef => ({ namespace, name: object });
+  const refTo = (object: string): ObjectRef => ({ namespace, name: object });
   const place = await findPlace(kube, namespace, spec);
-  const deployment = await kube.get(DEPLOYMENT, at(archiveName(name)));
-  const proof = await readProof(kube, at(proofName(name)), now);
+  const deployment = await kube.get(DEPLOYMENT, refTo(archiveName(name)));
+  const proof = await readProof(kube, refTo(proofName(name)), now);
   const created = Date.parse(deployment?.metadata.creationTimestamp ?? "");
   return {
     now,
@@ -71,7 +71,7 @@ export async function observeArchive(
     place: place.known ? place.value : null,
     obstacle: obstacleOf(cluster, deployment, place),
     rest: restOf(cluster, place),
-    report: await readReport(kube, ask, at(name)),
+    report: await readReport(kube, ask, refTo(name)),
     deployment,
     proof,
     proofFailure: proof === null ? null : proofFailureOf(proof, now),
@@ -111,9 +111,8 @@ function restOf(
   // node can mount that claim, the archiver releases it while the members stop and the Job writes the data ("MakeDisk").
   const isOnOneNode =
     place.known && place.value.kind === "claim" && place.value.isOnOneNode === true;
-  return isOnOneNode && type === "Restore" && (step === "StopMembers" || step === "MakeDisk")
-    ? "Restoring"
-    : null;
+  const isRestoring = type === "Restore" && (step === "StopMembers" || step === "MakeDisk");
+  return isOnOneNode && isRestoring ? "Restoring" : null;
 }
 
 /** Returns the problem that the user must correct before the archiver can run, or null if there is none. */
@@ -203,9 +202,9 @@ function problemOf({ metadata, status }: Pod): string | null {
   const container = status?.containerStatuses?.find(({ name }) => name === TRANSFER_CONTAINER);
   const { waiting, terminated } = container?.state ?? {};
   const last = terminated ?? container?.lastState?.terminated;
-  // The container is running, has no status yet, or is still being created.
-  if (terminated === undefined && (waiting?.reason ?? "ContainerCreating") === "ContainerCreating")
-    return null;
-  const said = (last?.message ?? waiting?.message ?? "").trim().slice(-OUTPUT_LENGTH_MAX);
-  return `the pod ${metadata.name} is not running (${waiting?.reason ?? last?.reason ?? "Error"}): ${said}`;
+  // A container that is running, or has no status yet, has no reason for waiting.
+  const isStuck = (waiting?.reason ?? "ContainerCreating") !== "ContainerCreating";
+  if (terminated === undefined && !isStuck) return null;
+  const output = (last?.message ?? waiting?.message ?? "").trim().slice(-OUTPUT_LENGTH_MAX);
+  return `the pod ${metadata.name} is not running (${waiting?.reason ?? last?.reason ?? "Error"}): ${output}`;
 }

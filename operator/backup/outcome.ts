@@ -75,23 +75,24 @@ function describeStranded({ metadata, spec }: JobPod): string {
 /** Returns the outcome of a Job. `now` is in milliseconds since 1970. */
 export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobOutcome {
   const stranded = strandedPod(pods, now);
-  const failed = failureConditionOf(job, pods);
-  const ended = pods
+  const failedCondition = failureConditionOf(job, pods);
+  const endedAttempts = pods
     .flatMap((pod) => endedContainerOf(pod) ?? [])
     .toSorted((a, b) => a.finishedAt.localeCompare(b.finishedAt));
   const held = pods.find((pod) => isHeld(pod));
-  const result = ended.findLast(({ exitCode }) => exitCode === 0)?.result ?? null;
-  // A successful transfer counts once the Job has ended, or when a held or stranded pod keeps the Job from ending. It counts even
-  // if the Job has failed, since another container may have kept the Job running until its deadline.
-  if (result !== null && (isFinished(job) || (failed ?? held ?? stranded) !== undefined))
-    return { kind: "succeeded", result };
+  const result = endedAttempts.findLast(({ exitCode }) => exitCode === 0)?.result ?? null;
+  const hasEnded = isFinished(job) || failedCondition !== undefined;
+  const cannotEnd = held !== undefined || stranded !== undefined;
+  // A successful transfer counts even if the Job has failed, since another container may have kept the Job running until its
+  // deadline.
+  if (result !== null && (hasEnded || cannotEnd)) return { kind: "succeeded", result };
   if (hasCondition(job, "Complete")) return { kind: "lost" };
   if (stranded !== undefined)
     return { kind: "failed", reason: NODE_LOST, message: describeStranded(stranded) };
-  const last = ended.findLast(({ exitCode }) => exitCode !== 0);
-  const failure = last === undefined ? null : failureOf(last);
-  if (failed !== undefined) {
-    const { reason = "Failed", message = "" } = failed;
+  const lastFailed = endedAttempts.findLast(({ exitCode }) => exitCode !== 0);
+  const failure = lastFailed === undefined ? null : failureOf(lastFailed);
+  if (failedCondition !== undefined) {
+    const { reason = "Failed", message = "" } = failedCondition;
     // The last attempt's own failure is normally the best reason. After the Job's deadline, however, that attempt only reports
     // that it was interrupted, so the Job's reason is used.
     if (reason === "DeadlineExceeded" || failure === null)
@@ -103,10 +104,10 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
     return { kind: "failed", ...failure };
   }
   const note = failure === null ? "" : `an attempt failed: ${failure.message}`;
-  if (held !== undefined && last !== undefined && failure !== null) {
+  if (held !== undefined && lastFailed !== undefined && failure !== null) {
     // Kubernetes has not counted the held pod's failure, so the Job's failure policy and retry limit are applied here.
     const attempts = (job.status?.failed ?? 0) + 1;
-    if (last.exitCode === EXIT_PERMANENT || attempts > job.spec.backoffLimit)
+    if (lastFailed.exitCode === EXIT_PERMANENT || attempts > job.spec.backoffLimit)
       return { kind: "failed", ...failure };
     const { name, uid = "" } = held.metadata;
     return { kind: "held", pod: { name, uid }, note };
@@ -125,20 +126,20 @@ export function runningJob(
       ({ name, state }) => name === TRANSFER_CONTAINER && state?.running !== undefined,
     ),
   );
-  // A transfer is running on a node that still answers.
-  if (running.some((pod) => silentSince(pod) === undefined)) return { kind: "running", note };
+  const runsOnLiveNode = running.some((pod) => nodeLostAt(pod) === undefined);
+  if (runsOnLiveNode) return { kind: "running", note };
   // The Job has been idle since the latest of these: its creation, the end of an attempt, and the loss of a pod's node.
   const times = [
     job.metadata.creationTimestamp,
-    ...pods.flatMap((pod) => [endedContainerOf(pod)?.finishedAt, silentSince(pod)]),
+    ...pods.flatMap((pod) => [endedContainerOf(pod)?.finishedAt, nodeLostAt(pod)]),
   ];
   const idleMs = now - Math.max(...times.map((time) => Date.parse(time ?? "") || 0));
   // If no node accepts a pod that needs a backup claim, the claim is taken to be the cause.
   const cannotMountBackups =
     pods.some((pod) => conditionOf(pod, "PodScheduled")?.reason === "Unschedulable") &&
     job.spec.template.spec.volumes?.some(({ name }) => name === CLAIM_VOLUME) === true;
-  const node = running[0]?.spec?.nodeName;
-  const why = node === undefined ? note : `the node ${node} does not answer`;
+  const lostNode = running[0]?.spec?.nodeName;
+  const why = lostNode === undefined ? note : `the node ${lostNode} does not answer`;
   const blockedImages = blockedImagesOf(job, pods);
   return { kind: "running", note: why, idleMs, cannotMountBackups, blockedImages };
 }
@@ -156,7 +157,7 @@ function blockedImagesOf(job: Job, pods: readonly JobPod[]): string[] {
     .flatMap(({ status }) => [status?.initContainerStatuses, status?.containerStatuses])
     .flatMap((statuses) => statuses ?? [])
     .filter(({ state }) => PULL_FAILED.test(state?.waiting?.reason ?? ""));
-  const hasNoPod = missingPodOf(job, pods) !== undefined;
+  const hasNoPod = missingPodHint(job, pods) !== undefined;
   return [...initContainers, ...containers]
     .filter(({ name }) => hasNoPod || waiting.some((each) => each.name === name))
     .map(({ image }) => image);
@@ -166,7 +167,7 @@ function blockedImagesOf(job: Job, pods: readonly JobPod[]): string[] {
  * Returns when the pod was marked as unready because its node stopped answering, or undefined if it was not. The node controller
  * marks a pod without giving a reason, whereas a kubelet gives one.
  */
-function silentSince(pod: JobPod): string | undefined {
+function nodeLostAt(pod: JobPod): string | undefined {
   const ready = conditionOf(pod, "Ready");
   return ready?.status === "False" && ready.reason === undefined
     ? ready.lastTransitionTime
@@ -179,7 +180,7 @@ function conditionOf({ status }: JobPod, type: string): Condition | undefined {
 
 /** What keeps the Job's pod from starting; null if nothing does. */
 export function whyNotStarted(job: Job, pods: readonly JobPod[]): string | null {
-  return pods.flatMap((pod) => waitingReasonOf(pod) ?? [])[0] ?? missingPodOf(job, pods) ?? null;
+  return pods.flatMap((pod) => waitingReasonOf(pod) ?? [])[0] ?? missingPodHint(job, pods) ?? null;
 }
 
 /** When the Job failed, in milliseconds since 1970; 0 if it is unknown. */
@@ -224,14 +225,9 @@ function failureOf({ result, text, reason, exitCode }: PodEnd): {
   if (result?.kind === "failure") return { reason: result.reason, message: result.message };
   const output = text.trim().slice(-1000);
   const message = `the transfer exited with code ${exitCode}${reason === "" ? "" : ` (${reason})`}${output === "" ? "" : `: ${output}`}`;
-  return {
-    // Uses the reason from Kubernetes, such as OOMKilled, if it is valid in a condition and says more than "Error".
-    reason:
-      /^[A-Z][A-Za-z]+$/.test(reason) && reason !== "Error"
-        ? (reason as KubernetesReason)
-        : "Failed",
-    message,
-  };
+  // The reason from Kubernetes, such as OOMKilled, must be valid in a condition and say more than "Error".
+  const isReasonUseful = /^[A-Z][A-Za-z]+$/.test(reason) && reason !== "Error";
+  return { reason: isReasonUseful ? (reason as KubernetesReason) : "Failed", message };
 }
 
 function withLast(message: string, last: string): string {
@@ -242,7 +238,7 @@ function withLast(message: string, last: string): string {
  * Returns a hint if the Job has started but has no pod. A quota or an admission policy may reject its pods, and only the Job's
  * events say so.
  */
-function missingPodOf({ metadata, status }: Job, pods: readonly JobPod[]): string | undefined {
+function missingPodHint({ metadata, status }: Job, pods: readonly JobPod[]): string | undefined {
   const { startTime, active = 0, failed = 0 } = status ?? {};
   if (startTime === undefined || pods.length + active + failed > 0) return undefined;
   return `the Job has no pod yet: see kubectl describe job ${metadata.name}`;

@@ -58,6 +58,7 @@ export async function reconcileArchive(
   if (cluster.spec.paused === true) return NOTHING_MORE;
   const facts = await observeArchive(kube, ask, cluster, context.wall());
   if (facts === null) {
+    // The spec asks for no archive.
     await removeAll(kube, cluster);
     return NOTHING_MORE;
   }
@@ -128,11 +129,12 @@ async function objectsOf(
 ): Promise<AppliedObject[]> {
   const { networkPolicy, monitoring } = withDefaults(cluster.spec);
   const isMonitored = monitoring.podMonitor === "IfAvailable" && (await kube.serves(POD_MONITOR));
+  // `rest` is the reason why the archiver should be stopped for now, such as a hibernating cluster.
+  const replicas = rest === null ? 1 : 0;
   return [
     ...(networkPolicy === "Enabled" ? [buildArchivePolicy(cluster)] : []),
     ...(isMonitored ? [buildArchiveMonitor(cluster, monitoring.labels)] : []),
-    // The Deployment has no pod while there is a reason to rest, such as a hibernating cluster.
-    buildArchive(input, rest === null ? 1 : 0),
+    buildArchive(input, replicas),
   ];
 }
 
@@ -163,10 +165,10 @@ function sourceOf(cluster: QuorateCluster, access: MemberAccess | null): SourceC
   const { name, namespace = "" } = cluster.metadata;
   const { tls, replicas, unsafe } = withDefaults(cluster.spec);
   const schemes = [...(access?.schemes.values() ?? [])];
-  const common = schemes[0] ?? (unsafe.plaintext ? "http" : "https");
+  const fallbackScheme = schemes[0] ?? (unsafe.plaintext ? "http" : "https");
   const members = Array.from({ length: Math.max(1, replicas) }, (_, ordinal): SourceMember => {
     const pod = podName(name, ordinal);
-    return { pod, scheme: access?.schemes.get(pod) ?? common };
+    return { pod, scheme: access?.schemes.get(pod) ?? fallbackScheme };
   });
   return {
     name,
@@ -219,24 +221,26 @@ async function prove(
 ): Promise<void> {
   const { kube } = context;
   const { cluster, proof } = facts;
-  const job = proofName(cluster.metadata.name);
+  const jobName = proofName(cluster.metadata.name);
   const isRunning = proof?.outcome.kind === "running";
   // A restore needs the archive's claim on another node, so a running proof has to release the claim.
-  if (facts.rest === "Restoring")
-    return isRunning ? await remove(kube, cluster, JOB, job) : undefined;
+  if (facts.rest === "Restoring") {
+    if (isRunning) await remove(kube, cluster, JOB, jobName);
+    return;
+  }
   const held = proof?.pods.find((pod) => isHeld(pod));
   if (proof !== null && held !== undefined) {
     // The proof has ended, but another container, such as a sidecar, keeps its pod running. After a success the Job can go,
     // because the archive itself records the success. After a failure only the pod is deleted, so that the Job tries again or
     // fails.
-    if (proof.outcome.kind === "succeeded") return await remove(kube, cluster, JOB, job);
+    if (proof.outcome.kind === "succeeded") return await remove(kube, cluster, JOB, jobName);
     const { uid = "" } = held.metadata;
     await kube.delete(POD, refOf(held), { preconditions: { uid } });
     return;
   }
   if (!isProofDue(facts)) return;
   // All proofs use the same name. So this reconcile deletes the previous Job, and the next one creates the new Job.
-  if (proof !== null) return await remove(kube, cluster, JOB, job);
+  if (proof !== null) return await remove(kube, cluster, JOB, jobName);
   await kube.create(JOB, buildProof(input));
 }
 
@@ -251,6 +255,7 @@ function isProofDue({ now, spec, report, proof }: ObservedArchive): boolean {
     case "failed":
       return now - proof.failedAt >= RETRY_MS;
     default:
+      // The previous proof has succeeded, or there is no Job.
       return now - Math.max(provedAt, proof?.beganAt ?? 0) >= periodMs;
   }
 }

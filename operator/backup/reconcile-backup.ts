@@ -56,10 +56,11 @@ export async function reconcileBackup(
   const backup = await reconcileRecord(context, found);
   const isFile = backup.spec.destination.volumeSnapshot === undefined;
   const result = await (isFile ? reconcileFileBackup : reconcileVolumeBackup)(context, backup);
-  // The backup was unfinished before this reconcile, and needs no further one, so it has just ended. Its result goes into the
-  // record at once, before the object can be deleted or copied.
-  const hasEnded = result.afterMs === null && !needsNoMembers(backup);
-  const ended = hasEnded ? await kube.get<QuorateBackup>(QUORATE_BACKUP, ref) : null;
+  const wasUnfinished = !isEndedOrDeleted(backup);
+  const needsNoMoreReconciles = result.afterMs === null;
+  const hasJustEnded = wasUnfinished && needsNoMoreReconciles;
+  // The result goes into the record at once, before the object can be deleted or copied.
+  const ended = hasJustEnded ? await kube.get<QuorateBackup>(QUORATE_BACKUP, ref) : null;
   if (ended !== null) await reconcileRecord(context, ended);
   return result;
 }
@@ -89,35 +90,35 @@ async function observe(context: BackupContext, backup: QuorateBackup): Promise<O
   const { kube } = context;
   const { name, namespace = "" } = backup.metadata;
   const { clusterRef, destination } = backup.spec;
-  const at = (object: string): ObjectRef => ({ namespace, name: object });
+  const refTo = (object: string): ObjectRef => ({ namespace, name: object });
   const { storeRef, pvc } = destination;
   const claim =
-    pvc === undefined ? null : await kube.get<Claim>(PERSISTENT_VOLUME_CLAIM, at(pvc.claimName));
+    pvc === undefined ? null : await kube.get<Claim>(PERSISTENT_VOLUME_CLAIM, refTo(pvc.claimName));
   return {
     now: context.wall(),
     backup,
-    cluster: await kube.get<QuorateCluster>(QUORATE_CLUSTER, at(clusterRef.name)),
-    access: needsNoMembers(backup) ? null : await readAccess(kube, at(clusterRef.name)),
+    cluster: await kube.get<QuorateCluster>(QUORATE_CLUSTER, refTo(clusterRef.name)),
+    access: isEndedOrDeleted(backup) ? null : await readAccess(kube, refTo(clusterRef.name)),
     store:
       storeRef === undefined
         ? null
-        : await kube.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, at(storeRef.name)),
+        : await kube.get<QuorateBackupStore>(QUORATE_BACKUP_STORE, refTo(storeRef.name)),
     claim,
-    job: await readJob(kube, at(jobNameOf(name, "backup"))),
+    job: await readJob(kube, refTo(jobNameOf(name, "backup"))),
     deleteJob:
       backup.metadata.deletionTimestamp === undefined
         ? null
-        : await readJob(kube, at(jobNameOf(name, "delete"))),
+        : await readJob(kube, refTo(jobNameOf(name, "delete"))),
     image: context.image,
     assignsIds: await assignsJobIds(
       kube,
-      await kube.get<StatefulSet>(STATEFUL_SET, at(clusterRef.name)),
+      await kube.get<StatefulSet>(STATEFUL_SET, refTo(clusterRef.name)),
     ),
   };
 }
 
 /** Whether the backup has ended or is being deleted. It then reads no more data from the members. */
-function needsNoMembers({ metadata, status }: QuorateBackup): boolean {
+function isEndedOrDeleted({ metadata, status }: QuorateBackup): boolean {
   const { phase } = status ?? {};
   return metadata.deletionTimestamp !== undefined || phase === "Complete" || phase === "Failed";
 }
@@ -131,11 +132,12 @@ export async function readAccess(kube: KubeApi, cluster: ObjectRef): Promise<Mem
   const { items } = await kube.list<Pod>(POD, { namespace: cluster.namespace, labelSelector });
   const members = items.filter(({ metadata }) => ordinalOf(cluster.name, metadata.name) !== null);
   const set = await kube.get<StatefulSet>(STATEFUL_SET, cluster);
-  const template = transportOf(set?.spec.template, CONTAINER);
+  const tlsAfterRestart = transportOf(set?.spec.template, CONTAINER);
   const schemes = members.flatMap((pod): [string, Scheme][] => {
-    // `runs` is the pod's current TLS mode, and `template` is its mode after a restart. The scheme must work with both.
-    const runs = transportOf(pod, CONTAINER) ?? template;
-    return runs === null ? [] : [[pod.metadata.name, clientScheme(runs, template ?? runs)]];
+    const tlsNow = transportOf(pod, CONTAINER) ?? tlsAfterRestart;
+    if (tlsNow === null) return [];
+    // The scheme must work in both TLS modes, because the pod may restart while a Job uses it.
+    return [[pod.metadata.name, clientScheme(tlsNow, tlsAfterRestart ?? tlsNow)]];
   });
   return schemes.length === 0 ? null : { schemes: new Map(schemes) };
 }
@@ -230,5 +232,6 @@ async function releaseIfTerminating(kube: KubeApi, backup: QuorateBackup): Promi
 /** Removes the finalizer, so that the QuorateBackup can be deleted. Its stored file is left behind. */
 async function release(kube: KubeApi, backup: QuorateBackup): Promise<void> {
   const current = await kube.get<QuorateBackup>(QUORATE_BACKUP, refOf(backup));
-  if (current !== null) await setFinalizer(kube, QUORATE_BACKUP, current, FILE_FINALIZER, false);
+  const present = false;
+  if (current !== null) await setFinalizer(kube, QUORATE_BACKUP, current, FILE_FINALIZER, present);
 }

@@ -40,6 +40,8 @@ const LOOK_MS_MAX = 600_000;
 const HIBERNATING_MS = 30_000;
 /** The largest tolerated difference between clocks. A scheduled time that is further ahead came from a wrong clock. */
 const SKEW_MS_MAX = 3_600_000;
+/** The most names that the schema allows in `status.active`. */
+const ACTIVE_MAX = 16;
 
 export async function reconcileSchedule(
   context: BackupContext,
@@ -51,68 +53,70 @@ export async function reconcileSchedule(
     context.gauges.schedule(ref, null);
     return NOTHING_MORE;
   }
-  const { items } = await kube.list<QuorateBackup>(QUORATE_BACKUP, {
+  const { items: backups } = await kube.list<QuorateBackup>(QUORATE_BACKUP, {
     namespace: ref.namespace,
     labelSelector: `${SCHEDULE_LABEL}=${ref.name}`,
   });
   const spec = withScheduleDefaults(schedule.spec);
   const now = context.wall();
-  let times: Schedule;
+  let cron: Schedule;
   try {
-    times = new Schedule(spec.schedule, spec.timeZone);
+    cron = new Schedule(spec.schedule, spec.timeZone);
   } catch (thrown) {
     const reason = thrown instanceof Error ? thrown.message : String(thrown);
     context.gauges.schedule(ref, null);
-    await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, unusable(schedule, reason, now));
+    const invalid = invalidScheduleStatus(schedule, reason, now);
+    await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, invalid);
     return NOTHING_MORE;
   }
-  const rest = await restOf(kube, ref, spec);
-  const decision = decide(schedule, { ...spec, suspend: rest !== null }, times, items, now);
-  const status = statusOf(schedule, rest, items, decision, now);
-  context.gauges.schedule(ref, gaugesOf(spec, times, decision, status));
+  const pause = await pauseOf(kube, ref, spec);
+  const decision = decide(schedule, { ...spec, suspend: pause !== null }, cron, backups, now);
+  const status = statusOf(schedule, pause, backups, decision, now);
+  context.gauges.schedule(ref, gaugesOf(spec, cron, decision, status));
   const { action } = decision;
-  // After the cluster wakes, only the old status shows that the missed backup may start late. So the old status stays until that
-  // backup exists.
-  if (action.kind !== "create" || !wasHibernating(schedule))
-    await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
+  // The backup that was missed during hibernation may start late only while the status still says "Hibernating". So the old
+  // status stays until that backup exists.
+  const isCatchingUp = action.kind === "create" && wasHibernating(schedule);
+  if (!isCatchingUp) await writeStatus(kube, QUORATE_BACKUP_SCHEDULE, schedule, status);
   // With concurrencyPolicy Replace, each reconcile deletes one unfinished backup. The new backup is created when none is left.
   const [replaced] = action.kind === "create" ? action.replace : [];
   if (replaced !== undefined) {
-    await remove(context, schedule, items, replaced, "Replaced");
+    await remove(context, schedule, backups, replaced, "Replaced");
     return { afterMs: 0 };
   }
-  // Expired backups are deleted even if the creation fails, because a quota may reject a new backup until an old one is gone.
   let expired: readonly string[] = [];
   let isChecking = false;
+  // `doAll` runs the steps in order, even if one fails. Expired backups must be deleted even if the creation fails, because a
+  // quota may reject a new backup until an old one is gone.
   await doAll([
     ...(action.kind === "create" ? [() => create(context, schedule, spec, action.at)] : []),
     async () => {
-      expired = await expiredOf(kube, spec, items);
-      await doAll(expired.map((name) => () => remove(context, schedule, items, name, "Expired")));
+      expired = await expiredOf(kube, spec, backups);
+      await doAll(expired.map((name) => () => remove(context, schedule, backups, name, "Expired")));
     },
     async () => {
-      const kept = items.filter(({ metadata }) => !expired.includes(metadata.name));
+      const kept = backups.filter(({ metadata }) => !expired.includes(metadata.name));
       isChecking = await checkKept(context, schedule, kept);
     },
   ]);
   if (action.kind === "create" || expired.length > 0) return { afterMs: 0 };
-  if (rest?.reason === "Hibernating") return { afterMs: HIBERNATING_MS };
+  if (pause?.reason === "Hibernating") return { afterMs: HIBERNATING_MS };
   // `until` is the next scheduled time, or the time at which a blocked backup is skipped.
   const until = action.until ?? Number.POSITIVE_INFINITY;
   return { afterMs: Math.min(isChecking ? LOOK_MS : LOOK_MS_MAX, Math.max(0, until - now)) };
 }
 
 /** Why a schedule makes no backups for now. */
-interface Rest {
+interface Pause {
   readonly reason: "Suspended" | "Hibernating";
   readonly message: string;
 }
 
-async function restOf(
+async function pauseOf(
   kube: KubeApi,
   { namespace }: ObjectRef,
   spec: DefaultedBackupScheduleSpec,
-): Promise<Rest | null> {
+): Promise<Pause | null> {
   if (spec.suspend)
     return { reason: "Suspended", message: "spec.suspend is true: no backups are made" };
   const { name } = spec.backupTemplate.spec.clusterRef;
@@ -129,13 +133,13 @@ function wasHibernating({ status }: QuorateBackupSchedule): boolean {
 function decide(
   schedule: QuorateBackupSchedule,
   spec: DefaultedBackupScheduleSpec,
-  times: Schedule,
+  cron: Schedule,
   backups: readonly QuorateBackup[],
   now: number,
 ): ScheduleDecision {
   return planSchedule({
     now,
-    schedule: times,
+    schedule: cron,
     createdAt: Date.parse(schedule.metadata.creationTimestamp ?? ""),
     suspend: spec.suspend,
     immediate: spec.immediate,
@@ -157,11 +161,9 @@ function scheduledAt({ metadata }: QuorateBackup): number {
  * Returns the time that the backup was scheduled for. If that time is far later than the creation time, which the API server has
  * set, the operator's clock was ahead. The creation time is then returned instead.
  */
-function madeAt(backup: QuorateBackup): number {
-  const [scheduled, created] = [
-    scheduledAt(backup),
-    Date.parse(backup.metadata.creationTimestamp ?? ""),
-  ];
+function plausibleScheduledAt(backup: QuorateBackup): number {
+  const scheduled = scheduledAt(backup);
+  const created = Date.parse(backup.metadata.creationTimestamp ?? "");
   return scheduled <= created + SKEW_MS_MAX ? scheduled : created;
 }
 
@@ -174,8 +176,10 @@ function lastScheduledAt(
   backups: readonly QuorateBackup[],
   now: number,
 ): number | null {
-  const claimed = [Date.parse(status?.lastScheduleTime ?? ""), ...backups.map(scheduledAt)];
-  const times = [...claimed.filter((at) => at <= now + SKEW_MS_MAX), ...backups.map(madeAt)];
+  const recorded = [Date.parse(status?.lastScheduleTime ?? ""), ...backups.map(scheduledAt)];
+  const notAhead = recorded.filter((at) => at <= now + SKEW_MS_MAX);
+  // The operator's clock may also be behind now, so each backup also counts with a time that does not depend on `now`.
+  const times = [...notAhead, ...backups.map(plausibleScheduledAt)];
   return times.length === 0 ? null : Math.max(...times);
 }
 
@@ -196,7 +200,12 @@ async function expiredOf(
     if (metadata.deletionTimestamp !== undefined || isActive(backup)) continue;
     const outcome = await outcomeOf(kube, backup);
     if (outcome === null) continue;
-    ended.push({ name: metadata.name, at: madeAt(backup), outcome, cluster: status?.clusterUID });
+    ended.push({
+      name: metadata.name,
+      at: plausibleScheduledAt(backup),
+      outcome,
+      cluster: status?.clusterUID,
+    });
   }
   return planRetention(ended, retention, timeZone);
 }
@@ -273,19 +282,19 @@ async function remove(
 
 function statusOf(
   schedule: QuorateBackupSchedule,
-  rest: Rest | null,
+  pause: Pause | null,
   backups: readonly QuorateBackup[],
   { action, next, missed }: ScheduleDecision,
   now: number,
 ): QuorateBackupScheduleStatus {
   const { metadata, status: before = {} } = schedule;
   const generation = metadata.generation ?? 1;
-  const newestFirst = backups.toSorted((a, b) => madeAt(b) - madeAt(a));
+  const newestFirst = backups.toSorted((a, b) => plausibleScheduledAt(b) - plausibleScheduledAt(a));
   const [newest] = newestFirst;
   const success = newestFirst.find(({ status }) => status?.phase === "Complete");
   const failure = newest?.status?.phase === "Failed" ? newest : null;
-  const message = rest?.message ?? messageOf(action, failure);
-  const reason = rest?.reason ?? (failure === null ? "Scheduled" : "LastBackupFailed");
+  const message = pause?.message ?? messageOf(action, failure);
+  const reason = pause?.reason ?? (failure === null ? "Scheduled" : "LastBackupFailed");
   const hasFailed = reason === "LastBackupFailed";
   const observations = conditionsFor(reason, message, {
     Ready: !hasFailed,
@@ -308,7 +317,7 @@ function statusOf(
       .filter(isActive)
       .map((backup) => backup.metadata.name)
       .toSorted()
-      .slice(0, 16),
+      .slice(0, ACTIVE_MAX),
     kept: backups.filter(({ status }) => status?.phase === "Complete").length,
     missed,
     message,
@@ -318,11 +327,11 @@ function statusOf(
 
 function gaugesOf(
   { backupTemplate }: DefaultedBackupScheduleSpec,
-  times: Schedule,
+  cron: Schedule,
   { next }: ScheduleDecision,
   { lastSuccessTime }: QuorateBackupScheduleStatus,
 ): ScheduleBackups {
-  const after = next === null ? null : times.next(next);
+  const after = next === null ? null : cron.next(next);
   return {
     cluster: backupTemplate.spec.clusterRef.name,
     lastSuccessSeconds: lastSuccessTime === undefined ? null : Date.parse(lastSuccessTime) / 1000,
@@ -338,7 +347,7 @@ function messageOf(action: ScheduleDecision["action"], failure: QuorateBackup | 
 }
 
 /** Returns the status of a schedule whose cron expression or time zone is invalid. */
-function unusable(
+function invalidScheduleStatus(
   { metadata, status: before = {} }: QuorateBackupSchedule,
   reason: string,
   now: number,

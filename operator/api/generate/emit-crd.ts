@@ -94,7 +94,8 @@ function schemaOf(node: Node): Schema {
  * because the API server validates a default exactly as it is written.
  */
 function wholeDefault(node: Node, value: Json): Json {
-  return node.kind === "object" ? fillIn(node, value as JsonObject, "kept") : value;
+  const storedDefaults = "kept";
+  return node.kind === "object" ? fillIn(node, value as JsonObject, storedDefaults) : value;
 }
 
 /**
@@ -156,8 +157,14 @@ function typeOf(node: Node): Schema {
   }
 }
 
+/** Returns how server-side apply merges a list, given the fields that identify its items. */
+function listTypeOf(keys: ListNode["keys"]): "atomic" | "set" | "map" {
+  if (keys === undefined) return "atomic";
+  return keys.length === 0 ? "set" : "map";
+}
+
 function listSchema({ item, minItems, maxItems, keys }: ListNode): Schema {
-  const type = keys === undefined ? "atomic" : keys.length === 0 ? "set" : "map";
+  const type = listTypeOf(keys);
   return withoutUndefined({
     type: "array",
     "x-kubernetes-list-type": type,

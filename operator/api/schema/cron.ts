@@ -40,8 +40,11 @@ export const CRON: Pattern = {
     "@yearly; the time zone is spec.timeZone",
 };
 
-/** Regular expression of the numbers below `end`, with or without a leading zero. */
-function below(end: number): string {
+/**
+ * Returns a regular expression for the numbers below `end`, with or without a leading zero. For 34, it has three parts, which
+ * match 0 to 9, 10 to 29, and 30 to 33.
+ */
+function numbersBelow(end: number): string {
   const tens = Math.floor(end / 10);
   const units = end % 10;
   const parts = [
@@ -53,14 +56,15 @@ function below(end: number): string {
 }
 
 /**
- * Returns a regular expression for ranges that end before they begin. It lists all such ranges, because parsing a range in CEL
- * would exceed the API server's cost limit.
+ * Returns a regular expression for ranges that end before they begin, such as 18-8 or FRI-MON. It lists all such ranges, because
+ * parsing a range in CEL would exceed the API server's cost limit.
  */
-function backwards(): string {
+function backwardRanges(): string {
   const numbers = Array.from({ length: 59 }, (_, at) => {
     const from = at + 1;
-    return `${from < 10 ? "0?" : ""}${from}-${below(from)}`;
+    return `${from < 10 ? "0?" : ""}${from}-${numbersBelow(from)}`;
   });
+  // Pairs each name with the names before it, as in MAR-(JAN|FEB).
   const named = [MONTHS, DAYS].flatMap((names) =>
     names.slice(1).map((name, at) => `${name}-(${names.slice(0, at + 1).join("|")})`),
   );
@@ -71,22 +75,23 @@ const SHORT_MONTHS = "0?4|0?6|0?9|11|APR|JUN|SEP|NOV";
 const FEBRUARY = "0?2|FEB";
 
 /** Returns a regular expression for schedules that never run, because they name only dates such as February 30 or April 31. */
-function never(): string {
-  const alone = (days: string, months: string): string =>
+function impossibleDates(): string {
+  // Matches the fields for the day of month and the month if they list nothing but these values.
+  const onlyDates = (days: string, months: string): string =>
     `${days}(,${days})* +(${months})(,(${months}))*`;
-  const dates = [alone("3[01]", FEBRUARY), alone("31", `${FEBRUARY}|${SHORT_MONTHS}`)];
+  const dates = [onlyDates("3[01]", FEBRUARY), onlyDates("31", `${FEBRUARY}|${SHORT_MONTHS}`)];
   // The day of week must be `*`. With any other value, cron also runs on those days of the week, whatever the date.
   return `^[^ ]+ +[^ ]+ +(${dates.join("|")}) +\\*$`;
 }
 
 export const CRON_RULES: readonly Rule[] = [
   {
-    rule: `!self.matches(${celString(backwards())})`,
+    rule: `!self.matches(${celString(backwardRanges())})`,
     message:
       "a range must not end before it begins: write two, such as FRI-SAT,SUN-MON, or 18-23,0-8 for hours",
   },
   {
-    rule: `!self.matches(${celString(never())})`,
+    rule: `!self.matches(${celString(impossibleDates())})`,
     message: "there is no such day in that month: use an earlier day",
   },
 ];

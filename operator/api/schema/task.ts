@@ -108,13 +108,18 @@ const ACTIONS: Readonly<Record<string, Node>> = {
 
 const ONE_OF = Object.keys(ACTIONS).join(", ");
 
+/** Tells `ofThisCluster` that the field has a list of pod names instead of a single name. */
+const IS_LIST = true;
+
 /** Returns a rule that rejects the pods of another cluster. The name of a pod begins with the name of its cluster. */
-function ofThisCluster(action: string, field: string, each = false): Rule {
+function ofThisCluster(action: string, field: string, isList = false): Rule {
   const path = `self.${action}.${field}`;
   const prefix = "(self.clusterRef.name + '-')";
-  const named = each ? `${path}.all(pod, pod.startsWith${prefix})` : `${path}.startsWith${prefix}`;
+  const hasPrefix = isList
+    ? `${path}.all(pod, pod.startsWith${prefix})`
+    : `${path}.startsWith${prefix}`;
   return {
-    rule: `!has(self.${action}) || !has(${path}) || ${named}`,
+    rule: `!has(self.${action}) || !has(${path}) || ${hasPrefix}`,
     message: `${action}.${field} must name pods of the cluster in clusterRef, such as kv-0 for the cluster kv: correct one of the two`,
     fieldPath: `.${action}.${field}`,
   };
@@ -147,7 +152,7 @@ export const TASK_SPEC: ObjectNode = object(
         message:
           "spec cannot be changed, since the task may have begun: create another QuorateTask",
       },
-      ofThisCluster("defragment", "members", true),
+      ofThisCluster("defragment", "members", IS_LIST),
       ofThisCluster("moveLeader", "to"),
       ofThisCluster("replaceMember", "member"),
       ofThisCluster("recoverQuorum", "survivor"),

@@ -112,9 +112,11 @@ function commonArguments({ cluster, spec, source }: ArchiveInput): string[] {
   return [...placeArguments(archivePath(spec.path, namespace), name), ...connectionTo(source).args];
 }
 
+/** Returns what both the archiver and a proof need: the store, the encryption keys, and the credentials for the members. */
 function attachedTo({ spec, place, source }: ArchiveInput): Attached[] {
+  const readOnly = false;
   return [
-    attachStorage(place, false),
+    attachStorage(place, readOnly),
     attachKeys(spec.encryptionKeySecretRef?.name ?? null),
     ...connectionTo(source).attached,
   ];
@@ -145,7 +147,7 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
   ];
   const pod = buildPod({ ...input, attached, memoryLimit: MEMORY_LIMIT }, args);
   const [container] = pod.containers;
-  const own = {
+  const archiverPod = {
     ...pod,
     containers: [
       {
@@ -162,7 +164,7 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
   };
   // Merges the cluster's `jobTemplate` into the pod, without letting it change the listed fields of the container. The template
   // may set `activeDeadlineSeconds` for Jobs, which a Deployment's pods must not have.
-  const { activeDeadlineSeconds: _, ...shaped } = overlaySpec(own, template, {
+  const { activeDeadlineSeconds: _, ...podSpec } = overlaySpec(archiverPod, template, {
     ...TRANSFER,
     fields: [...TRANSFER.fields, "ports", "livenessProbe"],
   });
@@ -174,7 +176,7 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
     strategy: { type: "Recreate" },
     revisionHistoryLimit: 2,
     selector: { matchLabels: archiveSelector(name) },
-    template: { metadata: overlayMetadata({ labels, annotations }, template), spec: shaped },
+    template: { metadata: overlayMetadata({ labels, annotations }, template), spec: podSpec },
   });
 }
 
@@ -232,17 +234,19 @@ function owned(
 export function buildProof(input: ArchiveInput): Job {
   const { cluster, image, template, assignsIds } = input;
   const { name, namespace = "" } = cluster.metadata;
-  const given = (template.spec?.["volumes"] ?? []) as readonly { readonly name?: string }[];
-  const isOnNode = !given.some((each) => each.name === WORK_VOLUME);
+  const templateVolumes = (template.spec?.["volumes"] ?? []) as readonly {
+    readonly name?: string;
+  }[];
+  const usesNodeDisk = !templateVolumes.some((each) => each.name === WORK_VOLUME);
   const diskBytes =
     Math.ceil(PROOF_COPIES * quantityOf(cluster.status?.dbSize ?? 0)) + PROOF_SPARE_BYTES;
   // The proof also downloads the log since the last snapshot. Its size is not known, so the limit allows for a whole member's
   // volume on top of the requested `diskBytes`.
   const sizeLimit = String(diskBytes + quantityOf(cluster.spec.storage.size));
-  const volume: Attached = {
+  const workDir: Attached = {
     ...NOTHING,
     args: [`--dir=${WORK_DIR}`],
-    volumes: isOnNode ? [{ name: WORK_VOLUME, emptyDir: { sizeLimit } }] : [],
+    volumes: usesNodeDisk ? [{ name: WORK_VOLUME, emptyDir: { sizeLimit } }] : [],
     mounts: [{ name: WORK_VOLUME, mountPath: WORK_DIR }],
   };
   return buildJob({
@@ -255,12 +259,12 @@ export function buildProof(input: ArchiveInput): Job {
     labels: { [ARCHIVE_LABEL]: name },
     // No limit, because the Job holds an index of all keys in memory, like a member.
     memoryLimit: null,
-    ...(isOnNode && !limitsDisk(template) ? { diskBytes } : {}),
+    ...(usesNodeDisk && !limitsDisk(template) ? { diskBytes } : {}),
     deadlineSeconds: PROOF_DEADLINE_SECONDS,
     keptSeconds: PROOF_KEPT_SECONDS,
     program: "archive",
     args: ["prove", ...commonArguments(input)],
-    attached: [...attachedTo(input), volume],
+    attached: [...attachedTo(input), workDir],
   });
 }
 

@@ -50,7 +50,7 @@ export interface BackupJobInput {
   readonly cluster: SourceCluster;
   readonly image: TransferImage;
   readonly template: JobTemplateSpec;
-  /** Kubernetes assigns the user and group ids of the pod. */
+  /** Whether Kubernetes assigns the user and group ids of the pod, as OpenShift does. The pod then specifies none. */
   readonly assignsIds: boolean;
 }
 
@@ -89,17 +89,18 @@ export interface Connection {
 
 /** Returns the flags and credentials with which a transfer connects to the members as root. */
 export function connectionTo(cluster: SourceCluster): Connection {
-  const has = (wanted: Scheme): boolean => cluster.members.some(({ scheme }) => scheme === wanted);
+  const anyMemberServes = (wanted: Scheme): boolean =>
+    cluster.members.some(({ scheme }) => scheme === wanted);
   const { peerService, operatorTls, operatorAuth } = clusterNames(cluster.name);
   const endpoints = cluster.members.map(
     ({ pod, scheme }) =>
       `${scheme}://${pod}.${peerService}.${cluster.namespace}.svc:${CLIENT_PORT}`,
   );
-  const tls: Attached = has("https")
+  const tls: Attached = anyMemberServes("https")
     ? attachSecret("operator-tls", operatorTls, TLS_DIR, `--tls-dir=${TLS_DIR}`)
     : NOTHING;
   // A member without TLS sees no client certificate, so the Job needs the password if any member serves plain HTTP.
-  const certificateIsRoot = cluster.certificateIsRoot && !has("http");
+  const certificateIsRoot = cluster.certificateIsRoot && !anyMemberServes("http");
   const auth: Attached = certificateIsRoot ? NOTHING : attachPasswords(operatorAuth);
   return {
     args: [
@@ -115,6 +116,7 @@ export function connectionTo(cluster: SourceCluster): Connection {
 export function buildBackupJob(input: BackupJobInput): Job {
   const { backup, spec, place, cluster } = input;
   const connection = connectionTo(cluster);
+  const readOnly = false;
   return buildJob({
     ...commonOf(input, "backup"),
     deadlineSeconds: deadlineSecondsOf(spec, cluster.sizeBytes),
@@ -128,18 +130,19 @@ export function buildBackupJob(input: BackupJobInput): Job {
       `--compression=${spec.compression}`,
       ...(spec.verify ? ["--verify"] : []),
     ],
-    attached: [attachStorage(place, false), ...connection.attached],
+    attached: [attachStorage(place, readOnly), ...connection.attached],
   });
 }
 
 /** Builds the Job that deletes the stored file of a backup. */
 export function buildDeleteJob(input: Omit<BackupJobInput, "cluster">): Job {
   const { backup, spec, place } = input;
+  const readOnly = false;
   return buildJob({
     ...commonOf(input, "delete"),
     deadlineSeconds: DELETE_DEADLINE_SECONDS,
     args: ["delete", ...identityArguments(backup, spec)],
-    attached: [attachStorage(place, false)],
+    attached: [attachStorage(place, readOnly)],
   });
 }
 
@@ -250,17 +253,20 @@ export function buildJob(input: JobInput): Job {
   const { namespace, name, owner, deadlineSeconds, program = "transfer" } = input;
   // Keeps the Job out of the backups that Velero takes of the namespace. Otherwise Velero would later recreate an unfinished or
   // failed Job, and a restore Job would then replace newer data.
-  const own = transferLabels(
+  const ownLabels = transferLabels(
     { ...input.labels, "velero.io/exclude-from-backup": "true" },
     input.attached,
   );
   // A disruption, such as a node's shutdown, does not count as a failed attempt. It does count for a Job that uses the node's
   // disk, since that Job may have caused its own eviction.
-  const disruptions =
+  const ignoreDisruptions =
     input.diskBytes === undefined
       ? [{ action: "Ignore", onPodConditions: [{ type: "DisruptionTarget", status: "True" }] }]
       : [];
-  const { labels, annotations } = overlayMetadata({ labels: own, annotations: {} }, input.template);
+  const { labels, annotations } = overlayMetadata(
+    { labels: ownLabels, annotations: {} },
+    input.template,
+  );
   const metadata = { labels, ...(Object.keys(annotations).length === 0 ? {} : { annotations }) };
   return {
     apiVersion: "batch/v1",
@@ -272,7 +278,7 @@ export function buildJob(input: JobInput): Job {
       ttlSecondsAfterFinished: input.keptSeconds ?? KEPT_SECONDS,
       podFailurePolicy: {
         rules: [
-          ...disruptions,
+          ...ignoreDisruptions,
           {
             action: "FailJob",
             onExitCodes: {
@@ -286,7 +292,7 @@ export function buildJob(input: JobInput): Job {
       template: {
         metadata,
         spec: overlaySpec(
-          { restartPolicy: "Never", ...buildPod(input, [program, ...input.args], RESULT) },
+          { restartPolicy: "Never", ...buildPod(input, [program, ...input.args], RESULT_FLAGS) },
           input.template,
           TRANSFER,
         ) as PodSpec,
@@ -308,7 +314,7 @@ function affinityOf(attached: readonly Attached[]): { readonly affinity?: object
 }
 
 /** Makes the program write its result as the container's termination message, which the operator reads from the pod's status. */
-const RESULT = [`--result=${TERMINATION_FILE}`];
+const RESULT_FLAGS = [`--result=${TERMINATION_FILE}`];
 
 /** Builds the pod's spec. The container's arguments are `args`, then those of `input.attached`, then `last`. */
 export function buildPod(

@@ -15,7 +15,7 @@ const INSTALLED = "/opt/quorate";
 const MOUNT = { name: "quorate-operator", mountPath: "/mnt/operator" };
 const COMMAND = ["node", `${MOUNT.mountPath}/quorate/node/bin/quorate-operator.js`];
 
-const IGNORES_ID = encodeResult({
+const ID_IGNORED_RESULT = encodeResult({
   kind: "failure",
   reason: "Misconfigured",
   message: "the program in this image ignores clusterID: use a newer version",
@@ -24,11 +24,11 @@ const IGNORES_ID = encodeResult({
  * Runs the image's `quorate-operator` only if it honors `--cluster-id`, which selects one cluster's data in an archive. One
  * release accepts that flag and then ignores it. The script recognizes that release because the help of `verify` lacks the flag.
  */
-const SELECTING_COMMAND: readonly string[] = [
+const RUN_IF_ID_IS_HONORED: readonly string[] = [
   "sh",
   "-c",
   `"$0" transfer verify --help | grep -q -e --cluster-id && exec "$0" "$@"
-echo '${IGNORES_ID}'
+echo '${ID_IGNORED_RESULT}'
 exit ${EXIT_PERMANENT}`,
   "quorate-operator",
 ];
@@ -46,12 +46,13 @@ type Program = Pick<
 export function withProgram(job: Job, program: Program): Job {
   const { isOwnProgram, origin, clusterId } = program;
   if (isOwnProgram) return withOwnProgram(job, program);
-  const wanted = origin !== null && "archive" in origin ? origin.archive.clusterId : undefined;
-  // The program is tested only if the restore selects another cluster's data. The cluster's own ID is merely the default.
-  if (wanted === undefined || wanted === clusterId) return job;
+  const requestedId = origin !== null && "archive" in origin ? origin.archive.clusterId : undefined;
+  // The cluster's own ID is merely the default, so the program has to honor `--cluster-id` only for another ID.
+  const selectsOtherCluster = requestedId !== undefined && requestedId !== clusterId;
+  if (!selectsOtherCluster) return job;
   const { metadata, spec: pod } = job.spec.template;
   const containers = pod.containers.map((each) =>
-    each.name === TRANSFER_CONTAINER ? { ...each, command: SELECTING_COMMAND } : each,
+    each.name === TRANSFER_CONTAINER ? { ...each, command: RUN_IF_ID_IS_HONORED } : each,
   );
   return { ...job, spec: { ...job.spec, template: { metadata, spec: { ...pod, containers } } } };
 }
@@ -66,12 +67,12 @@ function withOwnProgram(job: Job, { programImage, pull, programPull }: Program):
   if (transfer === undefined || transfer.image === programImage) return job;
   // The init container gets the same settings, because quotas and admission policies apply to every container.
   const { imagePullPolicy, resources, securityContext, volumeMounts = [] } = transfer;
+  // `pull` is for the members' image, and `programPull` is for the operator's. A policy from `jobTemplate` applies to both.
+  const isPolicyFromTemplate = imagePullPolicy !== pull.pullPolicy;
   const copy: Container = {
     name: "copy-operator",
     image: programImage,
-    // `pull` is for the members' image, and `programPull` is for the operator's. If the container's policy differs from `pull`,
-    // the user has set it in `jobTemplate`, and it applies to both images.
-    imagePullPolicy: imagePullPolicy === pull.pullPolicy ? programPull.pullPolicy : imagePullPolicy,
+    imagePullPolicy: isPolicyFromTemplate ? imagePullPolicy : programPull.pullPolicy,
     command: ["cp"],
     args: ["-Rf", INSTALLED, MOUNT.mountPath],
     resources,

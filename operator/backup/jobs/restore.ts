@@ -28,7 +28,7 @@ import type { FailureReason, RestoreResult } from "../../../src/backup/transfer/
  * How long a finished Job is kept if it copies a running cluster, which the new cluster will follow. The time is short, because a
  * failed copy is tried again only once its Job is gone.
  */
-const SEED_KEPT_SECONDS = 300;
+const FOLLOW_COPY_KEPT_SECONDS = 300;
 
 export interface RestoreJobInput extends RestoreTarget {
   /** The image of the members, because their version reads the restored data. */
@@ -61,10 +61,9 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
     // No limit, because the Job opens the new store with an index of all keys in memory, like a member.
     memoryLimit: null,
     deadlineSeconds: input.deadlineSeconds,
-    ...(origin !== null && "followed" in origin ? { keptSeconds: SEED_KEPT_SECONDS } : {}),
+    ...(origin !== null && "followed" in origin ? { keptSeconds: FOLLOW_COPY_KEPT_SECONDS } : {}),
     args: [
-      // `restore-copy` turns the data on a volume that was made from a VolumeSnapshot into the data of a new cluster.
-      input.stage === "Replace" ? "replace" : origin === null ? "restore-copy" : "restore",
+      subcommandOf(input),
       ...(input.stage === "Build" ? ["--build-only"] : []),
       `--data-dir=${input.dataDir}`,
       `--nonce=${input.nonce}`,
@@ -80,14 +79,21 @@ export function buildRestoreJob(input: RestoreJobInput): Job {
   });
 }
 
+function subcommandOf({ stage, origin }: RestoreJobInput): string {
+  if (stage === "Replace") return "replace";
+  // `restore-copy` turns the data on a volume that was made from a VolumeSnapshot into the data of a new cluster.
+  return origin === null ? "restore-copy" : "restore";
+}
+
 /** What a Job needs to read a snapshot, an archive up to a moment, or a running cluster. */
 export function attachOrigin(
   origin: SnapshotLocation,
   { relay, namespace }: Pick<RestoreJobInput, "relay" | "namespace">,
 ): readonly Attached[] {
   if ("followed" in origin) return attachFollowed(origin);
+  const readOnly = true;
   const store =
-    relay === undefined ? attachStorage(origin.place, true) : attachRelay(relay, namespace);
+    relay === undefined ? attachStorage(origin.place, readOnly) : attachRelay(relay, namespace);
   if ("archive" in origin) return [store, ...attachArchivedState(origin)];
   const { key, sha256 } = origin;
   const args = [`--key=${key}`, ...(sha256 === null ? [] : [`--sha256=${sha256}`])];
