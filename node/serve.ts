@@ -98,19 +98,20 @@ export async function serve(options: ServeOptions): Promise<Running> {
   for (const warning of config.warnings) logger.warn({}, warning);
   const dataDir = new DataDir(config.dataDir, config.walDir);
   // Adoption converts a data directory of etcd in place.
-  const isAdopted = config.bootDir === null && needsAdoption(dataDir);
+  const willAdopt = config.bootDir === null && needsAdoption(dataDir);
   // Null unless this is the first start of a member without an operator. If that start fails, `undo` removes its files.
-  const first = FirstStart.of(config);
-  if (first !== null && !isAdopted)
+  const firstStart = FirstStart.of(config);
+  // Catches a new member that would start empty although etcd's data is in another directory.
+  if (firstStart !== null && !willAdopt)
     checkOtherDirectories(config, process.env["ETCD_DATA_DIR"] ?? "", logger);
   const prepare = async (): Promise<Prepared> => {
     const authenticator = new Authenticator(config);
     const tls = await openTls(config, logger);
-    await first?.checkAddresses(tls);
+    await firstStart?.checkAddresses(tls);
     return { tls, authenticator };
   };
   try {
-    const prepared = await (isAdopted
+    const prepared = await (willAdopt
       ? (await import("./boot/adopt.ts")).adopt(config, logger, prepare)
       : prepare());
     const running = await start(options, prepared);
@@ -119,7 +120,7 @@ export async function serve(options: ServeOptions): Promise<Running> {
     await fenceMigrated(config, logger);
     return running;
   } catch (error) {
-    await first?.undo();
+    await firstStart?.undo();
     throw error;
   }
 }
@@ -153,7 +154,8 @@ async function start(options: ServeOptions, { tls, authenticator }: Prepared): P
     member,
     stop: async () => {
       boot?.close();
-      await stop(true);
+      const graceful = true;
+      await stop(graceful);
       await probes.close();
       tls.close();
     },
@@ -357,17 +359,19 @@ function buildListeners(
     messageBytesMax: limits.messageBytesMax,
     heldBytesMax: limits.heldBytesMax,
   });
-  const streams = config.gateway ? buildHttpStreams(access, gateway, limits.messageBytesMax) : null;
+  const gatewayStreams = config.gateway
+    ? buildHttpStreams(access, gateway, limits.messageBytesMax)
+    : null;
   let registry: Promise<Registry> | null = null;
   const scrape = (): Promise<Registry> => (registry ??= metrics(calls, clients));
   const http = buildHttp(member, status, stalls, access, scrape);
-  const answer = diagnostics.profiles?.around(http, access) ?? http;
-  const shared = config.listenClientHttpUrls.length === 0;
+  const httpWithProfiles = diagnostics.profiles?.around(http, access) ?? http;
+  const clientUrlsServeHttp = config.listenClientHttpUrls.length === 0;
   const onDisconnected = (address: string): void => member.holders.onDisconnected(address);
   const clients = new GrpcServer({
     router,
-    http: shared ? answer : null,
-    streams: shared ? streams : null,
+    http: clientUrlsServeHttp ? httpWithProfiles : null,
+    streams: clientUrlsServeHttp ? gatewayStreams : null,
     limits,
     observer,
     onError,
@@ -376,15 +380,15 @@ function buildListeners(
     manyClients: true,
     onDisconnected,
   });
-  const alone = {
+  const httpOnly = {
     router: new Map(),
-    http: answer,
+    http: httpWithProfiles,
     limits,
     observer: null,
     onError,
     onDisconnected,
   };
-  const plain = new GrpcServer({ ...alone, streams, manyClients: true });
+  const plain = new GrpcServer({ ...httpOnly, streams: gatewayStreams, manyClients: true });
   return { clients, plain, http, observer: calls, router };
 }
 

@@ -80,6 +80,7 @@ function readsState({ row }: Rpc): boolean {
   return row.always === undefined && row.alwaysOpen === undefined;
 }
 
+/** Builds the method of an RPC, with the last two of the steps above. The field that has the row's handler decides its form. */
 function buildMethod(
   context: RouterContext,
   watchdog: StreamWatchdog,
@@ -118,6 +119,7 @@ function buildMethod(
   if (row.onLeader !== undefined) return unary(forwarding(row.onLeader));
   if (row.compose !== undefined)
     return unary((_, call, message) => row.compose(parts.local, call, message), cancelWork);
+  // The row has no handler, so the request is proposed unchanged, and the response has only a header.
   const answer = answerWithHeader(spec.encodeResponse);
   return unary((_, call, message, principal) =>
     proposeCall(context, call, CommandField[row.proposes], message, answer, principal),
@@ -143,7 +145,9 @@ function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): 
   // and would give up a watch after "no leader". So its stream is accepted, and the error is left to the watchdog, which ends the
   // stream if there is still no leader after a few election timeouts.
   const { calls } = context.states;
-  return !(isMoving && isGoClient(call) && (calls === "steer" || calls === "reject"));
+  const isLeftToWatchdog =
+    isMoving && isGoClient(call) && (calls === "steer" || calls === "reject");
+  return !isLeftToWatchdog;
 }
 
 /**

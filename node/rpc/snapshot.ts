@@ -144,16 +144,14 @@ class SnapshotCall implements StreamReceiver {
       for (let at = 0; at < piece.length; at += BLOB_BYTES)
         this.#sendBlob(piece.subarray(at, at + BLOB_BYTES));
       const hashed = sha256.update(piece);
-      const before = requests;
+      const requestsBefore = requests;
       requests = requestCount(this.#context);
-      // If other clients have sent requests meanwhile, sleeps for as long as this piece took. That leaves them half of the event
-      // loop's time.
-      await Promise.all([
-        hashed,
-        requests === before
-          ? systemScheduler.turn()
-          : systemScheduler.sleep(performance.now() - began),
-      ]);
+      const hasOtherRequests = requests !== requestsBefore;
+      // Sleeping for as long as this piece took leaves other clients half of the event loop's time.
+      const pause = hasOtherRequests
+        ? systemScheduler.sleep(performance.now() - began)
+        : systemScheduler.turn();
+      await Promise.all([hashed, pause]);
       await this.#waitForClient();
       began = performance.now();
     }

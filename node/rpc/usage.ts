@@ -71,7 +71,7 @@ export const count: Unary = (context, call, message, principal) => {
 export const listWriters: Unary = (context, call, _message, principal) => {
   const { writers, usage, machine } = context;
   const isRoot = principal === null || machine.auth.grantsOf(principal.user)?.root === true;
-  const seesAll = !readableKeys(context, principal, "" as Key).isPartial;
+  const seesAll = mayReadAllKeys(context, principal);
   const visible = (one: WriterCount): WriterCount[] => {
     if (isRoot || one.user === principal.user) return [one];
     return seesAll ? [{ ...one, host: "", user: "", program: "", isOthers: true }] : [];
@@ -106,10 +106,10 @@ async function answer(
     fail(call, API_ERRORS.permissionDenied);
     return;
   }
-  const seesAll = !readableKeys(context, principal, "" as Key).isPartial;
+  const seesAll = mayReadAllKeys(context, principal);
   const abort = new AbortController();
   call.context = abort;
-  const file = await usage.load();
+  const savedCounts = await usage.load();
   const rows = { prefix, by, depth: depth || 1, limit: limit || ROWS_DEFAULT };
   // Only a user who may read all keys gets the periodic count, because all keys decide which rows and values it has kept.
   const last = seesAll ? usage.lastFor(rows) : null;
@@ -123,10 +123,10 @@ async function answer(
   // because that count includes the other keys.
   const earlier = readable.isPartial
     ? null
-    : file.earlier(sinceUnixMs || Date.now() - DAY_MS, found.unixMs);
-  // The quota applies to all keys, so the forecast needs a count of all keys.
-  const whole = prefix === "" ? found : usage.last;
-  const trend = earlier && whole && trendOf(context, whole, earlier);
+    : savedCounts.earlier(sinceUnixMs || Date.now() - DAY_MS, found.unixMs);
+  // The forecast says when the quota will be reached. The quota applies to all keys, whatever prefix the request has.
+  const countOfAllKeys = prefix === "" ? found : usage.last;
+  const trend = earlier && countOfAllKeys && trendOf(context, countOfAllKeys, earlier);
   const forecast = seesAll ? soonest([usage.forecast, trend]) : null;
   call.reply(
     encodeUsageResponse({
@@ -161,6 +161,10 @@ function readableKeys(
   if (principal === null || grants?.root === true || grants?.read.covers(all) === true)
     return { ranges: [all], isPartial: false };
   return { ranges: grants?.read.within(all) ?? [], isPartial: true };
+}
+
+function mayReadAllKeys(context: MaintenanceContext, principal: Principal | null): boolean {
+  return !readableKeys(context, principal, "" as Key).isPartial;
 }
 
 function readableLimits(
@@ -201,6 +205,7 @@ async function countOrRecall(
   }
   const deadlineMs = fallback === null ? Infinity : performance.now() + COUNT_MS;
   const tooLong = new QuorateError("deadlineExceeded", "the count takes too long");
+  // Awaited between the slices of the count, and while it waits to begin. Throwing ends the count.
   const pause = async (): Promise<void> => {
     await systemScheduler.turn();
     signal.throwIfAborted();

@@ -26,13 +26,16 @@ const SPLIT_BYTES_MAX = 8 * SMALL_BYTES_MAX;
  */
 const POOLED_BYTES_MIN = 128 * 1024;
 const TAG_EVENTS = 0x5a;
+/** The values of a response's field `fragment`, which tells the client whether to wait for more of the same response. */
+const MORE_FOLLOWS = true;
+const COMPLETE = false;
 
 type Events = readonly Uint8Array[];
 
 export function sendEvents(
   context: CallContext,
   call: StreamCall,
-  { watchId, revision, events, fragment, isLive }: WatchResponseParts,
+  { watchId, revision, events, fragment: wantsFragments, isLive }: WatchResponseParts,
 ): void {
   const bytes = bytesOf(events);
   // Only a live watcher, which gets the newest events, receives parts. The header of a part has the revision of its last event. A
@@ -44,27 +47,27 @@ export function sendEvents(
     for (const part of parts) {
       // As in etcd, a watcher that keeps up has all events up to the revision in the header.
       const upTo = part === parts.at(-1) ? revision : revisionOfEvent(part.at(-1) as Uint8Array);
-      call.send(encodeWatchEventsRaw(context.header(upTo), watchId, part, false));
+      call.send(encodeWatchEventsRaw(context.header(upTo), watchId, part, COMPLETE));
     }
     return;
   }
   const header = context.header(revision);
-  if (!fragment) {
-    sendOne(call, header, watchId, events, false);
+  if (!wantsFragments) {
+    sendOne(call, header, watchId, events, COMPLETE);
     return;
   }
-  const bytesMax = context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
+  const fragmentBytesMax = context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
   let from = 0;
-  let taken = 0;
+  let fragmentBytes = 0;
   for (const [at, event] of events.entries()) {
-    if (at > from && taken + event.length > bytesMax) {
-      sendOne(call, header, watchId, events.slice(from, at), true);
+    if (at > from && fragmentBytes + event.length > fragmentBytesMax) {
+      sendOne(call, header, watchId, events.slice(from, at), MORE_FOLLOWS);
       from = at;
-      taken = 0;
+      fragmentBytes = 0;
     }
-    taken += event.length;
+    fragmentBytes += event.length;
   }
-  sendOne(call, header, watchId, events.slice(from), false);
+  sendOne(call, header, watchId, events.slice(from), COMPLETE);
 }
 
 function fieldBytes({ length }: Uint8Array): number {

@@ -136,17 +136,18 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
   }
 
   onMessage(message: Uint8Array): void {
-    if (this.#waiting === null) this.#handle(message, false);
+    const hasCaughtUp = false;
+    if (this.#waiting === null) this.#handle(message, hasCaughtUp);
     else this.#waiting.rest.add(message);
   }
 
-  /** `isCurrent` is true if this member has caught up with the cluster since the message arrived. */
-  #handle(message: Uint8Array, isCurrent: boolean): void {
+  /** `hasCaughtUp` is true if this member has caught up with the cluster since the message arrived. */
+  #handle(message: Uint8Array, hasCaughtUp: boolean): void {
     try {
       const { requestUnion } = decodeWatchRequest(message);
       switch (requestUnion?.kind) {
         case "createRequest":
-          this.#onCreate(requestUnion.value, message, isCurrent);
+          this.#onCreate(requestUnion.value, message, hasCaughtUp);
           break;
         case "cancelRequest":
           this.#context.watch.cancel(this.#stream, toWatchId(requestUnion.value.watchId));
@@ -173,7 +174,8 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
       () => {
         this.#waiting = null;
         if (this.#stream.closed || this.#call.ended) return;
-        this.#handle(waiting.first, true);
+        const hasCaughtUp = true;
+        this.#handle(waiting.first, hasCaughtUp);
         waiting.rest.handOver((next) => this.onMessage(next));
       },
       (error: unknown) => this.#stream.closed || failWith(this.#call, error),
@@ -241,15 +243,15 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     if (!machine.auth.enabled) return;
     // The principal is still null if the watchers were created before authentication was enabled.
     this.#principal ??= identityOf(this.#context, this.#call);
-    const lost = lostIdentity(this.#context, this.#principal);
+    const identityError = lostIdentity(this.#context, this.#principal);
     const grants =
-      lost !== null || this.#principal === null
+      identityError !== null || this.#principal === null
         ? null
         : machine.auth.grantsOf(this.#principal.user);
     if (grants?.root === true) return;
     for (const watcher of this.#stream.watchers.values()) {
       if (grants !== null && mayWatch(grants, watcher)) continue;
-      const error = lost ?? API_ERRORS.permissionDenied;
+      const error = identityError ?? API_ERRORS.permissionDenied;
       this.#context.recorder.onStreamRequestFailed(this.#call, error.text);
       this.#cancelReason = statusText(error);
       watch.cancel(this.#stream, watcher.id);
@@ -317,16 +319,20 @@ class WatchCall implements MovableStream, WatchSink, RecheckedStream {
     }
   }
 
-  #onCreate(request: WatchCreateRequest, message: Uint8Array, isCurrent: boolean): void {
+  #onCreate(request: WatchCreateRequest, message: Uint8Array, hasCaughtUp: boolean): void {
     const error = this.#createError(request);
-    if (error === null || isCurrent) this.#create(request, error);
+    if (error === null || hasCaughtUp) this.#create(request, error);
     else this.#handleLater(message);
   }
 
+  /**
+   * Creates the watcher, or rejects the request if its permission check returned `error`. Ends the whole stream instead if this
+   * member cannot serve watches.
+   */
   #create(request: WatchCreateRequest, error: ApiError | null): void {
-    const unfit = corruptError(this.#context) ?? this.#context.freshness.watchError;
-    if (unfit !== null) {
-      fail(this.#call, unfit);
+    const streamError = corruptError(this.#context) ?? this.#context.freshness.watchError;
+    if (streamError !== null) {
+      fail(this.#call, streamError);
       return;
     }
     if (error !== null) {

@@ -28,10 +28,10 @@ export class ControlGroup {
    * but sees the host's path.
    */
   cpuQuota(): CpuQuota | null {
-    const version1 = this.#pathIn(/^\d+:(?:[^:\n]*,)?cpu(?:,[^:\n]*)?:(\/.*)$/m);
-    for (let path = version1 ?? this.#pathIn(VERSION_2); path !== null;) {
-      const directory = join(this.#root, "sys/fs/cgroup", version1 === null ? "" : "cpu", path);
-      const cpus = version1 === null ? cpusOfVersion2(directory) : cpusOfVersion1(directory);
+    const version1Path = this.#pathIn(VERSION_1_CPU_LINE);
+    for (let path = version1Path ?? this.#pathIn(VERSION_2_LINE); path !== null;) {
+      const directory = join(this.#root, "sys/fs/cgroup", version1Path === null ? "" : "cpu", path);
+      const cpus = version1Path === null ? cpusOfVersion2(directory) : cpusOfVersion1(directory);
       if (cpus > 0) return { directory, cpus, ...countersIn(read(directory, "cpu.stat")) };
       path = path === "/" ? null : dirname(path);
     }
@@ -40,7 +40,7 @@ export class ControlGroup {
 
   /** The total time in which all tasks of the group have waited for memory at once. Null unless cgroup version 2 reports it. */
   memoryWaitMs(): number | null {
-    const path = this.#pathIn(VERSION_2);
+    const path = this.#pathIn(VERSION_2_LINE);
     const text = path === null ? "" : read(this.#root, "sys/fs/cgroup", path, "memory.pressure");
     const micros = /^full .*total=(\d+)$/m.exec(text)?.[1];
     return micros === undefined ? null : Number(micros) / 1000;
@@ -60,7 +60,9 @@ export class ControlGroup {
   }
 }
 
-const VERSION_2 = /^0::(\/.*)$/m;
+/** The lines of /proc/self/cgroup that have the group's path: `4:cpu,cpuacct:/path` in version 1, and `0::/path` in version 2. */
+const VERSION_1_CPU_LINE = /^\d+:(?:[^:\n]*,)?cpu(?:,[^:\n]*)?:(\/.*)$/m;
+const VERSION_2_LINE = /^0::(\/.*)$/m;
 
 /** Returns the quota in CPUs, or 0 if there is none. The file has -1 in that case. */
 function cpusOfVersion1(directory: string): number {

@@ -104,28 +104,36 @@ export class MemoryReclaimer {
     const writes = memory.writes();
     const isServing = busy > IDLE_MAX || writes > IDLE_WRITES_MAX || memory.isWaiting();
     this.#idleTicks = isServing ? 0 : this.#idleTicks + 1;
-    const began = memory.now();
-    if (writes > 0 || busy > IDLE_MAX) this.#usedAtMs = began;
-    if (this.#idleTicks < IDLE_TICKS || began < this.#notBefore) return false;
-    if (memory.residentBytes() < this.#residentMin(busy, began)) return false;
+    const nowMs = memory.now();
+    if (writes > 0 || busy > IDLE_MAX) this.#usedAtMs = nowMs;
+    if (this.#idleTicks < IDLE_TICKS || nowMs < this.#notBefore) return false;
+    if (memory.residentBytes() < this.#residentMin(busy, nowMs)) return false;
     const heapMiB = memory.heapBytes() / MIB;
     this.#slowdown = Math.max(1, this.#slowdown * SLOWDOWN_DECAY);
-    // Skips a collection whose estimated pause is too long. The estimate then decays, so that a later tick can try again.
-    if ((FIXED_MS + heapMiB * this.#msPerMiB) * this.#slowdown > this.#pauseMsMax) {
+    const expectedPauseMs = (FIXED_MS + heapMiB * this.#msPerMiB) * this.#slowdown;
+    if (expectedPauseMs > this.#pauseMsMax) {
+      // The estimate decays, so that a later tick can try again.
       this.#msPerMiB = Math.max(MS_PER_MIB, this.#msPerMiB * COST_DECAY);
       return false;
     }
-    const beganMs = memory.processorMs();
+    this.#collect(heapMiB, nowMs);
+    return true;
+  }
+
+  /** Collects garbage, and records the cost, which decides when the next collection may run. */
+  #collect(heapMiB: number, beganMs: number): void {
+    const memory = this.#memory;
+    const processorMsBefore = memory.processorMs();
     memory.collect();
-    const tookMs = memory.processorMs() - beganMs;
-    const ended = memory.now();
-    this.#msPerMiB = Math.max(MS_PER_MIB, (tookMs - FIXED_MS) / heapMiB);
-    this.#slowdown = Math.max(1, (ended - began) / Math.max(1, tookMs));
-    this.#notBefore = ended + (ended - began) * TIME_PARTS;
+    const processorMs = memory.processorMs() - processorMsBefore;
+    const endedMs = memory.now();
+    const elapsedMs = endedMs - beganMs;
+    this.#msPerMiB = Math.max(MS_PER_MIB, (processorMs - FIXED_MS) / heapMiB);
+    this.#slowdown = Math.max(1, elapsedMs / Math.max(1, processorMs));
+    this.#notBefore = endedMs + elapsedMs * TIME_PARTS;
     this.#afterCollectionBytes = memory.residentBytes();
     // Resets the measurement, so that the collection itself does not count as load.
     memory.busy();
-    return true;
   }
 
   /**

@@ -40,8 +40,8 @@ class ThreadSha256 implements Sha256 {
   readonly #memory = Buffer.from(new SharedArrayBuffer(SLOTS * SLOT_BYTES));
   readonly #worker: Worker;
   /** The offsets in `#memory` at which the current slot begins, and up to which it is filled. */
-  #from = 0;
-  #end = 0;
+  #slotStart = 0;
+  #filledTo = 0;
   /** How many tasks the thread has not answered yet. Each of them occupies a slot. */
   #unanswered = 0;
   #answer: Deferred<Uint8Array | null> | null = null;
@@ -65,20 +65,22 @@ class ThreadSha256 implements Sha256 {
   async update(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length;) {
       while (this.#unanswered >= SLOTS) await this.#nextAnswer();
-      const part = bytes.subarray(at, at + this.#from + SLOT_BYTES - this.#end);
+      const slotEnd = this.#slotStart + SLOT_BYTES;
+      const room = slotEnd - this.#filledTo;
+      const part = bytes.subarray(at, at + room);
       // `fill` is used because `set` would copy into shared memory byte by byte.
-      this.#memory.fill(part, this.#end, this.#end + part.length);
-      this.#end += part.length;
+      this.#memory.fill(part, this.#filledTo, this.#filledTo + part.length);
+      this.#filledTo += part.length;
       at += part.length;
       // The slot is not full, so all bytes are copied. A later call fills the slot further and sends it.
-      if (this.#end < this.#from + SLOT_BYTES) break;
-      this.#post([this.#from, this.#end]);
-      this.#from = this.#end = this.#end % this.#memory.length;
+      if (this.#filledTo < slotEnd) break;
+      this.#post([this.#slotStart, this.#filledTo]);
+      this.#slotStart = this.#filledTo = this.#filledTo % this.#memory.length;
     }
   }
 
   async digest(): Promise<Uint8Array> {
-    this.#post([this.#from, this.#end]);
+    this.#post([this.#slotStart, this.#filledTo]);
     while (this.#unanswered > 0) await this.#nextAnswer();
     // A null task asks the thread for the digest.
     this.#post(null);

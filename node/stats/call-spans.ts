@@ -112,12 +112,15 @@ export class CallSpans {
     return Math.random() < this.#options.config.share ? ROOT_CONTEXT : null;
   }
 
+  /** Creates one span for the call, and a child span for each of its phases, one after another. */
   #record(call: ServerCall, status: Status, { parent, startMs }: SampledCall): void {
     const endMs = performance.now();
-    const timed = isTrace(call.trace) ? call.trace : null;
-    const phases = Object.entries(timed?.phases(this.#options.timeline, startMs, endMs) ?? {});
-    const taken = phases.filter(([, ms]) => ms > 0);
-    const tracer = this.#queue.reserve(1 + taken.length);
+    const requestTrace = isTrace(call.trace) ? call.trace : null;
+    const phases = Object.entries(
+      requestTrace?.phases(this.#options.timeline, startMs, endMs) ?? {},
+    );
+    const nonzeroPhases = phases.filter(([, ms]) => ms > 0);
+    const tracer = this.#queue.reserve(1 + nonzeroPhases.length);
     if (tracer === null) return;
     const originMs = this.#origin();
     const name = call.path.slice(1);
@@ -125,15 +128,15 @@ export class CallSpans {
       "rpc.system.name": "grpc",
       "rpc.method": name,
       "rpc.response.status_code": STATUS_TEXTS[status],
-      ...this.#describe(call, timed?.describe() ?? {}),
+      ...this.#describe(call, requestTrace?.describe() ?? {}),
     };
     let atMs = originMs + startMs;
     const options = { kind: SpanKind.SERVER, startTime: atMs, attributes };
     const span = tracer.startSpan(name, options, parent);
     if (SERVER_ERRORS.has(status)) span.setStatus({ code: SpanStatusCode.ERROR });
-    const inside = trace.setSpan(ROOT_CONTEXT, span);
-    for (const [phase, ms] of taken) {
-      tracer.startSpan(phase, { startTime: atMs }, inside).end(atMs + ms);
+    const insideCall = trace.setSpan(ROOT_CONTEXT, span);
+    for (const [phase, ms] of nonzeroPhases) {
+      tracer.startSpan(phase, { startTime: atMs }, insideCall).end(atMs + ms);
       atMs += ms;
     }
     span.end(originMs + endMs);
@@ -149,6 +152,7 @@ export class CallSpans {
     return attributes;
   }
 
+  /** Returns `#originMs`, after correcting it if the wall clock was set. */
   #origin(): number {
     const originMs = Date.now() - performance.now();
     if (Math.abs(originMs - this.#originMs) > CLOCK_STEP_MS) this.#originMs = originMs;

@@ -57,16 +57,13 @@ export class DiskSpace {
   readonly #directory: string;
   readonly #logDirectory: string;
   readonly #reserve: string;
-  /**
-   * Returns the sizes of the store. It is null while the member starts or stops, which is how this class recognizes those phases.
-   * Nothing waits for space then, because a start or a stop must end, if necessary with an error.
-   */
+  /** Returns the sizes of the store. Null before `start` and after `stop`. */
   #storeBytes: (() => StoreBytes) | null = null;
   #hasStarted = false;
   #size: DiskSize = UNLIMITED;
   #logSize: DiskSize = UNLIMITED;
   /** Whether log and store are on one file system. Null until both directories exist. */
-  #isShared: boolean | null = null;
+  #isLogOnSameDisk: boolean | null = null;
   #reserveBytes = 0;
   /** The latest measurement that was requested; null once it is done. */
   #measuring: Promise<number> | null = null;
@@ -123,7 +120,7 @@ export class DiskSpace {
    * the pool.
    */
   async measure(): Promise<number> {
-    const wasRunning = this.#storeBytes !== null;
+    const wasRunning = this.#isRunning;
     const begin = (): Promise<number> => this.#measureAlone(wasRunning);
     const own = this.#measuring?.then(begin) ?? begin();
     this.#measuring = own;
@@ -140,7 +137,7 @@ export class DiskSpace {
   /** Waits until there is room for this step of the store. Resolves with whether it had to wait. */
   async roomFor(step: keyof typeof STEP_NEEDS): Promise<boolean> {
     const lacksRoom = async (): Promise<boolean> =>
-      this.#storeBytes !== null && (await this.measure()) < this.#workBytes() * STEP_NEEDS[step];
+      this.#isRunning && (await this.measure()) < this.#workBytes() * STEP_NEEDS[step];
     if (!(await lacksRoom())) return false;
     this.#waiting++;
     do await sleep(POLL_MS);
@@ -149,16 +146,26 @@ export class DiskSpace {
     return true;
   }
 
-  /** Returns the largest size that a new log file may have. */
+  /** Returns the largest size that a new log file may have. On the store's disk, the file must leave room for the store. */
   async logBytesMax(): Promise<number> {
-    if (this.#storeBytes === null || !this.#isPlenty) await this.measure();
-    return this.#logSize.free - (this.#isShared === false ? 0 : this.#workBytes() * LOG_LEAVES);
+    if (!this.#isRunning || !this.#isPlenty) await this.measure();
+    return (
+      this.#logSize.free - (this.#isLogOnSameDisk === false ? 0 : this.#workBytes() * LOG_LEAVES)
+    );
   }
 
   /** Whether the log should keep no entries for readers that are behind. */
   isLogDiskLow(): boolean {
     const { free, total } = this.#logSize;
     return free < total * LOG_FREE_SHARE_MIN;
+  }
+
+  /**
+   * False while the member starts or stops. Nothing waits for space then, because a start or a stop must end, if necessary with
+   * an error.
+   */
+  get #isRunning(): boolean {
+    return this.#storeBytes !== null;
   }
 
   get #isPlenty(): boolean {
@@ -171,21 +178,22 @@ export class DiskSpace {
    */
   async #measureAlone(wasRunning: boolean): Promise<number> {
     const size = await sizeOf(this.#directory);
-    this.#isShared ??= await areOnOneDisk(this.#directory, this.#logDirectory);
-    if (this.#isShared === false) this.#logSize = await sizeOf(this.#logDirectory);
-    const left = this.#onSize(size);
+    this.#isLogOnSameDisk ??= await areOnOneDisk(this.#directory, this.#logDirectory);
+    if (this.#isLogOnSameDisk === false) this.#logSize = await sizeOf(this.#logDirectory);
+    const freeAfterPending = this.#onSize(size);
     const { free } = size;
     // Reads the size of the reserve. A running member without a reserve skips that while space is plenty, because only this class
     // creates the reserve, and never does so then.
-    if (this.#storeBytes === null || this.#reserveBytes > 0 || free <= PLENTY_BYTES)
+    if (!this.#isRunning || this.#reserveBytes > 0 || free <= PLENTY_BYTES)
       this.#reserveBytes = await bytesOf(this.#reserve);
     // The member stopped during the measurement. `#reserveFor` would take the stop for a start, and could give back the whole
     // reserve.
-    if (wasRunning && this.#storeBytes === null) return free;
+    if (wasRunning && !this.#isRunning) return free;
     const [held, work] = [this.#reserveBytes, this.#workBytes()];
     const wanted = this.#reserveFor(free, held, work);
     // The reserve changes only by 1 MiB or more, and grows only if the disk does not count as full afterward.
-    if (wanted >= held + MIB && left > work * FULL_UNTIL + MIB) void this.#grow();
+    const hasRoomToGrow = freeAfterPending > work * FULL_UNTIL + MIB;
+    if (wanted >= held + MIB && hasRoomToGrow) void this.#grow();
     if (wanted > held - MIB) return free;
     await this.#shrink(wanted);
     this.#onSize(await sizeOf(this.#directory));
@@ -195,7 +203,7 @@ export class DiskSpace {
   /** Records a measurement. Returns the bytes that will be free once the store has written its pending data. */
   #onSize(size: DiskSize): number {
     this.#size = size;
-    if (this.#isShared !== false) this.#logSize = size;
+    if (this.#isLogOnSameDisk !== false) this.#logSize = size;
     const left = size.free - (this.#storeBytes?.().pendingBytes ?? 0);
     this.#isFull = left < this.#workBytes() * (this.#isFull ? FULL_UNTIL : FULL_BELOW);
     return left;
@@ -207,11 +215,10 @@ export class DiskSpace {
     const nowMs = performance.now();
     if (Math.abs(free - this.#steady.bytes) > MIB) this.#steady = { bytes: free, sinceMs: nowMs };
     // While there is enough room, a running member builds up the whole reserve, and a starting member leaves it as it is.
-    if (free >= work * RELEASE_RESERVE_BELOW)
-      return this.#storeBytes === null ? held : work + START_BYTES;
+    if (free >= work * RELEASE_RESERVE_BELOW) return this.#isRunning ? work + START_BYTES : held;
     // Space is short. A starting member gives back the whole reserve at once. A running member waits until the free space is
     // steady, and keeps `START_BYTES`.
-    if (this.#storeBytes === null) return 0;
+    if (!this.#isRunning) return 0;
     return nowMs - this.#steady.sinceMs < STEADY_MS ? held : START_BYTES;
   }
 
@@ -221,7 +228,7 @@ export class DiskSpace {
 
   /** Adds 1 MiB to the reserve. The bytes are random, since a file system that compresses would set no space aside for zeros. */
   async #grow(): Promise<void> {
-    if (this.#isGrowing || this.#storeBytes === null) return;
+    if (this.#isGrowing || !this.#isRunning) return;
     this.#isGrowing = true;
     try {
       await appendFile(this.#reserve, randomBytes(MIB), { mode: 0o600 });

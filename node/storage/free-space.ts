@@ -43,6 +43,7 @@ export function diskSizeNow(directory: string): DiskSize {
 function toDiskSize(directory: string, stats: StatsFs): DiskSize {
   const { type, blocks, bfree, bavail } = stats;
   const blockBytes = blockBytesOf(stats);
+  // `bfree` counts all free blocks, and `bavail` only those that every user may take. The difference is reserved.
   const withReserve = bfree - Math.min(Math.ceil(blocks * METADATA_SHARE), METADATA_BLOCKS_MAX);
   const hasReserve = type === EXT4 && withReserve > bavail;
   if (hasReserve && !owned.has(directory)) owned.set(directory, ownsReserve(directory));
@@ -60,6 +61,7 @@ function ownsReserve(directory: string): boolean {
     // In a user namespace, as in a rootless container, the file system sees another user.
     if (!/^\s*0\s+0\s+4294967295$/m.test(readFileSync("/proc/self/uid_map", "utf8"))) return false;
     const { dev } = statSync(directory);
+    // mountinfo names a device as "major:minor". Linux packs both numbers into `dev`.
     const device = `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 20) << 8)}`;
     const mounts = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
     const mount = mounts.find((line) => line.split(" ")[2] === device);

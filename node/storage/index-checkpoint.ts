@@ -100,7 +100,7 @@ export class IndexCheckpoints {
    * The value of `buffer.recordsPut`, which counts the records written since the store was opened, at the last checkpoint. It is
    * negative if the store was opened with records that no checkpoint covers.
    */
-  #lastRecords = 0;
+  #recordsPutAtCheckpoint = 0;
   #waitUntilMs = 0;
   /** `recordsPut` has had this value since `#quietSinceMs`. */
   #quietRecords = 0;
@@ -137,11 +137,11 @@ export class IndexCheckpoints {
     this.#trackedMachine = machine;
     this.#lastRevision = loaded?.main ?? 0;
     // Existing records count as new unless the loaded checkpoint covers them. Each revision after it has at least one record.
-    const before =
+    const newRecords =
       loaded === null
         ? machine.buffer.totals(Bucket.keys).count
         : machine.store.revision - loaded.main;
-    this.#lastRecords = machine.buffer.recordsPut - before;
+    this.#recordsPutAtCheckpoint = machine.buffer.recordsPut - newRecords;
     this.#waitUntilMs = 0;
   }
 
@@ -150,14 +150,14 @@ export class IndexCheckpoints {
     if (nowMs < this.#waitUntilMs || store.isCompacting) return false;
     const { count } = buffer.totals(Bucket.keys);
     if (count < RECORDS_MIN) return false;
-    const since = buffer.recordsPut - this.#lastRecords;
-    if (since >= Math.max(RECORDS_MIN, count * NEW_RECORDS_SHARE)) return true;
+    const newRecords = buffer.recordsPut - this.#recordsPutAtCheckpoint;
+    if (newRecords >= Math.max(RECORDS_MIN, count * NEW_RECORDS_SHARE)) return true;
     if (buffer.recordsPut !== this.#quietRecords) {
       this.#quietRecords = buffer.recordsPut;
       this.#quietSinceMs = nowMs;
     }
     const isQuiet = nowMs - this.#quietSinceMs >= QUIET_MS;
-    if (isQuiet && since >= Math.max(RECORDS_MIN, count * QUIET_RECORDS_SHARE)) return true;
+    if (isQuiet && newRecords >= Math.max(RECORDS_MIN, count * QUIET_RECORDS_SHARE)) return true;
     // A compaction beyond the checkpoint's revision makes the checkpoint useless.
     return store.compactRevision > this.#lastRevision;
   }
@@ -168,16 +168,17 @@ export class IndexCheckpoints {
   async #write(machine: StateMachine, nowMs: number): Promise<void> {
     const records = machine.buffer.recordsPut;
     const path = checkpointPath(this.#storePath());
+    // Set in advance, so that the pause also follows a failure.
     this.#waitUntilMs = nowMs + PAUSE_MS;
     try {
       const header = await replaceFile(path, (file) => this.#draft(machine, file), {
         draft: `${path}.tmp`,
       });
-      // The pause remains only if a compaction had passed the previous checkpoint, so that frequent compactions do not cause as
-      // many checkpoints.
-      if (header.compactRevision <= this.#lastRevision) this.#waitUntilMs = 0;
+      // The pause remains after a compaction, so that frequent compactions do not cause as many checkpoints.
+      const wasPreviousCompacted = header.compactRevision > this.#lastRevision;
+      if (!wasPreviousCompacted) this.#waitUntilMs = 0;
       this.#lastRevision = header.main;
-      this.#lastRecords = records;
+      this.#recordsPutAtCheckpoint = records;
     } catch (error) {
       const { code, message: reason } = QuorateError.from(error);
       if (!this.#stopped && code !== "cancelled")
@@ -190,7 +191,10 @@ export class IndexCheckpoints {
       if (this.#stopped) throw new QuorateError("cancelled", "the member stops");
       await file.writeFile(block);
     });
-    if (header !== null && (await this.#isDurable(machine, header))) return header;
+    if (header !== null) {
+      const isCurrent = await this.#flushUpTo(machine, header);
+      if (isCurrent) return header;
+    }
     throw new QuorateError("cancelled", "the checkpoint is outdated");
   }
 
@@ -198,7 +202,7 @@ export class IndexCheckpoints {
    * Flushes the store until its data on disk is at least as new as the checkpoint, which an older store could not use. Returns
    * false if the member stops or its state machine is replaced meanwhile.
    */
-  async #isDurable(machine: StateMachine, header: CheckpointHeader): Promise<boolean> {
+  async #flushUpTo(machine: StateMachine, header: CheckpointHeader): Promise<boolean> {
     const { buffer } = machine;
     const isCurrent = (): boolean => !this.#stopped && this.#machine() === machine;
     while (isCurrent() && buffer.durableIndex < header.appliedIndex) {

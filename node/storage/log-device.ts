@@ -314,7 +314,8 @@ export class FileLogDevice implements LogDevice {
       const errno = writeDurably(fd, bytes, 0, bytes.length, offset);
       const tookMs = performance.now() - startedMs;
       this.#threadChoice.record(tookMs);
-      this.#times?.observe(tookMs, true);
+      const isOnLoop = true;
+      this.#times?.observe(tookMs, isOnLoop);
       this.#times?.usual.observe(tookMs, bytes.length);
       return errno;
     });

@@ -25,6 +25,10 @@ import {
   TOOK_MS,
 } from "./log-writer-thread.ts";
 
+/** The roles of the two shared buffers, `#batch` and `#copy`. A new buffer replaces the one with the same role. */
+const BATCH_ROLE = 0;
+const COPY_ROLE = 1;
+
 export interface ThreadWrite {
   /** 0 or a negative system error number. */
   readonly errno: number;
@@ -72,7 +76,7 @@ export class LogThread {
   /** Shares `batch` with the thread, so that writes from it need no copy. */
   use(batch: SharedArrayBuffer): void {
     this.#batch = batch;
-    this.#batchNumber = this.#post(batch, 0);
+    this.#batchNumber = this.#post(batch, BATCH_ROLE);
   }
 
   /** Writes durably, one request at a time. */
@@ -86,7 +90,7 @@ export class LogThread {
       if (bytes.length > this.#copy.length) {
         const memory = new SharedArrayBuffer(bytes.length);
         this.#copy = new Uint8Array(memory);
-        this.#copyNumber = this.#post(memory, 1);
+        this.#copyNumber = this.#post(memory, COPY_ROLE);
       }
       this.#copy.set(bytes);
       control[BUFFER] = this.#copyNumber;
@@ -121,7 +125,7 @@ export class LogThread {
     Atomics.notify(this.#control, DONE);
   }
 
-  /** Shares a buffer with the thread, and returns its number. `role` is 0 for the buffer of batches, and 1 for that of copies. */
+  /** Shares a buffer with the thread, and returns its number. */
   #post(memory: SharedArrayBuffer, role: 0 | 1): number {
     this.#buffers += 1;
     const message: BufferMessage = { number: this.#buffers, role, memory };

@@ -36,12 +36,12 @@ export class StoreSpace {
   #isTidying = false;
   #defragmenting: Promise<void> | null = null;
   /** How many records had been removed by compactions when the last defragmentation began. */
-  #removedBefore = 0;
+  #compactedRecordsAtDefrag = 0;
   /**
    * The result of `deletedBytesOf` at the last defragmentation. There is no entry for a store that has not been defragmented
    * since it was opened or received as a snapshot.
    */
-  readonly #deletedBefore = new WeakMap<BackendBuffer, number>();
+  readonly #deletedBytesAtDefrag = new WeakMap<BackendBuffer, number>();
 
   constructor(machine: () => StateMachine, quotaBytes: number = Infinity) {
     this.#quotaBytes = quotaBytes;
@@ -109,7 +109,7 @@ export class StoreSpace {
     const { buffer, store } = this.#machine();
     // During a compaction, a defragmentation would copy records that are about to be removed.
     if (store.isCompacting || this.#defragmenting !== null) return false;
-    if (store.counts.compactedRecords === this.#removedBefore) return false;
+    if (store.counts.compactedRecords === this.#compactedRecordsAtDefrag) return false;
     const unused = this.#sample.fileBytes - buffer.liveBytes;
     const unusedFloor = Math.min(UNUSED_BYTES_MIN, disk.size.free * UNUSED_SHARE_MIN);
     // A defragmentation copies all live records, so it should free more than it copies. On a full disk, a fraction is enough.
@@ -125,12 +125,14 @@ export class StoreSpace {
    */
   #crowdsQuota(unusedBytes: number): boolean {
     const { buffer } = this.#machine();
-    // Without an earlier defragmentation, `deleted` is Infinity, so all unused space is assumed to come from removed records.
-    const deleted = deletedBytesOf(buffer) - (this.#deletedBefore.get(buffer) ?? -Infinity);
+    // Without an earlier defragmentation, this is Infinity, so all unused space is assumed to come from removed records.
+    const deletedSinceDefrag =
+      deletedBytesOf(buffer) - (this.#deletedBytesAtDefrag.get(buffer) ?? -Infinity);
     // The rest of the unused space is the overhead of the format, which no defragmentation frees.
-    const freed = Math.min(unusedBytes, deleted);
-    const remaining = this.#sample.fileBytes - freed;
-    return freed > Math.max((this.#quotaBytes - remaining) / 2, remaining * FREED_SHARE_MIN);
+    const freeableBytes = Math.min(unusedBytes, deletedSinceDefrag);
+    const remainingBytes = this.#sample.fileBytes - freeableBytes;
+    const roomAfterDefrag = this.#quotaBytes - remainingBytes;
+    return freeableBytes > Math.max(roomAfterDefrag / 2, remainingBytes * FREED_SHARE_MIN);
   }
 
   /** Defragments the whole store while it stays in use. Concurrent calls share the work. */
@@ -138,7 +140,7 @@ export class StoreSpace {
     // Otherwise the records that a running compaction is deleting would keep their space.
     while (this.#machine().store.isCompacting) await systemScheduler.sleep(POLL_MS);
     // A defragmentation that began before the latest records were removed would miss them, so it is awaited rather than shared.
-    if (this.#machine().store.counts.compactedRecords !== this.#removedBefore)
+    if (this.#machine().store.counts.compactedRecords !== this.#compactedRecordsAtDefrag)
       await this.#defragmenting;
     await this.#defragmentOnce();
   }
@@ -152,8 +154,8 @@ export class StoreSpace {
 
   async #runDefragmentation(): Promise<void> {
     const { backend, buffer, store } = this.#machine();
-    this.#removedBefore = store.counts.compactedRecords;
-    this.#deletedBefore.set(buffer, deletedBytesOf(buffer));
+    this.#compactedRecordsAtDefrag = store.counts.compactedRecords;
+    this.#deletedBytesAtDefrag.set(buffer, deletedBytesOf(buffer));
     await buffer.drain();
     await backend.compact(new Uint8Array(0), null);
     await this.sample();

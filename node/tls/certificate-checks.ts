@@ -27,6 +27,7 @@ export function findCertificateError(
 ): string | null {
   if (!("raw" in leaf) || leaf.raw === undefined) return null;
   const { allowedNames, allowedHosts } = settings;
+  // If the subject has several common names, the last one counts.
   const names: unknown = leaf.subject.CN;
   const name: unknown = Array.isArray(names) ? names.at(-1) : names;
   if (allowedNames.length > 0 && !allowedNames.includes(typeof name === "string" ? name : ""))
@@ -67,21 +68,25 @@ export function checkClient(
  */
 async function addressError(certificate: X509Certificate, address: string): Promise<string | null> {
   const names = alternativeNames(certificate);
-  if (names.hosts.length === 0 && names.addresses === 0) return null;
+  if (names.hosts.length === 0 && names.addressCount === 0) return null;
   const bare = withoutZone(plainAddress(address));
   if (certificate.checkIP(bare) !== undefined) return null;
   if (names.hosts.length > 0 && (await comesFrom(bare, names.hosts))) return null;
   return `${WRONG_SOURCE_ADDRESS} ${bare}`;
 }
 
-function alternativeNames(certificate: X509Certificate): { hosts: string[]; addresses: number } {
+function alternativeNames(certificate: X509Certificate): { hosts: string[]; addressCount: number } {
   const parts = (certificate.subjectAltName ?? "").split(", ");
   return {
     hosts: parts.filter((part) => part.startsWith("DNS:")).map((part) => part.slice(4)),
-    addresses: parts.filter((part) => part.startsWith("IP Address:")).length,
+    addressCount: parts.filter((part) => part.startsWith("IP Address:")).length,
   };
 }
 
+/**
+ * Whether `address` belongs to one of `hosts`, by a reverse lookup of the address or by a lookup of each host. Only the reverse
+ * lookup can match a wildcard such as `*.example.com`.
+ */
 async function comesFrom(address: string, hosts: readonly string[]): Promise<boolean> {
   const endings = hosts.filter((host) => host.startsWith("*.")).map((host) => host.slice(1));
   const exact = hosts.filter((host) => !host.startsWith("*."));
@@ -100,16 +105,16 @@ async function comesFrom(address: string, hosts: readonly string[]): Promise<boo
  * certificate may also name a member whose lookup hangs.
  */
 async function anyHolds(checks: readonly (() => Promise<boolean>)[]): Promise<boolean> {
-  const found = Promise.withResolvers<true>();
-  const begun: Promise<unknown>[] = [];
+  const anySuccess = Promise.withResolvers<true>();
+  const started: Promise<unknown>[] = [];
   for (const check of checks) {
-    const slow = Promise.withResolvers<false>();
-    const timer = setTimeout(() => slow.resolve(false), NEXT_LOOKUP_MS);
+    const timeout = Promise.withResolvers<false>();
+    const timer = setTimeout(() => timeout.resolve(false), NEXT_LOOKUP_MS);
     const answer = check().catch(() => false);
-    begun.push(answer.then((holds) => holds && found.resolve(true)));
-    const holds = await Promise.race([found.promise, answer, slow.promise]);
+    started.push(answer.then((holds) => holds && anySuccess.resolve(true)));
+    const holds = await Promise.race([anySuccess.promise, answer, timeout.promise]);
     clearTimeout(timer);
     if (holds) return true;
   }
-  return await Promise.race([found.promise, Promise.all(begun).then(() => false)]);
+  return await Promise.race([anySuccess.promise, Promise.all(started).then(() => false)]);
 }

@@ -114,9 +114,10 @@ export class Credentials {
     const { pair, selfSigned } = this.settings;
     if (pair === null || leaf === null || selfSigned !== null) return [];
     const reasons = this.hosts().map((host) => findNameError(leaf, host));
-    const [first = null] = reasons;
-    if (first === null || reasons.includes(null)) return [];
-    return [flawOf(pair.certificate, "server", "verified", first)];
+    const [firstReason = null] = reasons;
+    const isValidForSomeHost = reasons.includes(null);
+    if (firstReason === null || isValidForSomeHost) return [];
+    return [flawOf(pair.certificate, "server", "verified", firstReason)];
   }
 
   #warn(): void {
@@ -259,18 +260,17 @@ export class Credentials {
     // A "sameTrust" flaw may be harmless, because the other end may trust more CAs than this member does.
     const isCertain = ({ fails }: Flaw): boolean => fails !== "sameTrust";
     // The roles, server or client, in which the current certificates already fail.
-    const failing = new Set(this.flaws.filter(isCertain).map(({ role }) => role));
+    const failingRoles = new Set(this.flaws.filter(isCertain).map(({ role }) => role));
     // Clients verify with their own CAs, so an unchanged certificate is as good for them as before.
-    const isSame =
+    const isUnchangedForClients =
       this.settings.side === "client" &&
       material.inUse?.certificate === this.#material.inUse?.certificate;
-    // A flaw that fails all connections is worse unless the current certificates have one too. Another flaw is worse if it is
-    // certain, and breaks a role that works now.
-    const worse = [...trialFlaws, ...this.#nameFlaws(material)].find((flaw) =>
-      flaw.fails === "all"
-        ? !this.#trialFlaws.some(({ fails }) => fails === "all")
-        : isCertain(flaw) && !isSame && !failing.has(flaw.role),
-    );
+    const failsAllAlready = this.#trialFlaws.some(({ fails }) => fails === "all");
+    const breaksWhatWorks = (flaw: Flaw): boolean => {
+      if (flaw.fails === "all") return !failsAllAlready;
+      return isCertain(flaw) && !isUnchangedForClients && !failingRoles.has(flaw.role);
+    };
+    const worse = [...trialFlaws, ...this.#nameFlaws(material)].find(breaksWhatWorks);
     if (worse !== undefined) throw new QuorateError("configuration", worse.message);
   }
 

@@ -70,6 +70,7 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
   const { protocol, pair, clientPair, trusted, revocations } = settings;
   const warnings: string[] = [];
   const loaded: LoadedCertificate[] = [];
+  // The readers add to `loaded` and `warnings`. Listeners present `pair`, and connections to peers prefer `clientPair`.
   const presented = pair === null ? null : readPair(pair, files, now, loaded);
   const presentedToPeers =
     clientPair === null ? presented : readPair(clientPair, files, now, loaded);
@@ -79,10 +80,7 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     const { flag, path } = pair.certificate;
     warnings.push(`--${flag}=${path}: contains no host names, so clients cannot verify it`);
   }
-  // Without `ca`, Node trusts the public CAs. That is left so only if clients must present a certificate and no flag names a CA.
-  // An empty list trusts no CA.
-  const trust =
-    authorities !== null ? { ca: authorities } : settings.clientsMustProve ? {} : { ca: [] };
+  const trust = listenerTrust(settings, authorities);
   const common = { ...protocol, honorCipherOrder: true };
   const server =
     presented === null
@@ -90,13 +88,20 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
       : { ...common, ...trust, cert: presented.text, key: presented.keyText };
   if (server !== null && pair !== null) tryContext(pair.certificate, server);
   const client =
-    settings.side === "peer" ? outgoing(settings, authorities, presentedToPeers) : null;
+    settings.side === "peer" ? outgoingContext(settings, authorities, presentedToPeers) : null;
   const revoked =
     revocations === null ? new Set<string>() : readRevocations(revocations, files, now, warnings);
   const certificates = (authorities ?? []).map((text) => new X509Certificate(text));
   const inUse = presented === null ? null : toInUse(presented.leaf, certificates);
   const leaf = presented?.leaf ?? null;
   return { server, client, leaf, trusted: certificates, revoked, loaded, inUse, warnings };
+}
+
+/** Returns the option that names the CAs with which listeners verify their clients. */
+function listenerTrust(settings: TlsSettings, authorities: string[] | null): { ca?: string[] } {
+  if (authorities !== null) return { ca: authorities };
+  // Without `ca`, Node trusts the public CAs. An empty list trusts no CA.
+  return settings.clientsMustProve ? {} : { ca: [] };
 }
 
 function toInUse(leaf: X509Certificate, authorities: readonly X509Certificate[]): TlsInUse {
@@ -112,7 +117,7 @@ function fingerprintOf(certificate: X509Certificate): string {
 }
 
 /** Returns the TLS context for connections to peers, or null if no file is configured for them. */
-function outgoing(
+function outgoingContext(
   { protocol, pair, clientPair, trusted, selfSigned }: TlsSettings,
   authorities: readonly string[] | null,
   presented: PresentedCertificate | null,

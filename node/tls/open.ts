@@ -71,7 +71,7 @@ export function requirePeerCertificates(
   members: () => Members,
 ): void {
   const usesTls = (url: string): boolean => isSecure(hostUrl(url));
-  const voterUrls = (): string[] =>
+  const otherVoterUrls = (): string[] =>
     members()
       .list()
       .flatMap((each) => (each.id === id || each.isLearner ? [] : each.peerUrls.slice(0, 1)));
@@ -79,7 +79,7 @@ export function requirePeerCertificates(
   // URLs does not use TLS.
   const ownUrls = (): string[] => {
     const stored = members().get(id);
-    if (stored !== null && voterUrls().length === 0) return [];
+    if (stored !== null && otherVoterUrls().length === 0) return [];
     // A member that has moved, or has only just joined, is reached at the URLs of its flags.
     const advertised = advertisePeerUrls.filter((url) => url !== DEFAULT_PEER_URL);
     const urls = [...(stored?.peerUrls ?? []), ...advertised];
@@ -87,13 +87,14 @@ export function requirePeerCertificates(
   };
   peer.hosts = () => ownUrls().map((url) => hostUrl(url).hostname);
   const isServer = ownUrls().length > 0;
-  const others = voterUrls();
-  // The roles in which the certificates must work: as a server that peers connect to, and as a client of the other voters. A
-  // member that knows no other voter yet assumes that its peers use TLS if it does.
-  const needs = { server: isServer, client: others.length > 0 ? others.every(usesTls) : isServer };
+  const others = otherVoterUrls();
+  // A member that knows no other voter yet assumes that its peers use TLS if it does.
+  const peersUseTls = others.length > 0 ? others.every(usesTls) : isServer;
   // The other members may not ask for a client certificate at all. A member that has published its client URLs has worked with
   // them before, so a flaw in its client certificate does not stop it.
-  if ((members().get(id)?.clientUrls.length ?? 0) > 0) needs.client = false;
+  const hasWorkedBefore = (members().get(id)?.clientUrls.length ?? 0) > 0;
+  // The roles in which the certificates must work: as a server that peers connect to, and as a client of the other voters.
+  const needs = { server: isServer, client: peersUseTls && !hasWorkedBefore };
   // Two kinds of flaws do not stop the start. A reload or a corrected clock ends a flaw in the dates ("dated"), and the peers may
   // trust a CA that this member does not ("sameTrust").
   const flaw = peer.flaws.find(

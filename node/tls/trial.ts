@@ -50,7 +50,8 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
     verdicts = await tryHandshake(server, client, material.trusted);
   } catch (error) {
     const cause = openSslReason(error);
-    const reason = cause.includes("reissue")
+    const namesRemedy = cause.includes("reissue");
+    const reason = namesRemedy
       ? cause
       : `no handshake succeeds with it (${cause}): reissue it with an RSA or P-256 key and keyUsage digitalSignature, or change --cipher-suites`;
     return [flawOf(pair.certificate, "server", "all", reason)];
@@ -58,7 +59,7 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
   // A certificate from --auto-tls only encrypts, so the verdicts on it do not matter.
   if (selfSigned !== null) return [];
   const flaws: Flaw[] = [];
-  const add = (file: NamedFile, role: Role): void => {
+  const addIfRejected = (file: NamedFile, role: Role): void => {
     const rejection = verdicts[role];
     if (rejection === null) return;
     // The trial verifies with this member's own CAs. If the issuer is not among them, or if the dates of one of them are wrong, a
@@ -66,12 +67,14 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
     const dependsOnTrustedCas = rejection.isUnknownIssuer || rejection.datesOf === "trusted";
     // For client connections, the member trusts the CAs of its clients. Those often differ from the CA of its own certificate.
     if (dependsOnTrustedCas && side === "client") return;
-    const sure = rejection.datesOf === "shown" ? "dated" : "verified";
-    const fails = dependsOnTrustedCas ? "sameTrust" : sure;
+    let fails: Flaw["fails"] = "verified";
+    if (dependsOnTrustedCas) fails = "sameTrust";
+    else if (rejection.datesOf === "shown") fails = "dated";
     flaws.push(flawOf(file, role, fails, rejection.reason));
   };
-  add(pair.certificate, "server");
-  if (side === "peer" && settings.clientsMustProve) add((clientPair ?? pair).certificate, "client");
+  addIfRejected(pair.certificate, "server");
+  if (side === "peer" && settings.clientsMustProve)
+    addIfRejected((clientPair ?? pair).certificate, "client");
   const [first] = material.trusted;
   if (trusted !== null && first !== undefined && material.trusted.every(hasWeakKey))
     flaws.push(flawOf(trusted, "server", "all", `the CA ${findKeyError(first)}`));

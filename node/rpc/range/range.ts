@@ -138,10 +138,10 @@ export function serveRange(
   const isList = query.end !== null && !query.countOnly;
   const expectedBytes = isList ? knownBytes || expectedBytesOf(context, query) : 0;
   const isLarge = expectedBytes > PART_BYTES;
-  const wait = waitFor(context, call, query, isLarge);
-  if (wait !== null) {
+  const whenReady = neededWait(context, call, query, isLarge);
+  if (whenReady !== null) {
     call.trace ??= new LocalRange(query);
-    wait(() => {
+    whenReady(() => {
       if (!failOutdated(context, call, principal))
         serveRange(context, call, query, principal, knownBytes);
     });
@@ -163,14 +163,15 @@ export function serveRange(
     // `RowsReleased` only means that the reply was aborted, for example because the client canceled the call.
     if (!(error instanceof RowsReleased)) failWith(call, error);
   });
-  // A short range counts toward the backpressure of its connection and toward `DiskReads` until its read has ended.
   if (isLarge) return;
+  // A short range counts toward the backpressure of its connection and toward `DiskReads` until its read has ended.
   call.expectReply(context.diskReads.expectedBytes);
-  void ended.finally(context.diskReads.beginRead(call.remoteAddress));
+  const endRead = context.diskReads.beginRead(call.remoteAddress);
+  void ended.finally(endRead);
 }
 
 /** Returns null if the range may be read now. Otherwise returns a function that calls back when it is time to try again. */
-function waitFor(
+function neededWait(
   context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
@@ -239,11 +240,15 @@ function serveList(
   call.context = reply;
   const send = (outcome: RangeSummary | RevisionError): Promise<void> | null => {
     const { bytes } = reply.rows;
-    if (outcome.kind === "rows" && (hasRoom || bytes <= PART_BYTES)) return reply.send(outcome);
-    reply.abort();
-    if (outcome.kind !== "rows") failRevision(call, outcome);
+    if (outcome.kind !== "rows") {
+      reply.abort();
+      failRevision(call, outcome);
+      return null;
+    }
+    if (hasRoom || bytes <= PART_BYTES) return reply.send(outcome);
     // The rows are larger than expected and the budget had no room, so the range starts over and waits for the budget.
-    else serveRange(context, call, query, principal, bytes);
+    reply.abort();
+    serveRange(context, call, query, principal, bytes);
     return null;
   };
   const sendLater = async (listing: Promise<RangeSummary>): Promise<void> => {
@@ -258,9 +263,8 @@ function serveList(
   };
   try {
     const outcome = context.machine.store.rangeInto(query, reply.rows);
-    return (
-      (outcome instanceof Promise ? sendLater(outcome) : send(outcome))?.catch(onError) ?? null
-    );
+    const sending = outcome instanceof Promise ? sendLater(outcome) : send(outcome);
+    return sending?.catch(onError) ?? null;
   } catch (error) {
     return onError(error);
   }
@@ -303,9 +307,10 @@ function isInMemory(context: KvContext, query: RangeQuery): boolean {
   if (query.revision > 0) return false;
   const { store } = context.machine;
   if (query.end === null) return (store.current(query.key)?.record ?? null) !== null;
-  let isWhole = true;
-  store.forEachCurrent(query.key, query.end, ({ record }) => (isWhole = record !== null));
-  return isWhole;
+  let areAllInMemory = true;
+  // The visit ends as soon as the callback returns false.
+  store.forEachCurrent(query.key, query.end, ({ record }) => (areAllInMemory = record !== null));
+  return areAllInMemory;
 }
 
 /** Ends the call because the revision is compacted or in the future. */

@@ -40,6 +40,12 @@ export function freeBatch({ parts }: Batch): void {
   for (const part of parts) giveBuffer(part);
 }
 
+/** Returns the key of the last row of a batch, which must not be empty. */
+function lastKeyOf(parts: readonly Uint8Array[]): Key {
+  const records = splitFields(parts.at(-1) as Uint8Array);
+  return keyOf(records.at(-1) as Uint8Array);
+}
+
 /** Ends a read whose rows are larger than expected. */
 class TooLarge extends Error {}
 
@@ -47,19 +53,19 @@ class TooLarge extends Error {}
 class Window {
   readonly query: RangeQuery;
   /** Rows of the range before this window. */
-  readonly before: number;
+  readonly rowsBefore: number;
   readonly rows: RowFields;
   readonly page: Promise<RangeSummary | RevisionError>;
 
   constructor(
     query: RangeQuery,
-    before: number,
+    rowsBefore: number,
     bytesMax: number,
     read: ReadPage,
     onHeld: (bytes: number) => void,
   ) {
     this.query = query;
-    this.before = before;
+    this.rowsBefore = rowsBefore;
     this.rows = new RowFields((bytes) => {
       onHeld(bytes);
       // Stops the read once the window has outgrown its memory. A window of one row cannot be made smaller, so it may be larger.
@@ -115,39 +121,41 @@ export class ReadAhead {
     const parts: Uint8Array[] = [];
     let [bytes, rows] = [0, 0];
     for (;;) {
-      const left = rowsMax - rows;
-      const size = Math.max(left, this.#rowsAhead(aheadBytes));
-      this.#current ??= this.#open(this.#from, this.#taken, size, bytesMax);
-      const page = await this.#load();
+      const missingRows = rowsMax - rows;
+      const windowRows = Math.max(missingRows, this.#rowsAhead(aheadBytes));
+      this.#current ??= this.#open(this.#from, this.#taken, windowRows, bytesMax);
+      const page = await this.#loadCurrent();
       if (this.#isClosed) throw new RowsReleased();
       if (page.kind !== "rows") return page;
       const window = this.#current;
       this.#revision ||= page.revision;
-      // `page.next` is the first key after the window, or null if the range has no more keys.
-      const after = window.before + window.rows.count;
-      const isEnd = page.next === null || after >= this.#limit;
+
+      // Begins to read the following window. `page.next` is its first key, or null if the range has no more keys.
+      const rowsReadSoFar = window.rowsBefore + window.rows.count;
+      const isLastWindow = page.next === null || rowsReadSoFar >= this.#limit;
       if (page.next !== null) {
         this.#from = page.next;
-        const ahead = this.#rowsAhead(aheadBytes);
-        if (!isEnd && ahead > rowsMax)
-          this.#following ??= this.#open(page.next, after, ahead, bytesMax);
+        const aheadRows = this.#rowsAhead(aheadBytes);
+        if (!isLastWindow && aheadRows > rowsMax)
+          this.#following ??= this.#open(page.next, rowsReadSoFar, aheadRows, bytesMax);
       }
-      const { taken, takenBytes } = window.rows;
-      const end = taken + left;
-      while (!window.rows.isTaken && window.rows.taken < end) {
-        parts.push(await window.rows.take(end - window.rows.taken));
+
+      // Moves rows from the window to the batch, until the batch is full or all rows of the window are taken (`isTaken`).
+      const { taken: takenBefore, takenBytes: takenBytesBefore } = window.rows;
+      const takenMax = takenBefore + missingRows;
+      while (!window.rows.isTaken && window.rows.taken < takenMax) {
+        parts.push(await window.rows.take(takenMax - window.rows.taken));
       }
-      bytes += window.rows.takenBytes - takenBytes;
-      rows += window.rows.taken - taken;
-      this.#taken = window.before + window.rows.taken;
+      bytes += window.rows.takenBytes - takenBytesBefore;
+      rows += window.rows.taken - takenBefore;
+      this.#taken = window.rowsBefore + window.rows.taken;
       if (window.rows.isTaken) this.#leaveWindow(window);
-      const isLast = isEnd && window.rows.isTaken;
+
+      const isLast = isLastWindow && window.rows.isTaken;
       // The window has ended before the batch is full, so the next window supplies the other rows.
       if (!isLast && rows < rowsMax) continue;
       const rest = isLast ? page.next : null;
-      this.#previousKey = isLast
-        ? null
-        : keyOf(splitFields(parts.at(-1) as Uint8Array).at(-1) as Uint8Array);
+      this.#previousKey = isLast ? null : lastKeyOf(parts);
       return (this.#previousBatch = { kind: "batch", parts, bytes, rows, isLast, rest });
     }
   }
@@ -185,16 +193,16 @@ export class ReadAhead {
     );
   }
 
-  #open(key: Key, before: number, size: number, bytesMax: number): Window {
+  #open(key: Key, rowsBefore: number, rowsMax: number, bytesMax: number): Window {
     if (this.#isClosed) throw new RowsReleased();
     const revision = this.#query.revision > 0 ? this.#query.revision : this.#revision;
-    const limit = Math.min(size, this.#limit - before);
+    const limit = Math.min(rowsMax, this.#limit - rowsBefore);
     const query = { ...this.#query, key, revision, limit };
-    return new Window(query, before, bytesMax, this.#read, this.#onHeld);
+    return new Window(query, rowsBefore, bytesMax, this.#read, this.#onHeld);
   }
 
   /** Resolves with the result of the current window's read. If its rows are too large, retries with fewer rows. */
-  async #load(): Promise<RangeSummary | RevisionError> {
+  async #loadCurrent(): Promise<RangeSummary | RevisionError> {
     for (;;) {
       const window = this.#current as Window;
       try {
@@ -204,7 +212,7 @@ export class ReadAhead {
         window.rows.release();
         const { key, limit } = window.query;
         this.#windowRowsMax = Math.ceil(limit / 4);
-        this.#current = this.#open(key, window.before, this.#windowRowsMax, WINDOW_BYTES_MIN);
+        this.#current = this.#open(key, window.rowsBefore, this.#windowRowsMax, WINDOW_BYTES_MIN);
       }
     }
   }

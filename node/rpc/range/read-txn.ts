@@ -33,9 +33,11 @@ export function readOnlyTxn(
     return;
   }
   context.stats.readActivity++;
-  whenNewEnough(context, call, () =>
-    new ReadTxnCall(context, call, request, principal, true).serve(),
-  );
+  whenNewEnough(context, call, () => {
+    // A serializable read may be stale, so it never has to wait for the followed cluster.
+    const isFresh = true;
+    new ReadTxnCall(context, call, request, principal, isFresh).serve();
+  });
 }
 
 export function isSerializable({ success, failure }: TxnRequest): boolean {
@@ -44,7 +46,7 @@ export function isSerializable({ success, failure }: TxnRequest): boolean {
   );
 }
 
-/** A serializable transaction is served without a read index, so it has no `times`. */
+/** One read-only transaction. `serve` is called once its read index is applied, or at once if it is serializable. */
 class ReadTxnCall extends ReadCall<TxnRequest> {
   serve(): void {
     const { call } = this;
@@ -85,13 +87,16 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
   #reply(executor: Executor, branch: Branch, pin: Pin): void {
     const { context, call, request } = this;
     // Fails if users or roles have changed since the caller was authorized. An empty transaction needs no user.
-    const check = (): ApiError | null =>
+    const checkUser = (): ApiError | null =>
       isEmptyTxn(request) ? null : outdated(context, this.principal);
+    // Only a call that has waited for a read index has `times`.
+    const isLinearizable = this.times !== null;
     // A linearizable transaction fails if it could miss the writes of another cluster, for example because this one is frozen.
-    const takeover = this.times === null ? null : takeoverError(context, this.isFresh);
-    const error = takeover ?? check() ?? executor.check(branch, context.machine.versions, pin.main);
+    const takeover = isLinearizable ? takeoverError(context, this.isFresh) : null;
+    const error =
+      takeover ?? checkUser() ?? executor.check(branch, context.machine.versions, pin.main);
     if (error === null) {
-      replyOp(context, call, executor.read(branch, pin), pin.main, () => pin.release(), check);
+      replyOp(context, call, executor.read(branch, pin), pin.main, () => pin.release(), checkUser);
       return;
     }
     fail(call, error);

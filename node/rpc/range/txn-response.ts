@@ -26,9 +26,13 @@ import type { KvContext } from "../context.ts";
 import { replyGathered } from "./gathered-reply.ts";
 import { toQuery } from "./range.ts";
 
-/** The rows or previous values of an operation. */
+/** The rows of a range, or the previous values of a put or a deletion. */
 type Loaded = RangeRows | readonly Uint8Array[];
 type LoadedMap = ReadonlyMap<OpReply, Loaded>;
+
+function isRangeRows(loaded: Loaded): loaded is RangeRows {
+  return "kind" in loaded;
+}
 
 /** The largest reply. A connection with more queued data would be closed, together with all its other calls. */
 const REPLY_BYTES_MAX = 512 * 1024 * 1024;
@@ -44,7 +48,7 @@ class Rows {
   /** Throws "resourceExhausted" if the reply becomes too large. */
   add(op: OpReply, loaded: Loaded): void {
     this.byOp.set(op, loaded);
-    for (const { length } of "kind" in loaded ? loaded.rows : loaded) this.bytes += length;
+    for (const { length } of isRangeRows(loaded) ? loaded.rows : loaded) this.bytes += length;
     if (this.bytes <= REPLY_BYTES_MAX) return;
     this.byOp.clear();
     throw new QuorateError("resourceExhausted", TOO_LARGE);
@@ -164,7 +168,7 @@ function appendBody(writer: Writer, op: OpReply, loaded: LoadedMap): void {
       appendRange(writer, op, loaded);
       break;
     case "put":
-      appendPutBody(writer, records(op, loaded)[0] ?? null);
+      appendPutBody(writer, previousValues(op, loaded)[0] ?? null);
       break;
     case "deleteRange":
       appendDelete(writer, op, loaded);
@@ -177,12 +181,12 @@ function appendBody(writer: Writer, op: OpReply, loaded: LoadedMap): void {
 
 function appendRange(writer: Writer, op: RangeReply, loaded: LoadedMap): void {
   const rows = loaded.get(op);
-  if (rows === undefined || !("kind" in rows)) return;
+  if (rows === undefined || !isRangeRows(rows)) return;
   appendRangeBody(writer, rows.rows, rows.more, rows.count);
 }
 
 function appendDelete(writer: Writer, op: DeleteRangeReply, loaded: LoadedMap): void {
-  appendDeleteRangeBody(writer, op.deleted, records(op, loaded));
+  appendDeleteRangeBody(writer, op.deleted, previousValues(op, loaded));
 }
 
 function appendTxn(writer: Writer, op: TxnReply, loaded: LoadedMap): void {
@@ -199,7 +203,7 @@ function appendTxn(writer: Writer, op: TxnReply, loaded: LoadedMap): void {
   if (op.succeeded) writer.bool(TAG.succeeded, true);
 }
 
-function records(op: OpReply, loaded: LoadedMap): readonly Uint8Array[] {
+function previousValues(op: OpReply, loaded: LoadedMap): readonly Uint8Array[] {
   const found = loaded.get(op);
-  return found === undefined || "kind" in found ? [] : found;
+  return found === undefined || isRangeRows(found) ? [] : found;
 }
