@@ -82,24 +82,31 @@ export function readYaml(file: string, text: string): FileSettings {
       const reason = "prefix-limits must be a list, such as [/jobs/=100MiB]";
       throw new QuorateError("configuration", `${place}: ${reason}`);
     }
+    // The key is unknown.
     if (flag === undefined) {
       unread.push(entry);
       continue;
     }
+    // etcd knows the key, but a member has no flag for it.
     if (flag === null) {
       warnings.push(`${place}: ${path} is accepted, but has no effect`);
       continue;
     }
-    const read = textOf(flag, value, `${place}: ${path}`, warnings);
-    if (read === null) continue;
+    const flagValue = textOf(flag, value, `${place}: ${path}`, warnings);
+    if (flagValue === null) continue;
     const name = currentName(ACCEPTED_FLAGS, flag);
     if (name !== flag) warnings.push(`${place}: ${path} is a key of an older etcd: write ${name}`);
-    values.set(flag, read);
+    values.set(flag, flagValue);
     places.set(name, place);
   }
   for (const entry of unread) warnings.push(explainUnread(file, entry, values));
   if (values.size === 0) warnings.push(`${file} sets no flags: all flags have their defaults`);
-  const outdated = unread
+  return { values, places, warnings, outdated: outdatedCaKeys(file, unread) };
+}
+
+/** Finds the entries that name a trusted CA with the key of an older etcd. */
+function outdatedCaKeys(file: string, unread: readonly Entry[]): FileSettings["outdated"] {
+  return unread
     .filter(
       ({ path, value }) =>
         /ca-file$/i.test(path) &&
@@ -111,7 +118,6 @@ export function readYaml(file: string, text: string): FileSettings {
       key: `line ${line} of ${file}: ${path}`,
       flag: /^peer/i.test(path) ? "peer-trusted-ca-file" : "trusted-ca-file",
     }));
-  return { values, places, warnings, outdated };
 }
 
 /**
@@ -121,9 +127,9 @@ export function readYaml(file: string, text: string): FileSettings {
 function explainUnread(file: string, entry: Entry, values: FileSettings["values"]): string {
   const { path, line, skipped } = entry;
   const place = `line ${line} of ${file}`;
-  const older = OLDER_KEYS.get(path.toLowerCase());
-  if (older !== undefined)
-    return `${place}: ${path} is a key of an older etcd, and is ignored${older}`;
+  const olderKeyAdvice = OLDER_KEYS.get(path.toLowerCase());
+  if (olderKeyAdvice !== undefined)
+    return `${place}: ${path} is a key of an older etcd, and is ignored${olderKeyAdvice}`;
   const meant = flagOf(path) ?? nearestOf(path.slice(0, PATH_LENGTH_MAX));
   const problem =
     skipped === null
@@ -131,8 +137,8 @@ function explainUnread(file: string, entry: Entry, values: FileSettings["values"
       : `${path}, which ${skipped}`;
   // The keys of a template are checked where the template is reused, so they are harmless here. That does not hold if the
   // template's name looks like a misspelled section of etcd.
-  const isTemplate = entry.isTemplate && skipped === null && !resemblesSection(path);
-  if (!isTemplate && isAboutSecurity(path, meant) && !isInEffect(entry, meant, values))
+  const isHarmlessTemplate = entry.isTemplate && skipped === null && !resemblesSection(path);
+  if (!isHarmlessTemplate && isAboutSecurity(path, meant) && !isInEffect(entry, meant, values))
     throw new QuorateError(
       "configuration",
       `${place}: ${skipped === null ? problem : `${path} ${skipped}: move it, or remove it`}`,
@@ -154,12 +160,13 @@ function isInEffect(
   // An empty value asks for nothing. A list with nested items cannot be compared with the flag's value.
   if (isEmpty(value) || (yaml().isSeq(value) && value.items.length === 0)) return true;
   if (yaml().isSeq(value) && !value.items.every((item) => yaml().isScalar(item))) return false;
-  const text = textOf(flag, value, "", []) ?? "";
+  const wanted = textOf(flag, value, "", []) ?? "";
   const actual = values.get(flag) ?? FLAG_NAMES.get(flag)?.default ?? "";
-  if (text === "" || text === actual || (text === "false" && actual === "")) return true;
+  if (wanted === "" || wanted === actual || (wanted === "false" && actual === "")) return true;
   // Setting a trusted CA makes the member require client certificates, even without `client-cert-auth`.
-  const trusted = flag.replace(/client-cert-auth$/, "trusted-ca-file");
-  return trusted !== flag && (values.get(trusted) ?? "") !== "";
+  const trustedCaFlag = flag.replace(/client-cert-auth$/, "trusted-ca-file");
+  const isClientCertAuth = trustedCaFlag !== flag;
+  return isClientCertAuth && (values.get(trustedCaFlag) ?? "") !== "";
 }
 
 /** Keys in etcd's sections that are not a flag name with a prefix. Null for keys that a member does not need. */
@@ -297,20 +304,21 @@ interface Scope extends Pick<Entry, "skipped" | "isTemplate"> {
 function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Entry> {
   const { prefix, depth, isTemplate } = scope;
   const names = map.items.map(({ key }) => String(yaml().isScalar(key) ? key.value : key));
-  const last = new Map(names.map((name, at) => [name, at]));
+  const lastIndexByName = new Map(names.map((name, at) => [name, at]));
   for (const [at, { key, value }] of map.items.entries()) {
     const line = source.counter.linePos(yaml().isNode(key) ? (key.range?.[0] ?? 0) : 0).line;
     const place = `line ${line} of ${source.file}`;
     const name = names[at] ?? "";
     const isMerge = name === "<<";
-    const isRepeated = !isMerge && last.get(name) !== at;
+    const isRepeated = !isMerge && lastIndexByName.get(name) !== at;
     const skipped =
       scope.skipped ?? (isRepeated ? `is replaced by a later ${prefix}${name}` : null);
     // If several sections are merged, the first one wins. So they are yielded in reverse order.
-    for (const each of isMerge && yaml().isSeq(value) ? value.items.toReversed() : [value]) {
-      const node = yaml().isAlias(each) ? each.resolve(source.document) : each;
+    const nodesOrAliases = isMerge && yaml().isSeq(value) ? value.items.toReversed() : [value];
+    for (const written of nodesOrAliases) {
+      const node = yaml().isAlias(written) ? written.resolve(source.document) : written;
       if (node === undefined) {
-        const reason = `${name} has no such anchor: ${String(each)}`;
+        const reason = `${name} has no such anchor: ${String(written)}`;
         throw new QuorateError("configuration", `${place}: ${reason}`);
       }
       if (!yaml().isMap(node)) {
@@ -320,12 +328,13 @@ function* flatten(source: Source, map: Yaml.YAMLMap, scope: Scope): Iterable<Ent
         const reason = `${prefix}${name} is nested in ${DEPTH_MAX} sections: remove it`;
         throw new QuorateError("configuration", `${place}: ${reason}`);
       } else {
+        // A reused section is a template only where it is defined, not where an alias refers to it.
+        const isDefinedHere = node === written;
         yield* flatten(source, node, {
           prefix: isMerge ? prefix : `${prefix}${name}.`,
           depth: depth + 1,
           skipped,
-          // A reused section is a template only where it is defined (`node === each`), not where an alias refers to it.
-          isTemplate: isTemplate || (node === each && source.reused.has(node)),
+          isTemplate: isTemplate || (isDefinedHere && source.reused.has(node)),
         });
       }
     }

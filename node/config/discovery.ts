@@ -25,28 +25,34 @@ export function readDiscovery(flags: MemberFlags): Discovery | null {
   const given = sources.filter(
     (name) => (name === "initial-cluster" ? initialClusterText(flags) : (flags[name] ?? "")) !== "",
   );
-  const found = given.find((name) => name.startsWith("discovery"));
+  const discoveryFlag = given.find((name) => name.startsWith("discovery"));
   const [first = "", second = ""] = given;
-  if (found !== undefined && given.length > 1) {
+  if (discoveryFlag !== undefined && given.length > 1) {
     throwConfigError(`--${first} and --${second} both determine the members: remove one`);
   }
   const token = flags["discovery-token"];
-  if ((token !== "") !== (found === "discovery-endpoints")) {
+  const hasToken = token !== "";
+  const needsToken = discoveryFlag === "discovery-endpoints";
+  if (hasToken !== needsToken) {
     throwConfigError(
       "--discovery-token and --discovery-endpoints must be used together: set both or neither",
     );
   }
-  if (found === undefined) return null;
-  if (found === "discovery-srv") {
-    return { kind: "dns", domain: flags[found], service: flags["discovery-srv-name"] };
+  if (discoveryFlag === undefined) return null;
+  if (discoveryFlag === "discovery-srv") {
+    return { kind: "dns", domain: flags[discoveryFlag], service: flags["discovery-srv-name"] };
   }
   if (flags["initial-cluster-state"] === "existing") {
     throwConfigError(
-      `--${found} is only for new clusters: list the members of this one in --initial-cluster`,
+      `--${discoveryFlag} is only for new clusters: list the members of this one in --initial-cluster`,
     );
   }
-  if (found === "discovery-endpoints") {
-    return { kind: "cluster", token, client: clientOptions(flags, splitList(flags[found])) };
+  if (discoveryFlag === "discovery-endpoints") {
+    return {
+      kind: "cluster",
+      token,
+      client: clientOptions(flags, splitList(flags[discoveryFlag])),
+    };
   }
   const url = flags.discovery;
   if (!/^https?:\/\/[^/]+\/./.test(url)) {

@@ -47,6 +47,11 @@ export interface Settings {
   readonly places?: ReadonlyMap<string, string>;
 }
 
+interface SettingsWithUnread extends Settings {
+  /** The problem with each ignored setting, or null where ignoring the setting is harmless. */
+  readonly unread: readonly (Unread | null)[];
+}
+
 export interface SettingsSource {
   /** Without the program's name. */
   readonly args: readonly string[];
@@ -70,14 +75,7 @@ export function readSettings(source: SettingsSource): Settings {
   const file = args.get("config-file") ?? environment.get("config-file") ?? "";
   const { unread, ...settings } =
     file === ""
-      ? {
-          values: new Map([...environment, ...args]),
-          warnings: [
-            ...unknownVariables(source.environment),
-            ...warnOfLostText(words, environment),
-          ],
-          unread: [],
-        }
+      ? fromFlagsAndVariables(source, words, args, environment)
       : fromFile(file, source.readFile(file), args);
   const problems = describeUnread([
     ...unread,
@@ -92,19 +90,33 @@ export function readSettings(source: SettingsSource): Settings {
   return { ...settings, warnings: [...settings.warnings, ...problems] };
 }
 
+/** Returns the settings if there is no configuration file. The command line overrides the environment. */
+function fromFlagsAndVariables(
+  source: SettingsSource,
+  words: readonly string[],
+  args: ReadonlyMap<string, string>,
+  environment: ReadonlyMap<string, string>,
+): SettingsWithUnread {
+  return {
+    values: new Map([...environment, ...args]),
+    warnings: [...unknownVariables(source.environment), ...warnOfLostText(words, environment)],
+    unread: [],
+  };
+}
+
 /**
  * Returns the settings in a YAML file. `unread` has an item for each command-line flag, since the file overrides all of them, and
- * for each outdated key in the file. An item is null if ignoring that setting is harmless.
+ * for each outdated key in the file.
  */
 function fromFile(
   path: string,
   text: string,
   args: ReadonlyMap<string, string>,
-): Settings & { readonly unread: readonly (Unread | null)[] } {
+): SettingsWithUnread {
   const { values: given, places, warnings, outdated } = readYaml(path, text);
   const values = byCurrentName(ACCEPTED_FLAGS, given);
-  const hidden = [...args.keys()].filter((name) => name !== "config-file");
-  const notes = hidden.map((name) => `--${name} is ignored: ${path} is the only source of flags`);
+  const ignored = [...args.keys()].filter((name) => name !== "config-file");
+  const notes = ignored.map((name) => `--${name} is ignored: ${path} is the only source of flags`);
   if (values.has("listen-client-urls") && !values.has("advertise-client-urls")) {
     // As in etcd, leaving this flag out is an error on the command line, but not in a file.
     values.set("advertise-client-urls", DEFAULT_CLIENT_URL);

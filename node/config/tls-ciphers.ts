@@ -73,13 +73,17 @@ export function readProtocol(flags: MemberFlags, warnings: string[]): Protocol {
     throwConfigError("--cipher-suites cannot be configured when only TLS1.3 is enabled: remove it");
   }
   const names = given.length > 0 ? given : TLS12_DEFAULT;
-  const named = names.filter((name) => !TLS13_SUITES.includes(name));
-  const offered = named.filter((name) => getCiphers().includes(toOpenSsl(name).toLowerCase()));
-  const gone = named.filter((name) => !offered.includes(name));
-  if (gone.length > 0)
-    warnings.push(`--cipher-suites: ${gone.join(", ")} is no longer supported, and is left out`);
-  const suites = offered.map(toOpenSsl);
-  const weak = offered.filter((name) => name.includes("_CBC_") || name.startsWith("TLS_RSA_"));
+  const tls12Names = names.filter((name) => !TLS13_SUITES.includes(name));
+  const supported = tls12Names.filter((name) =>
+    getCiphers().includes(toOpenSsl(name).toLowerCase()),
+  );
+  const unsupported = tls12Names.filter((name) => !supported.includes(name));
+  if (unsupported.length > 0)
+    warnings.push(
+      `--cipher-suites: ${unsupported.join(", ")} is no longer supported, and is left out`,
+    );
+  const suites = supported.map(toOpenSsl);
+  const weak = supported.filter((name) => name.includes("_CBC_") || name.startsWith("TLS_RSA_"));
   if (weak.length > 0) warnings.push(`--cipher-suites: ${weak.join(", ")} is weak`);
   return {
     ciphers: [...TLS13_SUITES, ...suites].join(":"),

@@ -64,27 +64,26 @@ export function readTlsSettings(
 ): TlsSettings {
   const urls = Object.fromEntries(LISTENERS[side].map((name) => [name, flags[name]]));
   const prefix = side === "peer" ? "peer-" : "";
-  // A certificate without its key, or the reverse, is an error only if the pair would be used. Otherwise `readPair` gets
-  // `warnings`, and only warns.
-  const isUsed = side === "peer" || Object.values(urls).flat().some(isSecure);
-  const pair = readPair(flags, prefix, isUsed ? null : warnings);
-  const clientPair = readPair(flags, `${prefix}client-`, isUsed && pair !== null ? null : warnings);
+  const isPairUsed = side === "peer" || Object.values(urls).flat().some(isSecure);
+  const pair = readPair(flags, prefix, isPairUsed, warnings);
+  const isClientPairUsed = isPairUsed && pair !== null;
+  const clientPair = readPair(flags, `${prefix}client-`, isClientPairUsed, warnings);
   const auto = flags[`${prefix}auto-tls`];
   if (auto && pair !== null)
     warnings.push(`--${prefix}auto-tls is ignored: --${prefix}cert-file is given`);
+  const isSelfSigned = auto && pair === null;
   const settings: TlsSettings = {
     side,
     pair,
     clientPair: side === "client" && pair === null ? null : clientPair,
-    ...readClientChecks(flags, side, auto && pair === null, warnings),
+    ...readClientChecks(flags, side, isSelfSigned, warnings),
     checkAddress: side === "peer" && !flags["peer-skip-client-san-verification"],
-    selfSigned:
-      auto && pair === null
-        ? {
-            hosts: Object.values(urls).flatMap((of) => of.map((url) => withoutZone(url.hostname))),
-            years: flags["self-signed-cert-validity"],
-          }
-        : null,
+    selfSigned: isSelfSigned
+      ? {
+          hosts: Object.values(urls).flatMap((of) => of.map((url) => withoutZone(url.hostname))),
+          years: flags["self-signed-cert-validity"],
+        }
+      : null,
     allowPlaintext: flags[`${side}-allow-plaintext`],
     // Both sides read the same protocol flags, so only the client side reports their warnings.
     protocol: readProtocol(flags, side === "client" ? warnings : []),
@@ -100,13 +99,14 @@ function readFile(flags: MemberFlags, flag: FlagOf<string>): NamedFile | null {
 }
 
 /**
- * Returns the files of a certificate and its key, or null if neither is set. If only one is set, throws "configuration". If
- * `warnings` is not null, adds a warning and returns null instead of throwing.
+ * Returns the files of a certificate and its key, or null if neither is set. If only one is set, throws "configuration" if the
+ * pair would be used. Otherwise adds a warning and returns null.
  */
 function readPair(
   flags: MemberFlags,
   prefix: `${"" | "peer-"}${"" | "client-"}`,
-  warnings: string[] | null,
+  isUsed: boolean,
+  warnings: string[],
 ): NamedPair | null {
   const [certificateFlag, keyFlag] = [`${prefix}cert-file`, `${prefix}key-file`] as const;
   const certificate = readFile(flags, certificateFlag);
@@ -114,7 +114,7 @@ function readPair(
   if (certificate !== null && key !== null) return { certificate, key };
   if (certificate === null && key === null) return null;
   const [given, missing] = key === null ? [certificateFlag, keyFlag] : [keyFlag, certificateFlag];
-  if (warnings === null) throwConfigError(`--${given} needs --${missing}: add it`);
+  if (isUsed) throwConfigError(`--${given} needs --${missing}: add it`);
   warnings.push(`--${given} is ignored without --${missing}`);
   return null;
 }
@@ -133,27 +133,27 @@ function readClientChecks(
 ): ClientChecks {
   const prefix = side === "peer" ? "peer-" : "";
   const trusted = readFile(flags, `${prefix}trusted-ca-file`);
-  const isAsked = flags[`${prefix}client-cert-auth`] || trusted !== null;
-  const [list, names, hosts] = [
+  const asksForCertificates = flags[`${prefix}client-cert-auth`] || trusted !== null;
+  const [crlFlag, namesFlag, hostsFlag] = [
     `${side}-crl-file`,
     `${side}-cert-allowed-cn`,
     `${side}-cert-allowed-hostname`,
   ] as const;
-  if (isAsked && !isSelfSigned) {
+  if (asksForCertificates && !isSelfSigned) {
     return {
       trusted,
-      revocations: readFile(flags, list),
+      revocations: readFile(flags, crlFlag),
       clientsMustProve: true,
-      allowedNames: flags[names],
-      allowedHosts: flags[hosts],
+      allowedNames: flags[namesFlag],
+      allowedHosts: flags[hostsFlag],
     };
   }
-  if (isAsked) {
+  if (asksForCertificates) {
     warnings.push(
       `--${prefix}auto-tls turns off --${prefix}client-cert-auth and --${prefix}trusted-ca-file, so no certificate is checked: replace it with --${prefix}cert-file`,
     );
   }
-  for (const flag of [list, names, hosts].filter((each) => flags[each].length > 0)) {
+  for (const flag of [crlFlag, namesFlag, hostsFlag].filter((each) => flags[each].length > 0)) {
     warnings.push(
       `--${flag} has no effect without client certificates: add --${prefix}trusted-ca-file`,
     );

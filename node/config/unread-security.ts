@@ -19,6 +19,9 @@ const PROTECTING =
   /^(peer-)?(client-)?(cert-|key-file|trusted-ca-file|crl-file|auto-tls)|^(cipher-suites|tls-min-version|host-whitelist|cors)$/;
 /** Matches the variables that Kubernetes sets for each Service in the namespace, such as ETCD_TLS_PORT for one named etcd-tls. */
 const OF_SERVICE = /_(SERVICE_HOST|SERVICE_PORT(_.+)?|PORT(_\d+_(TCP|UDP|SCTP)(_.+)?)?)$/;
+/** Matches names such as `enable-tls` and `auth-enabled`, and captures the feature. */
+const FEATURE_SWITCH =
+  /^(?:(?:enable|use|require)-)?(auth|authentication|rbac|tls|ssl)(?:-enabled?)?$/;
 const ON = /^(1|t|true|y|yes|on)$/i;
 const OFF = /^(0|f|false|n|no|off|)$/i;
 /**
@@ -51,6 +54,7 @@ export function unreadVariable(
   };
   // Bitnami's image turns on authentication with ALLOW_NONE_AUTHENTICATION=no and a root password, such as ETCD_ROOT_PASSWORD.
   if (name === "ALLOW_NONE_AUTHENTICATION") return OFF.test(text) ? asksForAuth : null;
+  // A variable such as ETCD_CFG_CERT_FILE stands for --cert-file too, although the member never reads it.
   const written = flagOfVariable(name)?.replace(/^cfg-/, "");
   if (written === undefined) return null;
   if (/^root-(pass|pwd)/.test(written)) return asksForAuth;
@@ -59,14 +63,15 @@ export function unreadVariable(
   const flag = meantBy(written);
   if (flag !== null) {
     // In Bitnami's image, NAME_FILE names a file with the value of NAME.
-    const wanted = written === `${flag}-file` ? null : text;
+    const isValueInFile = written === `${flag}-file`;
+    const wanted = isValueInFile ? null : text;
     return unreadSetting(name, flag, wanted, values, file);
   }
   // The variable resembles no flag. It may still try to turn on a feature, as ETCD_ENABLE_TLS=true does.
-  const feature = /^(?:(?:enable|use|require)-)?(auth|authentication|rbac|tls|ssl)(?:-enabled?)?$/;
-  const [, switched] = (ON.test(text) ? feature.exec(written) : null) ?? [];
-  if (switched === undefined) return null;
-  if (!["tls", "ssl"].includes(switched)) return asksForAuth;
+  if (!ON.test(text)) return null;
+  const feature = FEATURE_SWITCH.exec(written)?.[1];
+  if (feature === undefined) return null;
+  if (!["tls", "ssl"].includes(feature)) return asksForAuth;
   return isOn(values, "auto-tls") ? null : unreadSetting(name, "cert-file", null, values, file);
 }
 

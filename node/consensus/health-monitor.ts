@@ -90,7 +90,7 @@ export class HealthMonitor {
   readonly #heard = new Map<MemberId, Heard>();
   /** This member's delays during the last election timeout. Peers are sent the longest ones, so that equal faults look equal. */
   #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
-  /** The verdict of `#healthJudge`, or null while `#conclude` does not put that verdict into effect. */
+  /** The verdict of `#healthJudge`, or null while `#applyVerdicts` does not put that verdict into effect. */
   #impairment: Impairment | null = null;
   #isCutOff = false;
   #isDistant = false;
@@ -219,28 +219,25 @@ export class HealthMonitor {
     const all = links.all();
     if (all.length === 0 && !this.#wantsSuccessor) return;
     const { voters } = machine.membership();
-    const others = all.filter(({ peer }) => voters.includes(peer));
+    const otherVoters = all.filter(({ peer }) => voters.includes(peer));
     const quorum = majority(voters.length);
     // The number of peers that form a quorum together with this member.
-    const needed = quorum - Number(voters.includes(identity.memberId));
-    const own = this.#measure(nowMs, lateMs, others, needed);
+    const peersNeeded = quorum - Number(voters.includes(identity.memberId));
+    const own = this.#measure(nowMs, lateMs, otherVoters, peersNeeded);
     this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < config.electionMs);
     this.#recent.push({ delays: own, atMs: nowMs });
     this.#noteSlowLeader(own, nowMs);
 
     const verdictBefore = this.#healthJudge.impairment;
-    const isAnyDiskSlow = !this.#isAtEase(own, others) && this.#compare(own, others, nowMs, cpuMs);
+    let isAnyDiskSlow = false;
+    if (!this.#canSkipComparison(own, otherVoters))
+      isAnyDiskSlow = this.#compareWithPeers(own, otherVoters, nowMs, cpuMs);
     // Time a read from the disk, but only if the peers could form a quorum without this member. While any disk is slow, do so at
     // every heartbeat, because the fault may have ended, or may affect all members.
-    if (others.length >= quorum)
+    if (otherVoters.length >= quorum)
       void this.#readProbe.maybeRead(nowMs, isAnyDiskSlow ? 0 : config.electionMs);
-    // After a late heartbeat, the peers' echoes may still be unread. So a member with an impaired network keeps the previous
-    // value.
-    if (lateMs <= this.#healthJudge.harmlessMs || this.#impairment !== "network")
-      this.#isCutOff =
-        this.#impairment === "network" &&
-        others.filter(({ peer }) => this.isAnswering(peer)).length < needed;
-    this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(others, quorum, nowMs);
+    this.#updateCutOff(otherVoters, peersNeeded, lateMs);
+    this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(otherVoters, quorum, nowMs);
 
     this.#measureTraffic(all, nowMs);
     // Report at once if the verdict or the state has changed, or if this heartbeat was late. After a pause of the process, a Raft
@@ -257,10 +254,21 @@ export class HealthMonitor {
     if (this.#wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
   }
 
+  #updateCutOff(otherVoters: readonly Link[], peersNeeded: number, lateMs: number): void {
+    if (this.#impairment !== "network") {
+      this.#isCutOff = false;
+      return;
+    }
+    // After a late heartbeat, the peers' echoes may still be unread, so the previous value stays.
+    if (lateMs <= this.#healthJudge.harmlessMs)
+      this.#isCutOff =
+        otherVoters.filter(({ peer }) => this.isAnswering(peer)).length < peersNeeded;
+  }
+
   /**
    * Whether the comparison with the peers can be skipped, because it would change nothing. That is so at nearly every heartbeat.
    */
-  #isAtEase(own: Delays, voters: readonly Link[]): boolean {
+  #canSkipComparison(own: Delays, otherVoters: readonly Link[]): boolean {
     if (
       this.#wantsSuccessor ||
       !this.#healthJudge.isAtEase(own) ||
@@ -268,41 +276,48 @@ export class HealthMonitor {
     )
       return false;
     const { harmlessMs } = this.#healthJudge;
-    return voters.every(
+    return otherVoters.every(
       ({ peer }) => (this.#heard.get(peer)?.delays.disk ?? Infinity) <= harmlessMs,
     );
   }
 
   /** Compares this member's delays with those of the other voters, and updates the verdicts. Returns whether any disk is slow. */
-  #compare(own: Delays, voters: readonly Link[], nowMs: number, cpuMs: number): boolean {
+  #compareWithPeers(
+    own: Delays,
+    otherVoters: readonly Link[],
+    nowMs: number,
+    cpuMs: number,
+  ): boolean {
     const { config, machine } = this.#context;
     const quorum = majority(machine.membership().voters.length);
-    const peers = this.#healthOf(this.#standIns(voters));
+    const peers = this.#healthOf(this.#standIns(otherVoters));
     const delays = peers.map((peer) => peer.delays);
     const elapsedMs = config.heartbeatMs + own.process;
-    const judged = this.#withoutOwnWork(own, nowMs, cpuMs > BUSY_CPU_SHARE * elapsedMs);
+    const isLoopBusy = cpuMs > BUSY_CPU_SHARE * elapsedMs;
+    const judged = this.#withoutOwnWork(own, nowMs, isLoopBusy);
     const cause = this.#healthJudge.causeOf(judged, delays, quorum);
     this.#healthJudge.observe(cause, elapsedMs);
     this.#distanceJudge.observe(this.#distanceJudge.causeOf(judged, delays, quorum), elapsedMs);
     if (cause === "disk") this.#probeDisk();
-    this.#conclude(own, peers, quorum);
+    this.#applyVerdicts(own, peers, quorum);
     return [own, ...delays].some(({ disk }) => disk > this.#healthJudge.harmlessMs);
   }
 
-  /**
-   * Puts the judges' verdicts into effect, but only if healthy peers form a quorum without this member. For an impairment,
-   * impaired peers count too if they are certainly the better choice (`isWorst`). That is so if the cause is this member's disk,
-   * which is then much slower than theirs, or if the delay has recently exceeded an election timeout.
-   */
-  #conclude(own: Delays, peers: readonly PeerHealth[], quorum: number): void {
+  /** Puts the judges' verdicts into effect, if peers that are better off can form a quorum without this member. */
+  #applyVerdicts(own: Delays, peers: readonly PeerHealth[], quorum: number): void {
     const { avoidImpaired, electionMs } = this.#context.config;
     const verdict = this.#healthJudge.impairment;
     const mayYield = avoidImpaired && !this.#context.isLearner() && peers.length >= quorum;
     const hasHealthyQuorum = peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
-    const isWorst =
+    // Even impaired peers are the better choice if the cause is this member's disk, which is then much slower than theirs, or if
+    // the delay has recently exceeded an election timeout.
+    const isWorseThanImpairedPeers =
       verdict === "disk" ||
       (verdict !== null && this.#recent.some(({ delays }) => delays[verdict] > electionMs));
-    this.#setImpairment(mayYield && (hasHealthyQuorum || isWorst) ? verdict : null, own);
+    this.#setImpairment(
+      mayYield && (hasHealthyQuorum || isWorseThanImpairedPeers) ? verdict : null,
+      own,
+    );
     this.#isDistant = mayYield && hasHealthyQuorum && this.#distanceJudge.impairment !== null;
   }
 
@@ -310,26 +325,34 @@ export class HealthMonitor {
    * Whether this leader's log write has taken an election timeout, while a quorum of its peers has written the same entries. The
    * peers' disks must be fast enough for an election, because peers as slow as this member could never finish one.
    */
-  #isOutrunBy(voters: readonly Link[], quorum: number, nowMs: number): boolean {
+  #isOutrunBy(otherVoters: readonly Link[], quorum: number, nowMs: number): boolean {
     const { config, wal } = this.#context;
     if (nowMs - (wal.writeBeganMs ?? nowMs) < config.electionMs) return false;
     const { commit, persisted } = this.#context.raftStatus();
     const isFast = ({ peer }: Link): boolean =>
       (this.#heard.get(peer)?.delays.disk ?? 0) < config.electionMs / 2;
-    return commit > persisted && this.#standIns(voters).filter(isFast).length >= quorum;
+    return commit > persisted && this.#standIns(otherVoters).filter(isFast).length >= quorum;
   }
 
-  /** Returns this member's current delays. `needed` is how many of the `voters` form a quorum together with this member. */
-  #measure(nowMs: number, lateMs: number, voters: readonly Link[], needed: number): Delays {
+  /** Returns this member's current delays. `peersNeeded` is how many peers form a quorum together with this member. */
+  #measure(
+    nowMs: number,
+    lateMs: number,
+    otherVoters: readonly Link[],
+    peersNeeded: number,
+  ): Delays {
     // After a late heartbeat, the other delays are outdated, because the event loop has not yet handled what happened meanwhile.
     if (lateMs > this.#healthJudge.harmlessMs) return { ...NO_DELAYS, process: lateMs };
-    const roundTrips = voters.map((link) => this.#roundTripOf(link, nowMs));
-    const leaderAt = voters.findIndex(({ peer }) => peer === this.#context.leader());
+    const roundTrips = otherVoters.map((link) => this.#roundTripOf(link, nowMs));
+    const leaderAt = otherVoters.findIndex(({ peer }) => peer === this.#context.leader());
     return {
       process: lateMs,
       disk: Math.max(this.#writeDelayMs(nowMs), this.#readProbe.delayMs(nowMs)),
-      // A quorum has responded once the slowest of the `needed` fastest peers has.
-      network: needed <= 0 ? 0 : (roundTrips.toSorted((a, b) => a - b)[needed - 1] ?? ENDLESS_MS),
+      // A quorum has responded once the slowest of the `peersNeeded` fastest peers has.
+      network:
+        peersNeeded <= 0
+          ? 0
+          : (roundTrips.toSorted((a, b) => a - b)[peersNeeded - 1] ?? ENDLESS_MS),
       leaderLink: this.#context.isLeader() ? 0 : (roundTrips[leaderAt] ?? ENDLESS_MS),
     };
   }
@@ -343,7 +366,7 @@ export class HealthMonitor {
    * Returns `delays` without the part that the member's own load causes. That load would follow the leadership and the clients to
    * the next member.
    */
-  #withoutOwnWork(delays: Delays, nowMs: number, isBusy: boolean): Delays {
+  #withoutOwnWork(delays: Delays, nowMs: number, isLoopBusy: boolean): Delays {
     const areLinksBusy =
       this.#linkLoad.isBusy(nowMs) ||
       (this.#context.isLeader() && this.#linkLoad.isInherited(nowMs));
@@ -351,7 +374,7 @@ export class HealthMonitor {
       ...delays,
       // A busy event loop learns late that a read has ended, so the read counts only for the time in which the loop was idle.
       disk: Math.min(delays.disk, Math.max(this.#writeDelayMs(nowMs), this.#readProbe.idleMs)),
-      ...(isBusy && { process: 0 }),
+      ...(isLoopBusy && { process: 0 }),
       ...(areLinksBusy && { network: 0, leaderLink: 0 }),
     };
   }
@@ -380,30 +403,32 @@ export class HealthMonitor {
   }
 
   /**
-   * Returns the reported health of the `voters`, except for peers that have fallen silent while others have not. If all peers
+   * Returns the reported health of `otherVoters`, except for peers that have fallen silent while others have not. If all peers
    * fell silent at once, this member is probably the one that is cut off, so their last reports still count. A silent peer that
    * another peer names as its leader counts as `UNHEARD_LEADER`.
    */
-  #healthOf(voters: readonly Link[]): PeerHealth[] {
-    const newestMs = Math.max(...voters.map(({ peer }) => this.#heard.get(peer)?.atMs ?? 0));
-    const current = (peer: MemberId): Heard | null => {
+  #healthOf(otherVoters: readonly Link[]): PeerHealth[] {
+    const newestMs = Math.max(...otherVoters.map(({ peer }) => this.#heard.get(peer)?.atMs ?? 0));
+    const recentReport = (peer: MemberId): Heard | null => {
       const heard = this.#heard.get(peer);
       return heard !== undefined && newestMs - heard.atMs < this.#context.config.electionMs
         ? heard
         : null;
     };
-    const isLeader = (id: MemberId): boolean =>
-      voters.some(({ peer }) => current(peer)?.report.leader === id);
-    return voters.flatMap(({ peer }) => current(peer) ?? (isLeader(peer) ? UNHEARD_LEADER : []));
+    const isNamedAsLeader = (id: MemberId): boolean =>
+      otherVoters.some(({ peer }) => recentReport(peer)?.report.leader === id);
+    return otherVoters.flatMap(
+      ({ peer }) => recentReport(peer) ?? (isNamedAsLeader(peer) ? UNHEARD_LEADER : []),
+    );
   }
 
   /**
    * Returns the voters that could keep the cluster running without this member. A voter that is behind is included, because it
    * still votes, and this member may be the reason why it is behind.
    */
-  #standIns(voters: readonly Link[]): Link[] {
+  #standIns(otherVoters: readonly Link[]): Link[] {
     const { machine, states } = this.#context;
-    return voters.filter(
+    return otherVoters.filter(
       ({ peer, isGone }) =>
         !isGone && !machine.alarms.isCorrupt(peer) && MEMBER_STATES[states.of(peer)].votes,
     );
@@ -444,9 +469,11 @@ export class HealthMonitor {
   #sendReports(links: readonly Link[], nowMs: number): void {
     const context = this.#context;
     for (const link of links) {
-      const hasRaft = context.isLeader() || link.peer === context.leader();
+      const hasRaftTraffic = context.isLeader() || link.peer === context.leader();
       // A Raft message takes a report along after `#dueMs` (see `reportFor`), so waiting a little longer here lets it go first.
-      const afterMs = hasRaft ? this.#intervalMs + context.config.heartbeatMs / 4 : this.#dueMs;
+      const afterMs = hasRaftTraffic
+        ? this.#intervalMs + context.config.heartbeatMs / 4
+        : this.#dueMs;
       const health = link.isActive ? this.#takeReport(link.peer, nowMs, afterMs) : null;
       if (health !== null) link.sendNews(encodePeerMessages(peerMessages({ health })));
     }

@@ -51,9 +51,9 @@ export class ImpairmentJudge {
     this.#electionMs = electionMs;
     this.harmlessMs = Math.max(HARMLESS_MS_MIN, HARMLESS_ELECTIONS * electionMs);
     const distantMs = Math.max(DISTANT_MS_MIN, DISTANT_ELECTIONS * electionMs);
-    const [ownMs, linkMs] =
-      subject === "health" ? [this.harmlessMs, distantMs] : [Infinity, this.harmlessMs];
-    this.#harmless = { process: ownMs, disk: ownMs, network: linkMs, leaderLink: linkMs };
+    const localMs = subject === "health" ? this.harmlessMs : Infinity;
+    const linkMs = subject === "health" ? distantMs : this.harmlessMs;
+    this.#harmless = { process: localMs, disk: localMs, network: linkMs, leaderLink: linkMs };
   }
 
   get impairment(): Impairment | null {
@@ -89,19 +89,24 @@ export class ImpairmentJudge {
 
   /** Updates the evidence and the verdict. `cause` is the result of `causeOf` for the last `elapsedMs`. */
   observe(cause: Impairment | null, elapsedMs: number): void {
+    const weightMs = Math.min(elapsedMs, SAMPLE_MAX * this.#electionMs);
+    if (cause === null) this.#reduceEvidence(weightMs);
+    else this.#addEvidence(cause, weightMs);
+  }
+
+  #addEvidence(cause: Impairment, weightMs: number): void {
     const electionMs = this.#electionMs;
-    const weightMs = Math.min(elapsedMs, SAMPLE_MAX * electionMs);
-    if (cause !== null) {
-      this.#evidenceMs = Math.min(this.#evidenceMs + weightMs, EVIDENCE_MAX * electionMs);
-      // A first verdict needs enough evidence. An existing verdict changes its cause only after other causes have lasted as long.
-      this.#otherCauseMs =
-        cause === (this.#impairment ?? cause) ? 0 : this.#otherCauseMs + weightMs;
-      const heldMs = this.#impairment === null ? this.#evidenceMs : this.#otherCauseMs;
-      if (heldMs < IMPAIRED_AFTER * electionMs) return;
-      this.#impairment = cause;
-      this.#otherCauseMs = 0;
-      return;
-    }
+    this.#evidenceMs = Math.min(this.#evidenceMs + weightMs, EVIDENCE_MAX * electionMs);
+    const differsFromVerdict = this.#impairment !== null && cause !== this.#impairment;
+    this.#otherCauseMs = differsFromVerdict ? this.#otherCauseMs + weightMs : 0;
+    // A first verdict needs enough evidence. An existing verdict changes its cause only after other causes have lasted as long.
+    const lastedMs = this.#impairment === null ? this.#evidenceMs : this.#otherCauseMs;
+    if (lastedMs < IMPAIRED_AFTER * electionMs) return;
+    this.#impairment = cause;
+    this.#otherCauseMs = 0;
+  }
+
+  #reduceEvidence(weightMs: number): void {
     const rate = this.#impairment === null ? 1 : RECOVERY_RATE;
     this.#evidenceMs = Math.max(0, this.#evidenceMs - rate * weightMs);
     if (this.#evidenceMs === 0) this.#impairment = null;

@@ -56,7 +56,7 @@ export class LeaseManager {
   readonly #electionMs: number;
   #lastTickMs: number;
   /** The confirmation of leadership that is awaited after a stall, or null if none is awaited. */
-  #confirming: Promise<void> | null = null;
+  #stallConfirmation: Promise<void> | null = null;
   /** When a renewal last asked for a confirmation of leadership that then succeeded. No newer leader existed at that time. */
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
   /**
@@ -66,7 +66,7 @@ export class LeaseManager {
   /** Whether the cluster was frozen at the last tick. While it is frozen, leases are neither renewed nor expired. */
   #isFrozen = false;
   /** The renewals that wait for a confirmation. */
-  readonly #waiting = new Set<{ readonly id: bigint }>();
+  readonly #waitingRenewals = new Set<{ readonly id: bigint }>();
   expiredCount = 0;
   renewedCount = 0;
 
@@ -84,7 +84,7 @@ export class LeaseManager {
   onLeadershipGained(): void {
     const now = this.#clock.now();
     this.#lastTickMs = now;
-    this.#confirming = null;
+    this.#stallConfirmation = null;
     this.#isFrozen = false;
     const { following, lessor } = this.#context.machine;
     if (!following.isActive) lessor.promote(now, this.#electionMs);
@@ -92,8 +92,8 @@ export class LeaseManager {
 
   /** Stops expiring leases. Called when another member leads, and when the cluster begins to follow another one. */
   onLeadershipLost(): void {
-    this.#confirming = null;
-    this.#waiting.clear();
+    this.#stallConfirmation = null;
+    this.#waitingRenewals.clear();
     this.#context.machine.lessor.demote();
   }
 
@@ -102,8 +102,8 @@ export class LeaseManager {
     const { alarms, lessor } = this.#context.machine;
     const now = this.#clock.now();
     this.#noteStall(now);
-    for (const { id } of this.#waiting) lessor.postpone(id, now);
-    if (!lessor.isPrimary || this.#confirming !== null) return;
+    for (const { id } of this.#waitingRenewals) lessor.postpone(id, now);
+    if (!lessor.isPrimary || this.#stallConfirmation !== null) return;
     const wasFrozen = this.#isFrozen;
     this.#isFrozen = alarms.isFrozen;
     if (this.#isFrozen) return;
@@ -124,8 +124,8 @@ export class LeaseManager {
     this.#noteStall(now);
     const { loop, machine } = this.#context;
     if (!machine.lessor.isPrimary) return { kind: "notLeader" };
-    const wallMs = Math.abs(this.#clock.wall() - this.#confirmedAtUnixMs);
-    const ageMs = Math.max(now - this.#confirmedAtMs, wallMs);
+    const wallAgeMs = Math.abs(this.#clock.wall() - this.#confirmedAtUnixMs);
+    const ageMs = Math.max(now - this.#confirmedAtMs, wallAgeMs);
     const isConfirmed = ageMs < CONFIRMED_ELECTIONS * this.#electionMs;
     if (!isConfirmed || !loop.isLeaderUpToDate()) return this.#renewSlowly(id);
     this.#assertNotFrozen();
@@ -151,10 +151,10 @@ export class LeaseManager {
     );
     const confirming = linearize(this.#context);
     const end = (): void => {
-      if (this.#confirming === confirming) this.#confirming = null;
+      if (this.#stallConfirmation === confirming) this.#stallConfirmation = null;
     };
     confirming.then(end, end);
-    this.#confirming = confirming;
+    this.#stallConfirmation = confirming;
   }
 
   /** Renews a lease after a quorum has confirmed this leader. Until then, `postpone` keeps the lease from expiring. */
@@ -162,15 +162,16 @@ export class LeaseManager {
     const askedAtMs = this.#clock.now();
     const askedAtUnixMs = this.#clock.wall();
     const waiting = { id };
-    this.#waiting.add(waiting);
+    this.#waitingRenewals.add(waiting);
     this.#context.machine.lessor.postpone(id, askedAtMs);
     try {
       await linearize(this.#context);
     } catch {
       return { kind: "lost" };
     } finally {
-      this.#waiting.delete(waiting);
+      this.#waitingRenewals.delete(waiting);
     }
+    // Keep the times of the confirmation that was asked for last.
     if (askedAtMs >= this.#confirmedAtMs) this.#confirmedAtUnixMs = askedAtUnixMs;
     this.#confirmedAtMs = Math.max(this.#confirmedAtMs, askedAtMs);
     this.#assertNotFrozen();
@@ -200,7 +201,7 @@ export class LeaseManager {
 
   #revokeExpired(): void {
     const { machine } = this.#context;
-    if (this.#confirming !== null) return;
+    if (this.#stallConfirmation !== null) return;
     for (const id of machine.lessor.expired(this.#clock.now())) this.#revoke(id);
   }
 

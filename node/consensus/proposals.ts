@@ -144,21 +144,22 @@ export class Proposals {
     }
     if (this.#heldOwn.length > 0) this.#heldOwn = [];
     if (!withClients || this.#heldOfClients.length === 0) return taken;
-    let at = 0;
+    let dequeued = 0;
     for (const waiting of this.#heldOfClients) {
       const { proposal } = waiting;
       if (this.#isStillWaiting(waiting)) {
         if (!this.#fits(proposal)) break;
-        // If an earlier submission left this proposal behind, it was held for lack of budget. That time does not count toward its
-        // timeout.
-        if (waiting.sinceMs < this.#submittedAtMs) waiting.deadline = now + this.#timeoutMs;
+        // If an earlier submission left this proposal behind, the time that it was held does not count toward its timeout.
+        const wasHeldForBudget = waiting.sinceMs < this.#submittedAtMs;
+        if (wasHeldForBudget) waiting.deadline = now + this.#timeoutMs;
         if (proposal.isAbandoned === true) this.#fail(waiting, "timedOut");
         else this.#take(waiting, now, taken);
       }
-      at++;
+      dequeued++;
     }
-    if (at > 0) this.#submittedAtMs = now;
-    this.#heldOfClients = at === this.#heldOfClients.length ? [] : this.#heldOfClients.slice(at);
+    if (dequeued > 0) this.#submittedAtMs = now;
+    this.#heldOfClients =
+      dequeued === this.#heldOfClients.length ? [] : this.#heldOfClients.slice(dequeued);
     return taken;
   }
 

@@ -60,35 +60,38 @@ export function readRestrictions(der: Uint8Array): Restrictions {
   const [body, algorithm] = partsOf(readOne(der));
   const fields = partsOf(body);
   // The field with the tag [3] is the list of extensions.
-  const list = fields.find(({ tag }) => tag === contextTag(3, true));
-  const values = new Map<string, Uint8Array>();
+  const extensions = fields.find(({ tag }) => tag === contextTag(3, true));
+  const valuesById = new Map<string, Uint8Array>();
   // The fields are: version (absent in version 1), serial, algorithm, issuer, validity, subject, and public key.
-  const [serial, , issuer, , subject, key] = fields.slice(fields[0]?.tag === Tag.integer ? 0 : 1);
+  const startsWithSerial = fields[0]?.tag === Tag.integer;
+  const [serial, , issuer, , subject, key] = fields.slice(startsWithSerial ? 0 : 1);
   if (serial === undefined || issuer === undefined || subject === undefined)
     throw malformed("it is not a certificate");
   const [keyType, parameters] = partsOf(partsOf(key)[0]);
+  // An integer is negative if its first bit is set.
   let defect = (serial.content[0] ?? 0) >= 0x80 ? "a negative serial" : null;
   if (keyType !== undefined && hex(keyType.whole) === EC_KEY && parameters?.tag !== Tag.oid)
     defect = "a key that spells out its curve instead of naming it";
   let hasOthers = false;
-  for (const extension of list === undefined ? [] : partsOf(readOne(list.content))) {
+  for (const extension of extensions === undefined ? [] : partsOf(readOne(extensions.content))) {
     // An extension consists of its ID, an optional flag `critical`, and its value.
     const [name, second, third] = partsOf(extension);
     if (name === undefined || second === undefined) throw malformed("an extension is cut off");
     const id = hex(name.whole);
-    if (values.has(id)) throw malformed("an extension appears twice");
-    values.set(id, (third ?? second).content);
+    if (valuesById.has(id)) throw malformed("an extension appears twice");
+    const value = (third ?? second).content;
+    valuesById.set(id, value);
     const isCritical = third !== undefined && second.content[0] !== 0;
-    if (!isWellFormed(id, (third ?? second).content, isCritical)) defect = "a malformed extension";
+    if (!isWellFormed(id, value, isCritical)) defect = "a malformed extension";
     hasOthers ||= CONSTRAINTS.has(id) || (isCritical && !UNDERSTOOD.has(id));
   }
   const [signature] = partsOf(algorithm);
   return {
-    isVersion1: fields[0]?.tag === Tag.integer && list === undefined,
+    isVersion1: startsWithSerial && extensions === undefined,
     hasStrongSignature: signature !== undefined && STRONG_SIGNATURES.has(hex(signature.whole)),
-    pathLengthMax: pathLengthOf(values.get(BASIC_CONSTRAINTS)),
+    pathLengthMax: pathLengthOf(valuesById.get(BASIC_CONSTRAINTS)),
     hasOthers,
-    hasExtendedUsage: values.has(EXTENDED_USAGE),
+    hasExtendedUsage: valuesById.has(EXTENDED_USAGE),
     issuer: hex(issuer.whole),
     subject: hex(subject.whole),
     defect,

@@ -61,15 +61,16 @@ function rangeText({ key, rangeEnd }: Permission): string {
 function permissionRange(ctl: Context<typeof RANGE_FLAGS>, args: readonly string[]): WireRange {
   const [key = "", end] = args;
   const [isPrefix, isFrom] = [ctl.flags.prefix, ctl.flags["from-key"]];
-  // If both a key and a range end are given, the next check reports the error instead.
-  if (isPrefix && isFrom && (key === "" || end === undefined))
+  const hasKeyAndEnd = key !== "" && end !== undefined;
+  if (isPrefix && isFrom && !hasKeyAndEnd)
     throw badArgs("--from-key and --prefix flags are mutually exclusive");
-  if (key !== "" && end !== undefined) {
+  if (hasKeyAndEnd) {
     if (isPrefix) throw badArgs("unexpected endkey argument with --prefix flag");
     if (isFrom) throw badArgs("unexpected endkey argument with --from-key flag");
   }
   if (isPrefix) return toWireRange({ prefix: key });
   if (isFrom) return toWireRange({ from: key });
+  // An empty key is sent as a single zero byte.
   if (key === "") return { key: new Uint8Array(1), rangeEnd: new Uint8Array(0) };
   return { key: Buffer.from(key), rangeEnd: Buffer.from(end ?? "") };
 }

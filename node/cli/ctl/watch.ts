@@ -34,16 +34,19 @@ interface WatchArguments {
   readonly program: readonly string[];
 }
 
-/** Returns the range to watch and the program to run. `given` has the key and the range end from the environment, if any. */
-function argumentsOf(line: Line<typeof WATCH_FLAGS>, given: readonly string[]): WatchArguments {
+/** Returns the range to watch and the program to run. `rangeFromEnvironment` has a key and an optional range end, or nothing. */
+function argumentsOf(
+  line: Line<typeof WATCH_FLAGS>,
+  rangeFromEnvironment: readonly string[],
+): WatchArguments {
   const { flags, args, argsBeforeDashes } = line;
-  const ranges = args.slice(0, argsBeforeDashes ?? args.length);
+  const rangeFromArgs = args.slice(0, argsBeforeDashes ?? args.length);
   const program = argsBeforeDashes === null ? [] : args.slice(argsBeforeDashes);
   if (argsBeforeDashes !== null && program.length === 0)
     throw badArgs(`${BAD_NUMBER} (found separator --, but no commands)`);
-  if (given.length > 0 && ranges.length > 0)
+  if (rangeFromEnvironment.length > 0 && rangeFromArgs.length > 0)
     throw badArgs(`${BAD_NUMBER} (found conflicting environment key)`);
-  const [key, end] = given.length > 0 ? given : ranges;
+  const [key, end] = rangeFromEnvironment.length > 0 ? rangeFromEnvironment : rangeFromArgs;
   if (key === undefined) throw badArgs(BAD_NUMBER);
   const isPrefix = flags.prefix;
   if (end !== undefined && isPrefix)
@@ -145,7 +148,7 @@ async function runForEach(
 }
 
 /** Implements `watch --interactive`. Each line of the input starts a watch or requests progress. */
-async function interact(ctl: Context, given: readonly string[]): Promise<number> {
+async function interact(ctl: Context, rangeFromEnvironment: readonly string[]): Promise<number> {
   const client = await ctl.client();
   const watches: Watch[] = [];
   for (;;) {
@@ -158,11 +161,11 @@ async function interact(ctl: Context, given: readonly string[]): Promise<number>
     else if (name === undefined)
       ctl.warn(`Invalid command: ${line} (watch and progress supported)`);
     else if (name !== "watch") ctl.warn(`Invalid command ${line} (only support watch)`);
-    else if (args.length === 0 && given.length === 0)
+    else if (args.length === 0 && rangeFromEnvironment.length === 0)
       ctl.warn(`Invalid command ${line} (command type or key is not provided)`);
     else {
       const parsed = parseLine(WATCH_FLAGS, args);
-      const { range, program } = argumentsOf(parsed, given);
+      const { range, program } = argumentsOf(parsed, rangeFromEnvironment);
       const one = startWatch(client, range, parsed);
       watches.push(one);
       void printChanges(ctl, one, program);
@@ -184,9 +187,10 @@ export const WATCH_COMMAND = command({
     const end = variableOf(environment, "watch-range-end");
     if (key === "" && end !== "")
       throw badArgs(`ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END=${quote(end)}`);
-    const given = key === "" ? [] : end === "" ? [key] : [key, end];
-    if (ctl.flags.interactive) return await interact(ctl, given);
-    const { range, program } = argumentsOf(ctl, given);
+    let rangeFromEnvironment: readonly string[] = [];
+    if (key !== "") rangeFromEnvironment = end === "" ? [key] : [key, end];
+    if (ctl.flags.interactive) return await interact(ctl, rangeFromEnvironment);
+    const { range, program } = argumentsOf(ctl, rangeFromEnvironment);
     const client = await ctl.client();
     await printChanges(ctl, startWatch(client, range, ctl), program);
     throw new CtlError(Exit.interrupted, "watch is canceled by the server");

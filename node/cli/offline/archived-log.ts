@@ -71,9 +71,10 @@ export class ArchivedLog {
     using progress = new Progress(io, "checking the log", bytesOf(files));
     const used: SegmentFile[] = [];
     for (const file of files) {
-      // `point` follows the marks. It is "passed" once a mark lies beyond the target. Until it is also "settled", later segments
-      // are read only to check that mark's time. The restore does not need their entries, so damage in them is no error.
+      // `isSettled`: no later segment can change whether the target is restorable.
       if (point.isSettled) break;
+      // `isPassed`: a mark beyond the target was read. Later segments are read only to check that mark's time. The restore does
+      // not need their entries, so damage in them is no error.
       const isNeeded = !point.isPassed;
       try {
         point.add(await readNext(file, chain, point));
@@ -86,11 +87,11 @@ export class ArchivedLog {
     }
     const tail = point.isPassed ? null : await readTail(join(folder, TAIL_NAME), chain);
     if (tail !== null) point.add(tail);
-    const { index } = chain.position;
-    // A segment that begins after the next entry means that the log has a gap.
-    const next = all.find(({ first }) => first > index + 1) ?? null;
-    const shortfall = point.shortfall(next !== null);
-    if (shortfall !== null) throw usageError(await explain(shortfall, target, point, index, next));
+    const lastRead = chain.position.index;
+    const afterGap = all.find(({ first }) => first > lastRead + 1) ?? null;
+    const shortfall = point.shortfall(afterGap !== null);
+    if (shortfall !== null)
+      throw usageError(await explain(shortfall, target, point, lastRead, afterGap));
     return new ArchivedLog({ files: used, tail }, base, target, point, io);
   }
 
@@ -171,7 +172,7 @@ async function readSegment(path: string): Promise<Segment> {
   try {
     return decodeSegment(await readFile(path));
   } catch (error) {
-    throw named(path, error);
+    throw withPath(path, error);
   }
 }
 
@@ -186,11 +187,11 @@ async function readNext(
   } catch (error) {
     const until =
       before === null ? "" : `; writes up to ${timeText(before.unixMs)} can be restored`;
-    throw named(path, error, until);
+    throw withPath(path, error, until);
   }
 }
 
-function named(path: string, error: unknown, more = ""): QuorateError {
+function withPath(path: string, error: unknown, more = ""): QuorateError {
   const { code, message } = QuorateError.from(error);
   return new QuorateError(code, `${path}: ${message}${more}`, error);
 }
@@ -206,20 +207,20 @@ async function readTail(path: string, chain: SegmentChain): Promise<Continuation
     const isCurrent = decodeSegmentHead(bytes).last.index === chain.position.index;
     return isCurrent ? chain.add(decodeSegment(bytes)) : null;
   } catch (error) {
-    throw named(path, error);
+    throw withPath(path, error);
   }
 }
 
 /**
- * Explains why the target cannot be restored. `index` is the last entry that was read. If the log has a gap after `index`, `next`
- * is the first segment after that gap. If the log ends at `index`, `next` is null.
+ * Explains why the target cannot be restored. `lastRead` is the index of the last entry that was read. `afterGap` is the first
+ * segment after the gap that follows that entry, or null if the log has no such gap.
  */
 async function explain(
   shortfall: Shortfall,
   target: RestoreTarget,
   point: RestorePoint,
-  index: number,
-  next: SegmentFile | null,
+  lastRead: number,
+  afterGap: SegmentFile | null,
 ): Promise<string> {
   const { before } = point;
   const wanted = describe(target);
@@ -229,11 +230,11 @@ async function explain(
     return `${wanted} is before the end of this snapshot: use an earlier one, or ${restorableFrom(point)}`;
   const end =
     before === null ? "" : `, at ${timeText(before.unixMs)} and revision ${before.revision}`;
-  if (next === null)
+  if (afterGap === null)
     return `${wanted} is after the end of the log${end}: leave it out to restore everything`;
-  const firstMs = await timeOf(next.path);
+  const firstMs = await timeOf(afterGap.path);
   const later = firstMs === 0 ? "" : ` for times after ${timeText(firstMs)}`;
-  return `${wanted} cannot be restored from this snapshot, because the entries ${index + 1} to ${next.first - 1} are missing: the log before them ends${end}. Use a newer snapshot${later}`;
+  return `${wanted} cannot be restored from this snapshot, because the entries ${lastRead + 1} to ${afterGap.first - 1} are missing: the log before them ends${end}. Use a newer snapshot${later}`;
 }
 
 /** The first time in a segment; 0 if it has none. */
@@ -241,7 +242,7 @@ async function timeOf(path: string): Promise<number> {
   try {
     return decodeSegmentHead(await readFile(path)).firstMs;
   } catch (error) {
-    throw named(path, error);
+    throw withPath(path, error);
   }
 }
 

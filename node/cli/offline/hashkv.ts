@@ -84,11 +84,13 @@ async function hashOfDatabase(
 ): Promise<HistoryHash> {
   using progress = new Progress(io, "hashing", 2 * database.bytes);
   const counting = { onBucket() {}, onRow: onRowOf(progress) };
-  const first = await database.read(counting);
-  const index = await indexOf(first);
-  const { revision: last, compactRevision: compacted } = first.facts();
-  const compactRevision = compactedAt === 0 ? compacted : Math.max(compacted, compactedAt);
-  const current = Math.max(FIRST_REVISION, last, compactRevision);
+  const firstPass = await database.read(counting);
+  const index = await indexOf(firstPass);
+  const stored = firstPass.facts();
+  // For both `compactedAt` and `wanted`, 0 means that the flag is not set.
+  const compactRevision =
+    compactedAt === 0 ? stored.compactRevision : Math.max(stored.compactRevision, compactedAt);
+  const current = Math.max(FIRST_REVISION, stored.revision, compactRevision);
   const revision = wanted === 0 ? current : wanted;
   if (revision > current)
     throw usageError(`--rev=${wanted} is after the last revision, ${current}`);
@@ -99,8 +101,8 @@ async function hashOfDatabase(
   }
   const keeps = await keptBelow({ index, scheduler: systemScheduler }, compactRevision, revision);
   const hasher = new HistoryHasher(compactRevision, revision, keeps);
-  const second = await database.read(counting);
-  for await (const records of second.records()) {
+  const secondPass = await database.read(counting);
+  for await (const records of secondPass.records()) {
     for (const { recordKey, payload } of records) {
       if (recordKey[0] === Bucket.keys) hasher.add(recordKey.subarray(1), payload);
     }

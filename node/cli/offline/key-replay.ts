@@ -29,7 +29,7 @@ export class KeyReplay implements ReplayObserver {
   #snapshotRevision = 0;
   #compactRevision = 0;
   /** The revision of the key's current version; 0 while it does not exist. */
-  #current = 0;
+  #modRevision = 0;
 
   constructor(query: ChangeQuery) {
     this.#query = query;
@@ -46,7 +46,7 @@ export class KeyReplay implements ReplayObserver {
     this.#snapshotRevision = store.revision;
     this.#compactRevision = store.compactRevision;
     // `main` is the revision of a version.
-    this.#current = store.current(this.#key)?.main ?? 0;
+    this.#modRevision = store.current(this.#key)?.main ?? 0;
     this.#changes = store
       .pastChanges(this.#key, before, count)
       .map(({ main, version }) => bareChange(this.#rowOf(store, main, version), "archive"));
@@ -58,8 +58,8 @@ export class KeyReplay implements ReplayObserver {
 
   onApplied(store: Store, { data }: ArchivedEntry): void {
     const version = store.current(this.#key);
-    if ((version?.main ?? 0) === this.#current) return;
-    this.#current = version?.main ?? 0;
+    if ((version?.main ?? 0) === this.#modRevision) return;
+    this.#modRevision = version?.main ?? 0;
     const kv = this.#rowOf(store, store.revision, version);
     const author = authorOfChange(authorOf(decodeCommand(data)), kv);
     this.#changes.unshift({ ...bareChange(kv, "archive"), author });
@@ -77,19 +77,22 @@ export class KeyReplay implements ReplayObserver {
    */
   #timesOf({ modRevision }: KeyValue): Pick<Change, "unixMs" | "earliestUnixMs"> {
     const marks = this.#marks;
-    const first = marks.findIndex(({ revision }) => revision >= modRevision);
+    const firstAfter = marks.findIndex(({ revision }) => revision >= modRevision);
     // A mark that repeats the previous mark's time has no usable time, because earlier releases wrote such marks when a clock
     // went back.
     const hasTime = ({ isUntimed, unixMs }: Mark, at: number): boolean =>
       isUntimed !== true && marks[at - 1]?.unixMs !== unixMs;
-    const next = marks.findIndex((mark, at) => first >= 0 && at >= first && hasTime(mark, at));
-    const unixMs = marks[next]?.unixMs ?? 0;
+    const firstTimedAfter = marks.findIndex(
+      (mark, at) => firstAfter >= 0 && at >= firstAfter && hasTime(mark, at),
+    );
+    const unixMs = marks[firstTimedAfter]?.unixMs ?? 0;
     // A change that the snapshot already has may be of any age.
     if (unixMs === 0 || modRevision <= this.#snapshotRevision) return { unixMs, earliestUnixMs: 0 };
     // If the first mark after a change has a usable time, it was made within `MARK_DELAY_MS_MAX` of the change. Otherwise the
     // period begins at the last usable mark before the change.
-    if (next === first) return { unixMs, earliestUnixMs: unixMs - MARK_DELAY_MS_MAX };
-    const previous = marks.findLast((mark, at) => at < first && hasTime(mark, at));
-    return { unixMs, earliestUnixMs: previous?.unixMs ?? 0 };
+    if (firstTimedAfter === firstAfter)
+      return { unixMs, earliestUnixMs: unixMs - MARK_DELAY_MS_MAX };
+    const markBefore = marks.findLast((mark, at) => at < firstAfter && hasTime(mark, at));
+    return { unixMs, earliestUnixMs: markBefore?.unixMs ?? 0 };
   }
 }

@@ -44,14 +44,16 @@ export const COMMAND = command({
     "Saves a snapshot of one member to FILE, with a checksum. FILE appears only when the snapshot is complete. The command also\nreads the environment variables of quorate ctl, such as ETCDCTL_ENDPOINTS.",
   flags: { ...REMOTE_FLAGS, ...FORMAT_FLAGS },
   variables: Object.keys(REMOTE_FLAGS),
-  async run(flags, io, [path], isOnLine) {
-    const remote = remoteOf(flags, isOnLine);
-    if (!isOnLine("endpoints") && variableOf(io.environment, "discovery-srv") !== "")
+  async run(flags, io, [path], isOnCommandLine) {
+    const remote = remoteOf(flags, isOnCommandLine);
+    if (!isOnCommandLine("endpoints") && variableOf(io.environment, "discovery-srv") !== "")
       throw usageError(
         "this command does not look up SRV records, but a variable names a domain: use --endpoints, or quorate ctl snapshot save",
       );
-    const listed = isOnLine("endpoints") ? [remote.endpoints] : flag.splitList(remote.endpoints);
-    listed.forEach(describeEndpoint);
+    const listed = isOnCommandLine("endpoints")
+      ? [remote.endpoints]
+      : flag.splitList(remote.endpoints);
+    listed.forEach(describeEndpoint); // throws if an endpoint is invalid
     const endpoints = await chooseMember(
       listed,
       (one) => clientOf({ ...remote, endpoints: one }),
@@ -70,19 +72,20 @@ export const COMMAND = command({
  * Returns the connection flags, without the values of environment variables that contradict the command line. Also ignores a user
  * from the environment if that user has no password.
  */
-function remoteOf(flags: RemoteFlags, isOnLine: (name: string) => boolean): RemoteFlags {
+function remoteOf(flags: RemoteFlags, isOnCommandLine: (name: string) => boolean): RemoteFlags {
   const { endpoints, user, password, cacert, cert, key } = flags;
   // --user=NAME:PASSWORD on the command line overrides a password from the environment.
-  const hasOwnPassword = isOnLine("user") && user?.includes(":") === true && !isOnLine("password");
+  const hasOwnPassword =
+    isOnCommandLine("user") && user?.includes(":") === true && !isOnCommandLine("password");
   // An endpoint whose scheme has no TLS overrides certificates from the environment.
   const isPlain =
-    /^(http:\/\/|unix:)/i.test(endpoints) && !["cacert", "cert", "key"].some(isOnLine);
+    /^(http:\/\/|unix:)/i.test(endpoints) && !["cacert", "cert", "key"].some(isOnCommandLine);
   const files = isPlain ? { cacert: null, cert: null, key: null } : { cacert, cert, key };
   // `ctl` asks for a missing password, but this command cannot.
-  const isUsable = isOnLine("user") || password !== null || user?.includes(":") === true;
+  const isUserUsable = isOnCommandLine("user") || password !== null || user?.includes(":") === true;
   return {
     endpoints,
-    user: isUsable ? user : null,
+    user: isUserUsable ? user : null,
     password: hasOwnPassword ? null : password,
     ...files,
   };
@@ -138,7 +141,8 @@ function describeEndpoint(text: string): string {
       `--endpoints=${text}: a snapshot is taken from one member, so give only one endpoint`,
     );
   try {
-    const { proxy } = routeTo(text, true);
+    const useHttpsProxy = true;
+    const { proxy } = routeTo(text, useHttpsProxy);
     return proxy === null ? text : `${text} (through the proxy ${proxy})`;
   } catch (error) {
     throw usageError(`--endpoints: ${QuorateError.from(error).message}`);
@@ -150,8 +154,8 @@ function connectionOf(flags: RemoteFlags): ClientOptions {
     const path = flags[name];
     return path === null ? undefined : readUserPem(path, `--${name}=${path}`);
   });
-  if (namesTls(flags.endpoints) !== true && ca === undefined && cert === undefined)
-    return { endpoints: [flags.endpoints] };
+  const usesTls = namesTls(flags.endpoints) === true || ca !== undefined || cert !== undefined;
+  if (!usesTls) return { endpoints: [flags.endpoints] };
   if ((key === undefined) !== (cert === undefined))
     throw usageError("--cert and --key must be used together: add the missing one");
   // Unlike in `quorate ctl`, a certificate turns on TLS whatever the scheme is: `http` becomes `https`, and `unix` becomes

@@ -68,7 +68,7 @@ export class Planner {
   /** A cache of whether each lease still exists. */
   readonly #leases = new Map<bigint, Promise<boolean>>();
   /** The number of keys in the next group. */
-  #readKeys = READ_KEYS_FIRST;
+  #groupSize = READ_KEYS_FIRST;
   /** The last key that has a decision. */
   #lastKey: Uint8Array | null = null;
   /** The last key that the plan covers, if a compaction interrupted the planning. Otherwise null. */
@@ -87,11 +87,13 @@ export class Planner {
   async *decisions(): AsyncGenerator<Decision, void, undefined> {
     try {
       let group: Pair[] = [];
-      for await (const pair of this.#pairs())
-        if (group.push(pair) >= this.#readKeys) {
+      for await (const pair of this.#pairs()) {
+        group.push(pair);
+        if (group.length >= this.#groupSize) {
           yield* await this.#decideAll(group);
           group = [];
         }
+      }
       yield* await this.#decideAll(group);
     } catch (thrown) {
       if (!(thrown instanceof CompactedError) || this.#lastKey === null) throw thrown;
@@ -112,18 +114,12 @@ export class Planner {
     const next = async (rows: typeof pastRows): Promise<KeyValue | undefined> =>
       (await rows.next()).value ?? undefined;
     let [past, present] = [await next(pastRows), await next(presentRows)];
-    for (let row = past ?? present; row !== undefined; row = past ?? present) {
-      // Merge the two sorted lists. `order` is negative if the next key exists only in the past, positive if it exists only in
-      // the present, and 0 if it exists in both. With --deletion, keys that exist only in the present are left out.
-      const order = past && present ? Buffer.compare(past.key, present.key) : past ? -1 : 1;
-      if (deletion === null || order <= 0)
-        yield {
-          key: order > 0 && present ? present.key : row.key,
-          past: order <= 0 ? past : undefined,
-          present: order >= 0 ? present : undefined,
-        };
-      if (order <= 0) past = await next(pastRows);
-      if (order >= 0) present = await next(presentRows);
+    // Merge the two sorted lists.
+    for (let pair = nextPair(past, present); pair !== null; pair = nextPair(past, present)) {
+      // With --deletion, keys that exist only in the present are left out.
+      if (deletion === null || pair.past !== undefined) yield pair;
+      if (pair.past !== undefined) past = await next(pastRows);
+      if (pair.present !== undefined) present = await next(presentRows);
     }
   }
 
@@ -144,7 +140,7 @@ export class Planner {
     if (sizes.length > 0) {
       // The next group may be twice as large, as long as values of the largest size seen here add up to about `READ_BYTES`.
       const fitting = Math.ceil(READ_BYTES / Math.max(1, ...sizes));
-      this.#readKeys = Math.min(READ_KEYS_MAX, 2 * this.#readKeys, fitting);
+      this.#groupSize = Math.min(READ_KEYS_MAX, 2 * this.#groupSize, fitting);
     }
     const decisions = await Promise.all(
       group.map((pair) =>
@@ -196,7 +192,8 @@ export class Planner {
       // A different lease counts as a change only if the past lease still exists, so that the key could get it back.
       if (isEqual && (hasLeaseEnded || past.lease === present.lease))
         return { action: "same", key };
-      if (!overwrites && !this.#isTheMistake(past, present)) return { action: "keepChanged", key };
+      if (!overwrites && !this.#isSingleKeyWrittenOnce(past, present))
+        return { action: "keepChanged", key };
     }
     if (hasLeaseEnded && !dropsLeases) return { action: "leaseEnded", key };
     const action = present === undefined ? "recreate" : "overwrite";
@@ -208,10 +205,10 @@ export class Planner {
    * Returns whether the user named a single key that was written exactly once since the target revision. That write must be the
    * one to undo, so the key is overwritten even without --overwrite.
    */
-  #isTheMistake(past: KeyValue, present: KeyValue): boolean {
-    const isNext =
+  #isSingleKeyWrittenOnce(past: KeyValue, present: KeyValue): boolean {
+    const isNextVersion =
       present.createRevision === past.createRevision && present.version === past.version + 1;
-    return isNext && !("prefix" in this.#scope.range);
+    return isNextVersion && !("prefix" in this.#scope.range);
   }
 
   #leaseExists(lease: bigint): Promise<boolean> {
@@ -223,6 +220,16 @@ export class Planner {
     this.#leases.set(lease, lives);
     return lives;
   }
+}
+
+/** Given the next row of each list, returns the pair for the lower key. Returns null if both lists have ended. */
+function nextPair(past: KeyValue | undefined, present: KeyValue | undefined): Pair | null {
+  if (past === undefined) return present === undefined ? null : { key: present.key, past, present };
+  if (present === undefined) return { key: past.key, past, present };
+  const order = Buffer.compare(past.key, present.key);
+  if (order < 0) return { key: past.key, past, present: undefined };
+  if (order > 0) return { key: present.key, past: undefined, present };
+  return { key: past.key, past, present };
 }
 
 /** Recognizes the key of an etcd lock or election, which ends with the ID of its lease. */

@@ -117,8 +117,9 @@ async function findTarget(
   const target = { revision: latest.revision - 1, deletion: await showDeletion(scope, latest) };
   if (!("prefix" in scope.range)) return { ...target, ...NO_OTHERS };
   // If there are several deletions, offer the recent ones and the largest one, latest first.
-  const isListed = recent.some(({ revision }) => revision === largest.revision);
-  const choices = count === 1 ? [] : [...(isListed ? [] : [largest]), ...recent].toReversed();
+  const isLargestRecent = recent.some(({ revision }) => revision === largest.revision);
+  const recentAndLargest = isLargestRecent ? recent : [largest, ...recent];
+  const choices = count === 1 ? [] : recentAndLargest.toReversed();
   return {
     ...target,
     onlyDeletion: null,
@@ -208,14 +209,14 @@ async function confirm(ctl: UndoContext, plan: UndoPlan, count: number): Promise
   const { deletion, deletions } = plan;
   // Without a target, undo picks the latest deletion. If an earlier deletion is at least as large, the user may have meant that
   // one instead, so --yes is not enough.
-  const rival =
+  const alternative =
     plan.largerDeletion ??
     deletions.find(
       ({ revision, count: keys }) => revision !== deletion?.revision && keys === deletion?.count,
     );
-  if (flags.yes && deletion !== null && rival !== undefined)
+  if (flags.yes && deletion !== null && alternative !== undefined)
     throw badArgs(
-      `nothing was written, because an earlier deletion is at least as large as the latest one. Choose one with --deletion=${rival.revision} or --deletion=${deletion.revision}, or go back further with --revision`,
+      `nothing was written, because an earlier deletion is at least as large as the latest one. Choose one with --deletion=${alternative.revision} or --deletion=${deletion.revision}, or go back further with --revision`,
     );
   if (flags.yes) return;
   if (!io.isTerminal || columnsOf(io.stdin) === null)
@@ -247,7 +248,8 @@ async function write(
     const onOutcome = ({ key }: Step, outcome: Outcome): void => {
       tally.add(outcome, key);
       progress.count();
-      if (outcome !== "tooLarge" && outcome !== "noSpace") unwritten.delete(key);
+      const isLeftOver = outcome === "tooLarge" || outcome === "noSpace";
+      if (!isLeftOver) unwritten.delete(key);
     };
     const options = { client, signal, onOutcome, dropsLeases: ctl.flags["drop-leases"] };
     // After a failure, nothing more is written, but the loop goes on to save the remaining values.
@@ -294,11 +296,11 @@ function isComplete(
   const isAllDone = Object.keys(result?.outcomes ?? {}).every((outcome) => outcome === "done");
   // If a deletion was to be undone, and nothing was written because its keys were locks, the user must have meant a different
   // deletion.
-  const isMistaken =
-    plan.lock !== undefined && result === null && (deletion ?? onlyDeletion) !== null;
+  const undoesDeletion = (deletion ?? onlyDeletion) !== null;
+  const isWrongDeletion = undoesDeletion && result === null && plan.lock !== undefined;
   // If a compaction interrupted the planning, the plan lacks the keys after `cutAfter`.
   const coversAllKeys = cutAfter === null;
-  return kept === 0 && isAllDone && coversAllKeys && !isMistaken;
+  return kept === 0 && isAllDone && coversAllKeys && !isWrongDeletion;
 }
 
 function progressOf({ io }: UndoContext, verb: string): Disposable & { count(): void } {

@@ -29,6 +29,7 @@ export async function writeSteps(options: WriteOptions, steps: readonly Step[]):
   let pending = steps;
   for (let attempt = 1; pending.length > 0; attempt++) {
     options.signal.throwIfAborted();
+    // The error to throw if this attempt is the last one. The initial value stands for a failed comparison.
     let failure: unknown = new ClientError("aborted", "other clients keep changing the keys");
     try {
       if (await commit(options.client, pending)) {
@@ -84,11 +85,15 @@ async function writeInHalves(
     const half = Math.ceil(steps.length / 2);
     await writeSteps(options, steps.slice(0, half));
     await writeSteps(options, steps.slice(half));
-  } else if (isTooLarge(error)) options.onOutcome(step, "tooLarge");
+    return;
+  }
+  // This step alone causes the error.
+  if (isTooLarge(error)) options.onOutcome(step, "tooLarge");
   else if (error.is("noSpace")) options.onOutcome(step, "noSpace");
-  else if (!error.is("leaseNotFound") || step.lease === 0n) throw error;
-  else if (options.dropsLeases) await writeSteps(options, [{ ...step, lease: 0n }]);
-  else options.onOutcome(step, "leaseEnded");
+  else if (error.is("leaseNotFound") && step.lease !== 0n) {
+    if (options.dropsLeases) await writeSteps(options, [{ ...step, lease: 0n }]);
+    else options.onOutcome(step, "leaseEnded");
+  } else throw error;
 }
 
 /** Reports the steps whose keys have changed since the plan, and returns the others. */
