@@ -28,7 +28,7 @@ export class CachedRecord {
   at = 0;
   /** Size of the record. */
   readonly size: number;
-  /** Whether it was read since it was written to its place in the ring. */
+  /** Whether it gets a second chance: it was read since it was written to its place in the ring, or it replaced a record. */
   used: boolean;
   /** False after the entry was removed. Its bytes stay in the ring until they are overwritten. */
   live = true;
@@ -74,9 +74,9 @@ export class ValueCache {
   #ring: Buffer | null = null;
   readonly #ringBytes: number;
   readonly #entriesMax: number;
-  /** The next record is written here. The space up to `#gapEnd` is free. */
+  /** The next record is written here. The space up to `#freeEnd` is free. */
   #head = 0;
-  #gapEnd: number;
+  #freeEnd: number;
   /** Ends of the list of entries, which are in the order in which they were written to the ring, and include removed ones. */
   #oldest: CachedRecord | null = null;
   #newest: CachedRecord | null = null;
@@ -92,7 +92,7 @@ export class ValueCache {
     this.#evicted = evicted;
     this.#ringBytes = bytesMax - Math.ceil(bytesMax / 4);
     this.#entriesMax = Math.floor(bytesMax / 4 / OVERHEAD_BYTES);
-    this.#gapEnd = this.#ringBytes;
+    this.#freeEnd = this.#ringBytes;
   }
 
   /** Size of all entries, including removed ones. Invariant: at most `bytesMax` after every call. */
@@ -107,13 +107,15 @@ export class ValueCache {
 
   /** Adds a record. Returns its entry, or null if the record needs more than an eighth of the cache and is not kept. */
   add(key: Key, record: Uint8Array): CachedRecord | null {
-    return this.#append(key, record, false);
+    const used = false;
+    return this.#append(key, record, used);
   }
 
   /** Replaces the record of a key. Returns the new entry, or null if the new record is too large. */
   replace(entry: CachedRecord, record: Uint8Array): CachedRecord | null {
     this.remove(entry);
-    return this.#append(entry.key, record, true);
+    const used = true;
+    return this.#append(entry.key, record, used);
   }
 
   /** Removes an entry. The caller removes it from the slot of its key. */
@@ -166,9 +168,9 @@ export class ValueCache {
   /** Evicts entries until there is room for `size` bytes at `#head` and for one more entry. */
   #makeRoom(size: number): void {
     while (this.#entries >= this.#entriesMax) this.#dropOldest();
-    while (this.#gapEnd - this.#head < size) {
+    while (this.#freeEnd - this.#head < size) {
       // The free space ends either at the oldest entry or at the end of the ring.
-      if (this.#gapEnd < this.#ringBytes) this.#dropOldest();
+      if (this.#freeEnd < this.#ringBytes) this.#dropOldest();
       else this.#wrapAround();
     }
   }
@@ -176,7 +178,7 @@ export class ValueCache {
   /** Moves `#head` to the beginning of the ring, because the free space at its end is too small. */
   #wrapAround(): void {
     this.#head = 0;
-    this.#gapEnd = this.#oldest === null ? this.#ringBytes : this.#oldest.at;
+    this.#freeEnd = this.#oldest === null ? this.#ringBytes : this.#oldest.at;
   }
 
   /**
@@ -187,19 +189,19 @@ export class ValueCache {
     const entry = this.#oldest;
     assert(entry !== null, "an empty cache has room");
     const { at, size, next } = entry;
-    const moves = entry.live && entry.used;
-    // The entry gets its second chance, but its copy does not fit between `#head` and the end of the ring.
-    if (moves && at < this.#head && this.#ringBytes - this.#head < size) this.#wrapAround();
+    const hasSecondChance = entry.live && entry.used;
+    const copyPassesRingEnd = at < this.#head && this.#ringBytes - this.#head < size;
+    if (hasSecondChance && copyPassesRingEnd) this.#wrapAround();
     // If the entry directly follows the free space, that space now extends to the next entry, or to the end of the ring if the
     // next entry is at its beginning. Otherwise the free space already reaches the end of the ring, and cannot grow.
-    if (at >= this.#gapEnd)
-      this.#gapEnd = next === null || next.at < at ? this.#ringBytes : next.at;
+    if (at >= this.#freeEnd)
+      this.#freeEnd = next === null || next.at < at ? this.#ringBytes : next.at;
     this.#oldest = next;
     if (next === null) this.#newest = null;
     entry.next = null;
     this.#bytes -= size + OVERHEAD_BYTES;
     this.#entries--;
-    if (moves) {
+    if (hasSecondChance) {
       entry.used = false;
       this.#ring?.copyWithin(this.#head, at, at + size);
       this.#put(entry);

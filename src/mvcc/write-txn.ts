@@ -97,13 +97,13 @@ export class WriteTxn {
     const record = core.buffer.beginPut(Bucket.keys, putKey, recordSize(fields, value));
     writeRecord(record, fields, value);
     core.buffer.finishPut();
+    // The index's methods that end in `Last` apply to the change that was just added to it.
     core.index.sizeLast(record.length);
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, record.length - bytesBefore);
-    // If value files are in use (`separates`), a large value goes to one of them. The index then does not cache the record, since
-    // the page cache already caches those files.
-    if (value.length < LARGE_VALUE_BYTES || !core.backend.values.separates)
-      core.index.cacheLast(record);
-    else core.index.uncacheLast();
+    // The index does not cache a record whose value goes to a value file, since the page cache already caches those files.
+    const goesToValueFile = value.length >= LARGE_VALUE_BYTES && core.backend.values.separates;
+    if (goesToValueFile) core.index.uncacheLast();
+    else core.index.cacheLast(record);
     this.#changed(
       new StoredChange({ key, main, sub }, record, previous, this.#core.buffer.appliedIndex),
     );

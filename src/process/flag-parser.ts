@@ -93,7 +93,7 @@ export function scanFlags(
   let operandsBeforeDashes: number | null = null;
   const rest = [...args];
   for (let argument = rest.shift(); argument !== undefined; argument = rest.shift()) {
-    if (operandsBeforeDashes !== null || !/^-./s.test(argument)) {
+    if (operandsBeforeDashes !== null || !isDashed(argument)) {
       if (!dialect.takesOperands) throw dialect.error({ kind: "operand", argument });
       operands.push(argument);
     } else if (argument === "--") operandsBeforeDashes = operands.length;
@@ -108,6 +108,11 @@ export function scanFlags(
     }
   }
   return { given: byCurrentName(table, written), operands, operandsBeforeDashes };
+}
+
+/** Whether the argument looks like a flag or is `--`. A single `-` is an operand or a value. */
+function isDashed(argument: string): boolean {
+  return /^-./s.test(argument);
 }
 
 /** The flags by their current and their former names. */
@@ -148,7 +153,8 @@ function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: D
   const [, dashes, word = "", value] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
   const long = dashes === "--" || dialect.takesOneDash ? names.get(word) : undefined;
   if (long !== undefined) return { name: word, flag: long, attached: value };
-  const [name, flag] = [...names].find(([, { short }]) => short === argument[1]) ?? [];
+  const letter = argument[1];
+  const [name, flag] = [...names].find(([, { short }]) => short === letter) ?? [];
   if (name === undefined || flag === undefined)
     throw dialect.error({ kind: "unknown", argument, name: word, known: [...names.keys()] });
   const tail = argument.slice(2);
@@ -161,7 +167,7 @@ function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: D
 
 /** Removes the flag's value from the start of `rest`; undefined if it is missing. */
 function takeValue(flag: Flag, rest: string[], dialect: Dialect): string | undefined {
-  const isValue = rest.length > 0 && (dialect.takesDashedValues || !/^-./s.test(rest[0] ?? ""));
+  const isValue = rest.length > 0 && (dialect.takesDashedValues || !isDashed(rest[0] ?? ""));
   if (flag.kind === "boolean") return isValue && flag.takesWord === true ? rest.shift() : "true";
   return isValue ? rest.shift() : undefined;
 }

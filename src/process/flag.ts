@@ -102,8 +102,11 @@ export function duration<Default extends string | null>(
   return { ...options, kind: "duration", default: initial, help, read };
 }
 
+/** Replaces 0 or a negative number as `Meanings` says. `initial` is the flag's default. */
 function meaningOf(value: number, initial: number | null, { zero, negative }: Meanings): number {
-  const meaning = value === 0 ? zero : value < 0 ? negative : value;
+  let meaning: number | "default" | undefined = value;
+  if (value === 0) meaning = zero;
+  else if (value < 0) meaning = negative;
   return (meaning === "default" ? initial : meaning) ?? value;
 }
 

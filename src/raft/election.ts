@@ -19,6 +19,9 @@ import { EntryKind, makeEntry, NO_MEMBER, plus } from "./types.ts";
 import type { MemberId, Term } from "./types.ts";
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
+/** Values for the parameters `isEarly` (see `campaignEarly`) and `transfer` (see `campaign`). */
+const NOT_EARLY = false;
+const NO_TRANSFER = false;
 
 /**
  * Follows `leader`, or NO_MEMBER while the leader is unknown. Restarts the election timeout, and clears the vote if the term is
@@ -48,7 +51,7 @@ export function campaign(core: Core, transfer: boolean): StepOutcome {
   const obstacle = obstacleToCampaign(core);
   if (obstacle !== null) return obstacle;
   // A transfer skips the pre-vote, because the leader has already agreed to step down.
-  if (core.config.preVote && !transfer) startPreVote(core, false);
+  if (core.config.preVote && !transfer) startPreVote(core, NOT_EARLY);
   else startVote(core, transfer);
   return "done";
 }
@@ -73,7 +76,7 @@ export function onVote(core: Core, message: VoteMessage): void {
   const { log } = core;
   const pre = message.kind === "preVote";
   // A repeated request gets the same vote. A pre-vote promises nothing, so several candidates may get it.
-  const free =
+  const isVoteAvailable =
     core.vote === message.from ||
     (core.vote === NO_MEMBER && core.leader === NO_MEMBER) ||
     (pre && message.term > core.term);
@@ -81,7 +84,7 @@ export function onVote(core: Core, message: VoteMessage): void {
   // made them voters. Example with voters 1 and 2 and learner 3: 1 and 2 commit the entry that promotes 3, and 1 fails. Now 2
   // needs the vote of 3, which learns of its promotion only once 2 leads. The candidate counts votes by its own, newer
   // membership.
-  const granted = free && log.isUpToDate(message.lastIndex, message.lastTerm);
+  const granted = isVoteAvailable && log.isUpToDate(message.lastIndex, message.lastTerm);
   core.sendAfterSync.push({
     kind: pre ? "preVoteReply" : "voteReply",
     from: core.id,
@@ -107,7 +110,8 @@ function givesWay({ id, log, role }: Core, { from, lastIndex, lastTerm }: VoteMe
   if (role.kind !== "preCandidate" || !role.isEarly) return false;
   // The requests of the two members have crossed. The member with the newer log goes on, or with equal logs the one with the
   // lower id. The candidate has got the pre-vote, so its log is newer if it differs.
-  return from < id || lastIndex !== log.last || lastTerm !== log.lastTerm;
+  const hasNewerLog = lastIndex !== log.last || lastTerm !== log.lastTerm;
+  return from < id || hasNewerLog;
 }
 
 export function onVoteReply(core: Core, role: CandidateRole, message: VoteReply): void {
@@ -117,7 +121,7 @@ export function onVoteReply(core: Core, role: CandidateRole, message: VoteReply)
   // A pre-vote that was granted for an earlier campaign names an earlier term.
   if (pre && !message.rejected && message.term !== core.term + 1) return;
   if (!role.votes.has(message.from)) role.votes.set(message.from, !message.rejected);
-  countVotes(core, role, false);
+  maybeDecideElection(core, role, NO_TRANSFER);
 }
 
 /** Clears the vote if the term is new. */
@@ -145,15 +149,15 @@ export function resendPreVotes(core: Core): void {
 function startPreVote(core: Core, isEarly: boolean): void {
   const role = becomeCandidate(core, "preCandidate", isEarly);
   const term = (core.term + 1) as Term;
-  if (countVotes(core, role, false)) return;
+  if (maybeDecideElection(core, role, NO_TRANSFER)) return;
   requestVotes(core, role, { kind: "preVote", term, transfer: false });
 }
 
 function startVote(core: Core, transfer: boolean): void {
   enterTerm(core, (core.term + 1) as Term);
-  const role = becomeCandidate(core, "candidate", false);
+  const role = becomeCandidate(core, "candidate", NOT_EARLY);
   core.vote = core.id;
-  if (countVotes(core, role, transfer)) return;
+  if (maybeDecideElection(core, role, transfer)) return;
   requestVotes(core, role, { kind: "vote", term: core.term, transfer });
 }
 
@@ -187,7 +191,7 @@ function requestVotes(
 }
 
 /** Counts the votes and acts on the result. Returns whether the election is decided. */
-function countVotes(core: Core, role: CandidateRole, transfer: boolean): boolean {
+function maybeDecideElection(core: Core, role: CandidateRole, transfer: boolean): boolean {
   const { voters } = core.membership;
   const supporters = voters.filter((id) => role.votes.get(id) === true);
   const rejected = voters.filter((id) => role.votes.get(id) === false).length;

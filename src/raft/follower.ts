@@ -17,7 +17,8 @@ export function tickElection(core: Core): void {
     return;
   }
   core.electionElapsed = 0;
-  campaign(core, false);
+  const isTransfer = false;
+  campaign(core, isTransfer);
 }
 
 export function onAppend(core: Core, message: AppendMessage): void {
@@ -105,12 +106,12 @@ export function flushFollower(core: Core, role: FollowerRole): void {
 /** Acknowledges all entries up to `index`. The acknowledgements of a turn are merged into one, with the highest index. */
 export function acknowledge(core: Core, to: MemberId, index: Index): void {
   const { sendAfterSync, id: from, term } = core;
-  const before = sendAfterSync.at(-1);
-  let reached = index;
-  if (before?.kind === "appendReply" && !before.rejected) {
-    if (before.to === to && before.term === term) {
+  const lastQueued = sendAfterSync.at(-1);
+  let highest = index;
+  if (lastQueued?.kind === "appendReply" && !lastQueued.rejected) {
+    if (lastQueued.to === to && lastQueued.term === term) {
       sendAfterSync.pop();
-      if (before.index > reached) reached = before.index;
+      if (lastQueued.index > highest) highest = lastQueued.index;
     }
   }
   sendAfterSync.push({
@@ -118,7 +119,7 @@ export function acknowledge(core: Core, to: MemberId, index: Index): void {
     from,
     to,
     term,
-    index: reached,
+    index: highest,
     rejected: false,
     hintIndex: NO_INDEX,
     hintTerm: NO_TERM,

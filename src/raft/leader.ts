@@ -29,7 +29,7 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
   core.heartbeatElapsed++;
   if (core.electionElapsed >= config.electionTicks) {
     core.electionElapsed = 0;
-    if (config.checkQuorum && !hasQuorum(core, leader)) {
+    if (config.checkQuorum && !runQuorumCheck(core, leader)) {
       config.logger.warn({ term: core.term }, "lost contact with the quorum, stepping down");
       becomeFollower(core, core.term, NO_MEMBER);
       return;
@@ -66,8 +66,8 @@ function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
   );
 }
 
-/** Whether a quorum was heard from since the last call. */
-function hasQuorum(core: Core, leader: LeaderRole): boolean {
+/** Returns whether a quorum was heard from since the last check, and clears `recentlyActive` for the next one. */
+function runQuorumCheck(core: Core, leader: LeaderRole): boolean {
   // The leader and each active follower have the value 1, and the other followers have 0.
   const reached = quorumReached(core, leader, 1, ({ recentlyActive }) => Number(recentlyActive));
   for (const progress of leader.others) progress.recentlyActive = false;
@@ -116,19 +116,13 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
   progress.hasReplied = true;
   core.dirty = true;
   if (message.rejected) {
-    // The hint is the follower's last entry whose term is not above the term that the rejected append expected. If the leader's
-    // term at that index is higher, the logs can agree only in an earlier term. So each side skips whole terms, and each term
-    // needs at most one probe.
-    const { hintIndex, hintTerm } = message;
-    const guess = hintTerm === NO_TERM ? hintIndex : log.findConflict(hintIndex, hintTerm).index;
-    if (!progress.maybeBackOff(message.index, guess)) return;
-    if (progress.state === "replicate") progress.becomeProbe();
-    progress.appendDue = true;
+    onAppendRejected(core, progress, message);
     return;
   }
   // A probed follower that is up to date acknowledges nothing new. That ends the probing as well.
-  const isProbed = progress.state === "probe" && message.index === progress.match;
-  if (!progress.maybeMatch(message.index) && !isProbed) return;
+  const confirmsProbe = progress.state === "probe" && message.index === progress.match;
+  const hasAdvanced = progress.maybeMatch(message.index);
+  if (!hasAdvanced && !confirmsProbe) return;
   if (progress.state === "probe") progress.becomeReplicate();
   else if (progress.state === "replicate") progress.inflights.release(message.index);
   // The state is "snapshot". Whichever snapshot the follower has installed, entries can follow as soon as the leader's log
@@ -138,6 +132,18 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
   if (message.from === leader.transferTarget) checkTransfer(core, leader);
 }
 
+/** Makes a probe of an earlier index due, unless the rejection is outdated. */
+function onAppendRejected({ log }: Core, progress: Progress, message: AppendReply): void {
+  // The hint is the follower's last entry whose term is not above the term that the rejected append expected. If the leader's
+  // term at that index is higher, the logs can agree only in an earlier term. So each side skips whole terms, and each term needs
+  // at most one probe.
+  const { hintIndex, hintTerm } = message;
+  const guess = hintTerm === NO_TERM ? hintIndex : log.findConflict(hintIndex, hintTerm).index;
+  if (!progress.maybeBackOff(message.index, guess)) return;
+  if (progress.state === "replicate") progress.becomeProbe();
+  progress.appendDue = true;
+}
+
 export function onHeartbeatReply(core: Core, leader: LeaderRole, message: HeartbeatReply): void {
   const progress = leader.progress.get(message.from);
   if (progress === undefined) return;
@@ -145,7 +151,8 @@ export function onHeartbeatReply(core: Core, leader: LeaderRole, message: Heartb
   progress.hasReplied = true;
   progress.waiting = false;
   core.dirty = true;
-  // The follower is alive but lacks entries: test a full window, or repeat a lost probe, with an empty append if need be.
+  // The follower is alive but lacks entries, so a probe or the appends in flight may be lost. The reply to another append shows
+  // that, even if the append has to be empty.
   if (progress.match < core.log.last || progress.state === "probe") progress.appendDue = true;
   if (message.context > 0) onReadAck(core, leader, message);
 }

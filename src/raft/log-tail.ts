@@ -16,9 +16,10 @@ const EVICTED: Entry = makeEntry(NO_TERM, NO_INDEX, EntryKind.normal, new Uint8A
 const SLOTS_CUT_MIN = 1024;
 
 export class LogTail {
-  /** Slot of index i: i - #offset + #head. Invariant: entries are contiguous, #offset .. end - 1. */
+  /** The slots of evicted entries, and then the entries [offset, end) without a hole. */
   #entries: Entry[] = [];
-  #head = 0;
+  /** The slot of the entry at `offset`. */
+  #firstSlot = 0;
   #offset: Index;
   #bytes = 0;
 
@@ -33,7 +34,7 @@ export class LogTail {
 
   /** One past the last entry held. */
   get end(): Index {
-    return plus(this.#offset, this.#entries.length - this.#head);
+    return plus(this.#offset, this.#entries.length - this.#firstSlot);
   }
 
   /** Estimated memory held. */
@@ -43,10 +44,7 @@ export class LogTail {
 
   /** The entry at `index`, offset <= index < end. */
   at(index: Index): Entry {
-    return assertDefined(
-      this.#entries[index - this.#offset + this.#head],
-      "the tail holds the entry",
-    );
+    return assertDefined(this.#entries[this.#slotOf(index)], "the tail holds the entry");
   }
 
   push(entry: Entry): void {
@@ -58,25 +56,25 @@ export class LogTail {
   /** Drops the entries from `from` on. Invariant: offset <= from <= end. */
   truncate(from: Index): void {
     assert(from >= this.#offset, "a truncation starts within the tail");
-    const keep = from - this.#offset + this.#head;
-    for (let at = keep; at < this.#entries.length; at++) {
+    const firstDropped = this.#slotOf(from);
+    for (let at = firstDropped; at < this.#entries.length; at++) {
       this.#bytes -= (this.#entries[at] ?? EVICTED).data.length + ENTRY_COST_BYTES;
     }
-    this.#entries.length = Math.min(keep, this.#entries.length);
+    this.#entries.length = Math.min(firstDropped, this.#entries.length);
   }
 
   /** Empties the tail; the next entry will have index `offset`. */
   reset(offset: Index): void {
     this.#entries = [];
-    this.#head = 0;
+    this.#firstSlot = 0;
     this.#bytes = 0;
     this.#offset = offset;
   }
 
   /** A new array of the entries in [from, end): at least one, then as many as fit in `bytesMax` of data. */
   slice(from: Index, end: Index, bytesMax: number): Entry[] {
-    const start = from - this.#offset + this.#head;
-    let stop = end - this.#offset + this.#head;
+    const start = this.#slotOf(from);
+    let stop = this.#slotOf(end);
     if (this.#bytes > bytesMax) {
       let sum = 0;
       for (let at = start; at < stop; at++) {
@@ -90,16 +88,20 @@ export class LogTail {
   /** Drops the oldest entries, up to `through`, until at most `bytesMax` are held. */
   evict(through: Index, bytesMax: number): void {
     while (this.#bytes > bytesMax && this.#offset <= through) {
-      const entry = this.#entries[this.#head];
+      const entry = this.#entries[this.#firstSlot];
       if (entry === undefined) return;
       this.#bytes -= entry.data.length + ENTRY_COST_BYTES;
-      this.#entries[this.#head] = EVICTED;
-      this.#head++;
+      this.#entries[this.#firstSlot] = EVICTED;
+      this.#firstSlot++;
       this.#offset = plus(this.#offset, 1);
     }
-    if (this.#head >= SLOTS_CUT_MIN && this.#head * 2 >= this.#entries.length) {
-      this.#entries.splice(0, this.#head);
-      this.#head = 0;
+    if (this.#firstSlot >= SLOTS_CUT_MIN && this.#firstSlot * 2 >= this.#entries.length) {
+      this.#entries.splice(0, this.#firstSlot);
+      this.#firstSlot = 0;
     }
+  }
+
+  #slotOf(index: Index): number {
+    return index - this.#offset + this.#firstSlot;
   }
 }

@@ -54,22 +54,24 @@ export class Log {
    * With the barrier, B and C wait for A. Then only C is written.
    */
   #barrier: EntryId | null = null;
-  /** A snapshot that replaces the log, until it is handed out to be installed. Invariant: #origin is then not null. */
-  #snapshot: SnapshotMark | null = null;
-  /** The last entry of that snapshot, until the storage was reset to it. Meanwhile, the storage still has the old log. */
-  #origin: EntryId | null = null;
+  // An accepted snapshot replaces the log in three steps: it is handed out, the storage is reset to it, and it is applied. Each
+  // of the next three fields matters until one of these steps.
+  /** The snapshot, until it is handed out to be installed. Invariant: `#snapshotBase` is then not null. */
+  #snapshotToHandOut: SnapshotMark | null = null;
+  /** The last entry of the snapshot, until the storage was reset to it. Meanwhile, the storage still has the old log. */
+  #snapshotBase: EntryId | null = null;
   /** Index of the newest accepted snapshot. This member must not campaign until it is installed. */
   #snapshotIndex: Index = NO_INDEX;
   /** Ascending indexes of unapplied entries that change the membership. Seldom more than one. */
-  readonly #changes: Index[] = [];
-  /** Last index at start. `#changes` does not cover the entries up to here, so any of them may be a membership change. */
-  readonly #unsearchedLast: Index;
+  readonly #membershipChanges: Index[] = [];
+  /** `#membershipChanges` does not cover the entries up to here, so any of them may be a membership change. */
+  readonly #lastAtStart: Index;
   /** The committed entry that the storage is loading, if any. */
-  #awaited: Index = NO_INDEX;
+  #loadingIndex: Index = NO_INDEX;
   /** Called when the storage has loaded entries that `entries` could not return. */
   onLoaded: (() => void) | null = null;
   readonly #loaded = (): void => {
-    this.#awaited = NO_INDEX;
+    this.#loadingIndex = NO_INDEX;
     this.onLoaded?.();
   };
 
@@ -95,7 +97,7 @@ export class Log {
     this.#persisted = last;
     this.#written = last;
     this.#writtenTerm = this.#lastTerm;
-    this.#unsearchedLast = last;
+    this.#lastAtStart = last;
   }
 
   /** Estimated memory that entries take. */
@@ -112,7 +114,9 @@ export class Log {
   }
 
   get first(): Index {
-    return this.#origin === null ? this.#storage.firstIndex() : plus(this.#origin.index, 1);
+    return this.#snapshotBase === null
+      ? this.#storage.firstIndex()
+      : plus(this.#snapshotBase.index, 1);
   }
 
   get committed(): Index {
@@ -133,7 +137,7 @@ export class Log {
 
   /** A snapshot was accepted and is not installed yet. */
   get restoring(): boolean {
-    return this.#origin !== null || this.#applied < this.#snapshotIndex;
+    return this.#snapshotBase !== null || this.#applied < this.#snapshotIndex;
   }
 
   /** Term of the entry at `index`; null below first - 1 and beyond last. */
@@ -141,7 +145,8 @@ export class Log {
     if (index === this.last) return this.#lastTerm;
     if (index > this.last) return null;
     if (index >= this.#tail.offset) return this.#tail.at(index).term;
-    if (this.#origin !== null) return index === this.#origin.index ? this.#origin.term : null;
+    if (this.#snapshotBase !== null)
+      return index === this.#snapshotBase.index ? this.#snapshotBase.term : null;
     return this.#storage.term(index);
   }
 
@@ -159,7 +164,7 @@ export class Log {
     assert(entry.term >= this.#lastTerm, "terms never fall along a log");
     this.#tail.push(entry);
     this.#lastTerm = entry.term;
-    if (entry.kind === EntryKind.membership) this.#changes.push(entry.index);
+    if (entry.kind === EntryKind.membership) this.#membershipChanges.push(entry.index);
   }
 
   /**
@@ -167,7 +172,7 @@ export class Log {
    * ones. Returns the index of the last. Never removes a matching entry, because the message may be outdated.
    */
   merge(previous: Index, entries: readonly Entry[]): Index {
-    const end = plus(previous, entries.length);
+    const lastOfMessage = plus(previous, entries.length);
     let at = 0;
     if (previous < this.last) {
       while (at < entries.length) {
@@ -175,11 +180,12 @@ export class Log {
         if (!this.matches(entry.index, entry.term)) break;
         at++;
       }
-      const conflict = plus(previous, at + 1);
-      if (at < entries.length && conflict <= this.last) this.#truncate(conflict);
+      const firstNew = plus(previous, at + 1);
+      const hasConflict = at < entries.length && firstNew <= this.last;
+      if (hasConflict) this.#truncate(firstNew);
     }
     for (; at < entries.length; at++) this.push(assertDefined(entries[at], "within the message"));
-    return end;
+    return lastOfMessage;
   }
 
   /** Advances the commit index. A lower index is outdated and ignored. */
@@ -229,7 +235,7 @@ export class Log {
     assert(mark.index > this.#committed, "a snapshot never replaces committed entries");
     this.#raiseBarrier();
     this.#tail.reset(plus(mark.index, 1));
-    this.#changes.length = 0;
+    this.#membershipChanges.length = 0;
     this.#lastTerm = mark.term;
     this.#committed = mark.index;
     this.#handedOut = mark.index;
@@ -237,8 +243,8 @@ export class Log {
     this.#persisted = mark.index;
     this.#written = mark.index;
     this.#writtenTerm = mark.term;
-    this.#snapshot = mark;
-    this.#origin = { index: mark.index, term: mark.term };
+    this.#snapshotToHandOut = mark;
+    this.#snapshotBase = { index: mark.index, term: mark.term };
   }
 
   /**
@@ -250,16 +256,17 @@ export class Log {
     if (barrier !== null && index === barrier.index && term === barrier.term) {
       this.#barrier = null;
       // A snapshot has replaced the whole batch.
-      if (this.#snapshot !== null) return;
+      if (this.#snapshotToHandOut !== null) return;
       // The part of that batch that is still in the log is durable: `#written` was cut back to it.
       this.#persisted = this.#written;
-      if (this.#origin !== null && index >= this.#origin.index) this.#origin = null;
+      if (this.#snapshotBase !== null && index >= this.#snapshotBase.index)
+        this.#snapshotBase = null;
       return;
     }
     // The snapshot is not handed out yet, so the report is about the log before it.
-    if (this.#snapshot !== null) return;
+    if (this.#snapshotToHandOut !== null) return;
     if (index > this.#written || !this.matches(index, term)) return;
-    if (this.#origin !== null && index >= this.#origin.index) this.#origin = null;
+    if (this.#snapshotBase !== null && index >= this.#snapshotBase.index) this.#snapshotBase = null;
     if (index > this.#persisted) this.#persisted = index;
     this.#tail.evict(this.#persisted, this.#cachedBytesMax);
   }
@@ -274,19 +281,22 @@ export class Log {
     if (index <= this.#applied) return;
     this.#applied = index;
     this.#applying.release(index);
-    while (this.#changes.length > 0 && (this.#changes[0] ?? 0) <= index) this.#changes.shift();
+    while (this.#membershipChanges.length > 0 && (this.#membershipChanges[0] ?? 0) <= index)
+      this.#membershipChanges.shift();
   }
 
   /** Whether a committed membership change is not applied yet, or may not be. */
   hasUnappliedChange(): boolean {
-    if (this.#applied < Math.min(this.#committed, this.#unsearchedLast)) return true;
-    const change = this.#changes[0];
+    if (this.#applied < Math.min(this.#committed, this.#lastAtStart)) return true;
+    const change = this.#membershipChanges[0];
     return change !== undefined && change <= this.#committed;
   }
 
   /** Whether `takeUnwritten` has something to hand out. */
   hasUnwritten(): boolean {
-    return this.#barrier === null && (this.#written < this.last || this.#snapshot !== null);
+    return (
+      this.#barrier === null && (this.#written < this.last || this.#snapshotToHandOut !== null)
+    );
   }
 
   /** Entries that were replaced are still being written. Later writes, and acknowledgements, wait for that. */
@@ -297,8 +307,8 @@ export class Log {
   /** Hands out what must be written, once. */
   takeUnwritten(): { readonly append: readonly Entry[]; readonly snapshot: SnapshotMark | null } {
     assert(this.#barrier === null, "nothing is written past a barrier");
-    const snapshot = this.#snapshot;
-    this.#snapshot = null;
+    const snapshot = this.#snapshotToHandOut;
+    this.#snapshotToHandOut = null;
     const { last } = this;
     const from = plus(this.#written, 1);
     const append = from > last ? NO_ENTRIES : this.#tail.slice(from, plus(last, 1), Infinity);
@@ -309,9 +319,9 @@ export class Log {
 
   /** Whether `takeCommitted` has something to hand out. */
   hasCommitted(): boolean {
-    if (this.#snapshot !== null || this.#applying.full) return false;
+    if (this.#snapshotToHandOut !== null || this.#applying.full) return false;
     // The storage is still loading the next entry.
-    if (this.#awaited > this.#handedOut) return false;
+    if (this.#loadingIndex > this.#handedOut) return false;
     return this.#handedOut < this.#committed && this.#handedOut < this.#persisted;
   }
 
@@ -325,7 +335,7 @@ export class Log {
       "what is not applied is not compacted",
     );
     if (entries.length === 0) {
-      this.#awaited = from;
+      this.#loadingIndex = from;
       return NO_ENTRIES;
     }
     let bytes = 0;
@@ -341,17 +351,17 @@ export class Log {
   #truncate(from: Index): void {
     assert(from > this.#committed, "a committed entry is never replaced");
     if (from <= this.#written) this.#raiseBarrier();
-    const before = assertDefined(this.term(plus(from, -1)), "a log is cut after an entry");
+    const keptTerm = assertDefined(this.term(plus(from, -1)), "a log is cut after an entry");
     if (from < this.#tail.offset) this.#tail.reset(from);
     else this.#tail.truncate(from);
-    this.#lastTerm = before;
-    const last = plus(from, -1);
-    if (this.#written > last) {
-      this.#written = last;
-      this.#writtenTerm = before;
+    this.#lastTerm = keptTerm;
+    const keptLast = plus(from, -1);
+    if (this.#written > keptLast) {
+      this.#written = keptLast;
+      this.#writtenTerm = keptTerm;
     }
-    if (this.#persisted > last) this.#persisted = last;
-    while ((this.#changes.at(-1) ?? 0) >= from) this.#changes.pop();
+    if (this.#persisted > keptLast) this.#persisted = keptLast;
+    while ((this.#membershipChanges.at(-1) ?? 0) >= from) this.#membershipChanges.pop();
   }
 
   /**

@@ -89,6 +89,11 @@ export type Input =
   | { readonly kind: "disconnected"; readonly peer: MemberId; readonly refusals: number }
   | { readonly kind: "snapshotEnded"; readonly peer: MemberId };
 
+/** Whether the leader has requested a campaign, to transfer its leadership. */
+const FOR_TRANSFER = true;
+const NO_TRANSFER = false;
+
+const KEEP_NO_BYTES = 0;
 const NO_MESSAGES: readonly Message[] = [];
 const NO_READS: readonly ReadState[] = [];
 const NO_NUMBERS: readonly number[] = [];
@@ -131,7 +136,7 @@ export class Raft {
       case "transfer":
         return transfer(core, input.target);
       case "campaign":
-        return campaign(core, false);
+        return campaign(core, NO_TRANSFER);
       case "persisted":
         core.log.persistedTo(input.index, input.term);
         if (role.kind === "leader") onPersisted(core, role);
@@ -140,7 +145,7 @@ export class Raft {
         core.log.appliedTo(input.index);
         // Drops applied entries from memory, except that a leader keeps those that a follower still lacks. Dropping entries early
         // is cheapest for the garbage collector.
-        core.log.trim(0, role.kind === "leader" ? leastMatch(role) : Infinity);
+        core.log.trim(KEEP_NO_BYTES, role.kind === "leader" ? leastMatch(role) : Infinity);
         return "done";
       case "membershipApplied":
         this.#onMembershipApplied(input.index, input.membership);
@@ -200,22 +205,23 @@ export class Raft {
     this.#answerHeartbeat();
     core.dirty = false;
     // While replaced entries are still being written, new entries and the messages that wait for a sync are held back.
-    const held = log.isBlocked;
-    const { append, snapshot } = held ? NOTHING_UNWRITTEN : log.takeUnwritten();
+    const isHeldBack = log.isBlocked;
+    const { append, snapshot } = isHeldBack ? NOTHING_UNWRITTEN : log.takeUnwritten();
     const committed = log.takeCommitted();
     if (role.kind === "leader") onHandedOut(role, committed);
-    const before = this.#hardState;
+    const oldHardState = this.#hardState;
     if (this.#hardStateChanged()) this.#hardState = this.#currentHardState();
-    const hardState = before === this.#hardState ? null : this.#hardState;
+    const hardState = oldHardState === this.#hardState ? null : this.#hardState;
     const softState = this.#softStateChanged() ? this.#currentSoftState() : null;
     if (softState !== null) this.#softState = softState;
-    const voted = core.term !== before.term || core.vote !== before.vote;
+    const termOrVoteChanged = core.term !== oldHardState.term || core.vote !== oldHardState.vote;
     const ready: Ready = {
       append,
       hardState,
-      mustSync: voted || append.length > 0 || snapshot !== null,
+      mustSync: termOrVoteChanged || append.length > 0 || snapshot !== null,
       send: core.send.length === 0 ? NO_MESSAGES : core.send,
-      sendAfterSync: held || core.sendAfterSync.length === 0 ? NO_MESSAGES : core.sendAfterSync,
+      sendAfterSync:
+        isHeldBack || core.sendAfterSync.length === 0 ? NO_MESSAGES : core.sendAfterSync,
       committed,
       reads: core.reads.length === 0 ? NO_READS : core.reads,
       readsLost: core.readsLost.length === 0 ? NO_NUMBERS : core.readsLost,
@@ -223,7 +229,7 @@ export class Raft {
       snapshot,
     };
     if (core.send.length > 0) core.send = [];
-    if (!held && core.sendAfterSync.length > 0) core.sendAfterSync = [];
+    if (!isHeldBack && core.sendAfterSync.length > 0) core.sendAfterSync = [];
     if (core.reads.length > 0) core.reads = [];
     if (core.readsLost.length > 0) core.readsLost = [];
     return ready;
@@ -389,7 +395,7 @@ export class Raft {
         return;
       }
       case "timeoutNow":
-        if (core.role.kind === "follower") campaign(core, true);
+        if (core.role.kind === "follower") campaign(core, FOR_TRANSFER);
         return;
       case "readIndexReply":
         if (core.role.kind === "follower") onReadIndexReply(core, core.role, message);

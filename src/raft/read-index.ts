@@ -90,11 +90,11 @@ export function batchReads(core: Core, leader: LeaderRole): void {
   if (leader.newReads.length === 0 || core.log.committed < leader.termStart) return;
   const index = core.log.committed;
   const reads: PendingRead[] = [];
-  for (const one of leader.newReads) {
+  for (const pending of leader.newReads) {
     // The read needs no heartbeats if the leader and the member that asked are a quorum. Each of them has the value 1.
-    const hasQuorum = quorumReached(core, leader, 1, ({ id }) => Number(id === one.from)) > 0;
-    if (hasQuorum) confirm(core, one, index);
-    else reads.push(one);
+    const hasQuorum = quorumReached(core, leader, 1, ({ id }) => Number(id === pending.from)) > 0;
+    if (hasQuorum) confirm(core, pending, index);
+    else reads.push(pending);
   }
   leader.newReads = [];
   if (reads.length === 0) return;
@@ -118,7 +118,7 @@ export function confirmReads(core: Core, leader: LeaderRole): void {
   let count = 0;
   for (const batch of leader.readBatches) {
     if (batch.context > confirmed) break;
-    for (const one of batch.reads) confirm(core, one, batch.index);
+    for (const pending of batch.reads) confirm(core, pending, batch.index);
     count++;
   }
   if (count > 0) leader.readBatches.splice(0, count);
@@ -132,8 +132,8 @@ export function loseReads(core: Core): void {
   core.reads = [];
   const { role } = core;
   if (role.kind === "leader") {
-    for (const one of role.newReads) lose(core, one);
-    for (const batch of role.readBatches) for (const one of batch.reads) lose(core, one);
+    for (const pending of role.newReads) lose(core, pending);
+    for (const batch of role.readBatches) for (const pending of batch.reads) lose(core, pending);
     role.newReads = [];
     role.readBatches = [];
   } else if (role.kind === "follower") {
@@ -147,19 +147,19 @@ export function loseReads(core: Core): void {
 /** Gives up reads that have waited too long, so that a lost message does not hold one forever. */
 export function expireReads(core: Core): void {
   const { role } = core;
-  const oldest = core.ticks - READ_TIMEOUTS_MAX * core.config.electionTicks;
+  const lastExpiredTick = core.ticks - READ_TIMEOUTS_MAX * core.config.electionTicks;
   if (role.kind === "follower") {
     for (const [number, requested] of role.requestedReads) {
-      if (requested.since > oldest) break; // they are in the order in which they were sent
+      if (requested.since > lastExpiredTick) break; // they are in the order in which they were sent
       loseRequested(core, requested);
       role.requestedReads.delete(number);
     }
   } else if (role.kind === "leader") {
-    role.newReads = dropExpired(core, role.newReads, oldest);
+    role.newReads = dropExpired(core, role.newReads, lastExpiredTick);
     while (role.readBatches.length > 0) {
       const [batch] = role.readBatches;
-      if (batch === undefined || (batch.reads.at(-1)?.since ?? 0) > oldest) break;
-      for (const one of batch.reads) lose(core, one);
+      if (batch === undefined || (batch.reads.at(-1)?.since ?? 0) > lastExpiredTick) break;
+      for (const pending of batch.reads) lose(core, pending);
       role.readBatches.shift();
     }
   }
@@ -177,23 +177,30 @@ export function countReads(core: Core): number {
   return count;
 }
 
-function dropExpired(core: Core, reads: PendingRead[], oldest: number): PendingRead[] {
+function dropExpired(core: Core, reads: PendingRead[], lastExpiredTick: number): PendingRead[] {
   let count = 0;
-  for (const one of reads) {
-    if (one.since > oldest) break;
-    lose(core, one);
+  for (const pending of reads) {
+    if (pending.since > lastExpiredTick) break;
+    lose(core, pending);
     count++;
   }
   return count === 0 ? reads : reads.slice(count);
 }
 
-function confirm(core: Core, one: PendingRead, index: Index): void {
-  if (one.from === core.id) {
-    core.reads.push({ request: one.request, index });
+function confirm(core: Core, pending: PendingRead, index: Index): void {
+  if (pending.from === core.id) {
+    core.reads.push({ request: pending.request, index });
     return;
   }
   const { id: from, term } = core;
-  core.send.push({ kind: "readIndexReply", from, to: one.from, term, request: one.request, index });
+  core.send.push({
+    kind: "readIndexReply",
+    from,
+    to: pending.from,
+    term,
+    request: pending.request,
+    index,
+  });
 }
 
 function loseRequested(core: Core, requested: RequestedReads): void {
@@ -201,6 +208,6 @@ function loseRequested(core: Core, requested: RequestedReads): void {
 }
 
 /** Reports one of this member's own reads as lost. A follower gets no reply: it notices a new leader or a timeout by itself. */
-function lose(core: Core, one: PendingRead): void {
-  if (one.from === core.id) core.readsLost.push(one.request);
+function lose(core: Core, pending: PendingRead): void {
+  if (pending.from === core.id) core.readsLost.push(pending.request);
 }

@@ -36,16 +36,17 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
   const previousIndex = plus(progress.next, -1);
   assert(progress.next <= log.last + 1, "nothing is sent beyond the log");
   const previousTerm = log.term(previousIndex);
-  // In two cases, the append is empty although the follower lacks entries. If the window of unacknowledged appends is full, the
-  // reply shows whether those were lost. A repeated probe is empty because a follower with a stalled disk answers every
-  // heartbeat, and each answer repeats the probe.
+  // In two cases, the append is empty although the follower lacks entries:
+  // - The window of unacknowledged appends is full. The reply shows whether those were lost.
+  // - The append repeats a probe. Each heartbeat reply causes that, so entries would pile up at a follower with a stalled disk.
   const wantsEntries = progress.next <= log.last && !progress.inflights.full && !progress.hasProbed;
-  const isInLog = previousTerm !== null && (!wantsEntries || fill(core, slice, progress.next));
+  const isInLog = previousTerm !== null && (!wantsEntries || fillSlice(core, slice, progress.next));
   if (!isInLog) {
     sendSnapshot(core, progress);
     return false;
   }
   if (wantsEntries && slice.entries.length === 0) {
+    // The storage is still loading the entries.
     flushWhenLoaded(core);
     return false;
   }
@@ -79,7 +80,7 @@ function flushWhenLoaded(core: Core): void {
 /**
  * Fills `slice` with the entries from `from` on, or with none while they are being loaded. Returns false if they are compacted.
  */
-function fill(core: Core, slice: Slice, from: Index): boolean {
+function fillSlice(core: Core, slice: Slice, from: Index): boolean {
   if (slice.from === from) return true;
   const { log, config } = core;
   const entries = log.entries(from, plus(log.last, 1), config.appendBytesMax);

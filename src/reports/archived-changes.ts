@@ -65,10 +65,11 @@ export async function withArchived(
   query: ChangeQuery,
 ): Promise<Changes & Report> {
   const { before, count } = query;
-  const none = { changes: [], completeFrom: Number.POSITIVE_INFINITY };
-  const start = isForeign(archive, stored) ? none : stored;
+  const nothingKnown = { changes: [], completeFrom: Number.POSITIVE_INFINITY };
+  const fromStore = isForeign(archive, stored) ? nothingKnown : stored;
   const gaps: string[] = [];
-  let known: Changes = start;
+  let known: Changes = fromStore;
+  // The newest revision about which the archive may still tell more.
   let wanted = newestWanted(known, before - 1);
   // The search ends when no revision is left, or when `count` changes are known and none of them is older than `wanted`.
   const isDone = (): boolean =>
@@ -76,9 +77,11 @@ export async function withArchived(
   for await (const stretch of archive.stretches(archive.clusterId ?? stored.clusterId)) {
     const { snapshotRevision, lastRevision, endUnixMs, isFirst } = stretch;
     if (isDone()) break;
-    // The stretch's log has only revisions after its snapshot, so it does not help here. But if no log leads up to the snapshot,
-    // the snapshot itself may have changes that are missing.
-    if (snapshotRevision >= wanted && !(isFirst && wanted < known.completeFrom)) continue;
+    // The stretch's log has only revisions after its snapshot. If no log leads up to the snapshot, the snapshot itself may have
+    // changes that are missing.
+    const isLogTooNew = snapshotRevision >= wanted;
+    const maySnapshotHelp = isFirst && wanted < known.completeFrom;
+    if (isLogTooNew && !maySnapshotHelp) continue;
     if (endUnixMs < archive.sinceUnixMs) {
       gaps.push(`The archive before ${timeText(endUnixMs)} was not read: see --since.`);
       break;
@@ -88,14 +91,14 @@ export async function withArchived(
       gaps.push(read);
       continue;
     }
-    if (contradicts(read, start)) {
+    if (contradicts(read, fromStore)) {
       const gap =
         "The archive has other data at the same revisions than the store, so it is left out.";
-      return { ...start, gaps: [gap] };
+      return { ...fromStore, gaps: [gap] };
     }
     // Between the end of this stretch and the known changes, there may be revisions that neither source has.
     const missingTo = Math.min(known.completeFrom, before) - 1;
-    if (known !== none && lastRevision < missingTo)
+    if (known !== nothingKnown && lastRevision < missingTo)
       gaps.push(
         `Changes from revision ${lastRevision + 1} to ${missingTo} were compacted, and the archive does not have them.`,
       );

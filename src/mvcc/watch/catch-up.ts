@@ -150,8 +150,9 @@ export class CatchUp {
       await this.#memory.read(history, from);
       // A compaction no longer matters here, because the events now contain all their records.
       if (epoch !== this.#epoch) return;
-      // Keep the slice only if one of these watchers needs more of it, and it does not take too much memory.
-      if (this.#deliver(chosen, responses) >= slice.next || slice.isHeavy) this.#slice = null;
+      const lowestNeeded = this.#deliver(chosen, responses);
+      const isSliceUsedUp = lowestNeeded >= slice.next;
+      if (isSliceUsedUp || slice.isHeavy) this.#slice = null;
     } catch (error) {
       if (!isOutdated()) throw error;
     }
@@ -166,20 +167,21 @@ export class CatchUp {
 
   /** Delivers the responses of a round. Returns the lowest revision that one of the watchers still needs. */
   #deliver(chosen: readonly Watcher[], { byWatcher, next }: Responses): number {
-    let needed = Infinity;
+    let lowestNeeded = Infinity;
     for (const watcher of chosen) {
       if (watcher.closed) continue;
-      const found = byWatcher.get(watcher);
+      const response = byWatcher.get(watcher);
       // A watcher with events whose stream is full is skipped. `#choose` parks it next, and it reads the same revisions later.
-      if (found === undefined || this.#options.isOpen(watcher)) {
-        if (found !== undefined) this.#options.deliver(watcher, found.events);
-        watcher.minRevision = Math.max(watcher.minRevision, found?.next ?? next);
+      if (response === undefined || this.#options.isOpen(watcher)) {
+        if (response !== undefined) this.#options.deliver(watcher, response.events);
+        // A watcher continues after the round, unless its response was full at an earlier revision.
+        watcher.minRevision = Math.max(watcher.minRevision, response?.next ?? next);
         this.#waiting.delete(watcher);
         if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
         else this.#waiting.add(watcher); // At the end of the queue.
       }
-      needed = Math.min(needed, watcher.minRevision);
+      lowestNeeded = Math.min(lowestNeeded, watcher.minRevision);
     }
-    return needed;
+    return lowestNeeded;
   }
 }

@@ -89,30 +89,34 @@ export class Slice {
     bytesMaxOf: (watcher: Watcher) => number,
   ): Responses {
     const byWatcher = new Map<Watcher, Gathered>();
-    let last = from;
+    let previousMain = from;
     for (const event of this.#events) {
       const { change } = event;
       const { main } = change;
       if (main < from) continue;
-      if (main > last && memory.takenBytes >= ROUND_BYTES) return { byWatcher, next: main };
-      last = main;
+      if (main > previousMain && memory.takenBytes >= ROUND_BYTES) return { byWatcher, next: main };
+      previousMain = main;
       for (const { watchers } of this.#setsOf(group, change)) {
         for (const watcher of watchers) {
           if (!wants(watcher, change)) continue;
-          let found = byWatcher.get(watcher);
-          if (found === undefined) {
-            found = { events: [], bytes: 0, main, next: null };
-            byWatcher.set(watcher, found);
+          let response = byWatcher.get(watcher);
+          if (response === undefined) {
+            response = { events: [], bytes: 0, main, next: null };
+            byWatcher.set(watcher, response);
           }
           // The watcher's response is full. It can end only between two revisions, so the rest waits for a later round.
-          if (found.next === null && main > found.main && found.bytes >= bytesMaxOf(watcher)) {
-            found.next = main;
+          if (
+            response.next === null &&
+            main > response.main &&
+            response.bytes >= bytesMaxOf(watcher)
+          ) {
+            response.next = main;
           }
-          if (found.next !== null) continue;
+          if (response.next !== null) continue;
           const bytes = watcher.prevKv ? event.withPrevious(memory) : event.plain(memory);
-          found.events.push(bytes);
-          found.bytes += bytes.length;
-          found.main = main;
+          response.events.push(bytes);
+          response.bytes += bytes.length;
+          response.main = main;
         }
       }
       // The event must not keep its encoded bytes, because the next round reuses `memory`.

@@ -25,7 +25,7 @@ export class WatchEvent {
   /** The key's previous record (prev_kv). Null until it was looked up; undefined if there is none. */
   #previous: EventRecord | undefined | null = null;
   /** Whether `withPreviousNow` has started a lookup of the previous record that waits for the disk. It starts only one. */
-  #isOnDisk = false;
+  #hasStartedDiskLookup = false;
 
   constructor(change: Change<EventRecord>) {
     this.change = change;
@@ -67,9 +67,9 @@ export class WatchEvent {
    */
   withPreviousNow(history: History, memory: EventMemory): Uint8Array | null {
     if (this.#withPrevious !== null) return this.#withPrevious;
-    const load = this.#isOnDisk ? null : this.findPrevious(history);
+    const load = this.#hasStartedDiskLookup ? null : this.findPrevious(history);
     if (load !== null) {
-      this.#isOnDisk = true;
+      this.#hasStartedDiskLookup = true;
       load.catch(() => {}); // The store reports the error itself.
     }
     const previous = this.#previous;

@@ -89,11 +89,11 @@ export class WatchStore {
   readonly #streams = new Set<WatchStream>();
   readonly #catchUp: CatchUp;
   /** Watchers with pending events, ordered by their first pending event. */
-  readonly #dirty: Watcher[] = [];
+  readonly #withPending: Watcher[] = [];
   /** Holds the pending events. */
   readonly #memory = new EventMemory();
   readonly #crowdWatchers: number;
-  /** Crowds with pending events. Their watchers are not in `#dirty`. */
+  /** Crowds with pending events. Each lists its watchers with pending events in its own `dirty`, not in `#withPending`. */
   readonly #crowds = new Set<WatcherSet>();
   /** A timer will deliver the events of crowds that rest. */
   #hasWakeTimer = false;
@@ -106,7 +106,7 @@ export class WatchStore {
   #watchers = 0;
   #eventsDelivered = 0;
   /** The watcher with the highest start revision, among those that began in the future. */
-  #furthest: Watcher | null = null;
+  #furthestAhead: Watcher | null = null;
 
   constructor(options: WatchStoreOptions) {
     this.#options = options;
@@ -121,7 +121,7 @@ export class WatchStore {
       isOpen: (watcher) => !this.#isOverLimit(watcher.stream),
       responseBytesMax: (watcher) => this.#bytesMaxOf(watcher.stream),
       deliver: (watcher, events) => this.#deliverEvents(watcher, events),
-      onCompacted: (watcher) => this.#compacted(watcher),
+      onCompacted: (watcher) => this.#endAsCompacted(watcher),
       onSynced: (watcher) => this.#becomeSynced(watcher),
       onFatal: options.onFatal,
     });
@@ -151,19 +151,19 @@ export class WatchStore {
 
   /** Returns the watcher that starts furthest beyond the next revision, and by how many revisions; null if none does. */
   furthestAhead(): { readonly watcher: Watcher; readonly revisions: number } | null {
-    if (this.#furthest?.closed) {
-      this.#furthest = null;
+    if (this.#furthestAhead?.closed) {
+      this.#furthestAhead = null;
       for (const { watchers } of this.#streams)
         for (const watcher of watchers.values()) this.#noteStart(watcher);
     }
-    const watcher = this.#furthest;
+    const watcher = this.#furthestAhead;
     const revisions = (watcher?.startRevision ?? 0) - this.#revision - 1;
     return watcher !== null && revisions > 0 ? { watcher, revisions } : null;
   }
 
   #noteStart(watcher: Watcher): void {
-    const highest = Math.max(this.#revision + 1, this.#furthest?.startRevision ?? 0);
-    if (watcher.startRevision > highest) this.#furthest = watcher;
+    const highest = Math.max(this.#revision + 1, this.#furthestAhead?.startRevision ?? 0);
+    if (watcher.startRevision > highest) this.#furthestAhead = watcher;
   }
 
   /** Number of events passed to streams since the start. */
@@ -184,12 +184,12 @@ export class WatchStore {
     let pendingEvents = 0;
     let queuedBytes = 0;
     let oldestNeeded = this.#revision + 1;
-    const behind = this.slowWatcherCount > 0;
-    for (const dirty of this.#dirtyLists())
+    const hasUnsynced = this.slowWatcherCount > 0;
+    for (const dirty of this.#listsWithPending())
       for (const watcher of dirty) pendingEvents += watcher.pending?.length ?? 0;
     for (const stream of this.#streams) {
       queuedBytes += stream.sink.queuedBytes;
-      if (!behind) continue;
+      if (!hasUnsynced) continue;
       for (const watcher of stream.watchers.values()) {
         if (!watcher.synced) oldestNeeded = Math.min(oldestNeeded, watcher.minRevision);
       }
@@ -330,7 +330,7 @@ export class WatchStore {
    */
   flush(): void {
     this.#readPending();
-    this.#deliverPending(this.#dirty);
+    this.#deliverPending(this.#withPending);
     if (this.#crowds.size > 0) this.#deliverRested();
     if (this.#crowds.size === 0) this.#memory.reset();
   }
@@ -338,12 +338,12 @@ export class WatchStore {
   /** Delivers the events of the crowds whose rest is over, and sets a timer for the next rest that ends. */
   #deliverRested(): void {
     const now = this.#options.scheduler.now();
-    let next = Infinity;
+    let nextRestEndMs = Infinity;
     for (const set of this.#crowds) {
       if (set.restsUntilMs <= now) this.#deliverCrowd(set, now);
-      else next = Math.min(next, set.restsUntilMs);
+      else nextRestEndMs = Math.min(nextRestEndMs, set.restsUntilMs);
     }
-    if (next < Infinity && !this.#hasWakeTimer) this.#wakeAfter(next - now);
+    if (nextRestEndMs < Infinity && !this.#hasWakeTimer) this.#wakeAfter(nextRestEndMs - now);
   }
 
   /** Sends progress notifications that are due. Called about every 100 ms with the monotonic time. */
@@ -359,13 +359,13 @@ export class WatchStore {
     let left = NOTIFIED_PER_TICK;
     for (const [stream, watchers] of this.#notifying) {
       while (left > 0) {
-        const { done, value } = watchers.next();
+        const { done, value: watcher } = watchers.next();
         if (done === true) {
           this.#notifying.delete(stream);
           break;
         }
-        if (!value.progressNotify) continue;
-        this.#notify(value);
+        if (!watcher.progressNotify) continue;
+        this.#notify(watcher);
         left--;
       }
       if (left === 0) return;
@@ -411,7 +411,7 @@ export class WatchStore {
    */
   #flushAll(): void {
     this.#readPending();
-    this.#deliverPending(this.#dirty);
+    this.#deliverPending(this.#withPending);
     for (const set of this.#crowds) this.#deliverCrowd(set, this.#options.scheduler.now());
     this.#memory.reset();
   }
@@ -419,14 +419,14 @@ export class WatchStore {
   /** Completes the pending events with their prev_kv. If that would have to wait for the disk, their watchers fall behind. */
   #readPending(): void {
     if (!this.#memory.hasUnread || this.#memory.readNow(this.#history)) return;
-    for (const watcher of this.#dirtyLists().flat()) {
+    for (const watcher of this.#listsWithPending().flat()) {
       if (watcher.prevKv && watcher.pending !== null)
         this.#fallBehind(watcher, watcher.pendingFrom);
     }
   }
 
-  #dirtyLists(): readonly Watcher[][] {
-    return [this.#dirty, ...Array.from(this.#crowds, (set) => set.dirty ?? [])];
+  #listsWithPending(): readonly Watcher[][] {
+    return [this.#withPending, ...Array.from(this.#crowds, (set) => set.dirty ?? [])];
   }
 
   #deliverCrowd(set: WatcherSet, now: number): void {
@@ -478,7 +478,7 @@ export class WatchStore {
     const { main, tombstone } = event.change;
     const { watchers } = set;
     const isCrowd = watchers.length >= this.#crowdWatchers;
-    const dirty = isCrowd ? (set.dirty ??= []) : this.#dirty;
+    const dirty = isCrowd ? (set.dirty ??= []) : this.#withPending;
     for (const watcher of watchers) {
       if (main < watcher.minRevision || watcher.fallsBehind) continue;
       if (tombstone ? watcher.noDelete : watcher.noPut) continue;
@@ -517,7 +517,7 @@ export class WatchStore {
     this.#synced.add(watcher);
   }
 
-  #compacted(watcher: Watcher): void {
+  #endAsCompacted(watcher: Watcher): void {
     this.#remove(watcher);
     watcher.stream.watchers.delete(watcher.id);
     this.#deliver(watcher.stream, "compacted", watcher.id, NO_EVENTS);

@@ -58,7 +58,8 @@ const LEADER_LOSSES: ReadonlySet<string> = new Set([
 /** An undated fault is assumed to have begun this much earlier. Members notice a silent peer after four or five seconds. */
 const NOTICE_MS = 6_000;
 
-const ABSENT: readonly FaultKind[] = ["down", "crashed", "restarted", "paused", "partition"];
+/** The faults that take a member away from its peers. */
+const ABSENCES: readonly FaultKind[] = ["down", "crashed", "restarted", "paused", "partition"];
 const SLOW: readonly FaultKind[] = [
   "stuck",
   "slowDisk",
@@ -70,7 +71,7 @@ const SLOW: readonly FaultKind[] = [
 /** The faults that can cause an election or make calls wait, the most likely first. */
 const SUSPECTS: readonly FaultKind[] = [
   "noQuorum",
-  ...ABSENT,
+  ...ABSENCES,
   ...SLOW,
   "stalled",
   "slowNetwork",
@@ -86,21 +87,27 @@ const CAUSES_OF_ERRORS: ReadonlyMap<string, readonly FaultKind[]> = new Map([
 /** Returns an incident for each fault, and for each effect that no fault explains. Elections are attached first, then harms. */
 export function correlate(evidence: Evidence, faults: readonly Fault[]): Incident[] {
   const incidents = faults.toSorted((a, b) => rankOf(a) - rankOf(b)).map(incidentOf);
-  const add = (fault: Fault): Incident => {
-    const incident = incidentOf(fault);
-    incidents.push(incident);
-    return incident;
-  };
+  attachElections(incidents, evidence);
+  attachHarms(incidents, evidence);
+  return incidents;
+}
 
+/** Attaches each election to the first incident that explains it, or to a new one. `incidents` has the likeliest causes first. */
+function attachElections(incidents: Incident[], evidence: Evidence): void {
   const near = indexByTime([...incidents], (incident) => incident);
   for (const election of electionsOf(evidence)) {
-    const lost = lostQuorum(election, near(election), evidence);
+    const noQuorum = lostQuorum(election, near(election), evidence);
     const causes =
-      lost === null ? near(election).filter((one) => explainsElection(one, election)) : [];
+      noQuorum === null ? near(election).filter((one) => explainsElection(one, election)) : [];
     // A fault that had ended just before the election is the second choice. It counts at all only because clocks differ.
     const found = causes.find((one) => one.untilMs >= election.fromMs) ?? causes[0];
-    (found ?? add(lost ?? unexplainedElection(election))).elections.push(election);
+    const incident = found ?? addIncident(incidents, noQuorum ?? unexplainedElection(election));
+    incident.elections.push(election);
   }
+}
+
+/** Attaches each harm to the first incident that explains it, or to a new one. */
+function attachHarms(incidents: Incident[], evidence: Evidence): void {
   // Faults that have caused an election are the first suspects for other effects.
   const suspects = incidents
     .filter(mayHarm)
@@ -119,9 +126,14 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
     if (found !== undefined) found.harms.push(event);
     // A few slow calls without a cause are not worth an incident.
     else if (event.kind !== "slowCalls" || isWidespread(event))
-      add(unexplainedHarm(event, period)).harms.push(event);
+      addIncident(incidents, unexplainedHarm(event, period)).harms.push(event);
   }
-  return incidents;
+}
+
+function addIncident(incidents: Incident[], fault: Fault): Incident {
+  const incident = incidentOf(fault);
+  incidents.push(incident);
+  return incident;
 }
 
 /** Whether the fault is too small to be reported, unless it explains something. */
@@ -135,8 +147,10 @@ function isMinor({ severity }: Fault): boolean {
  */
 function rankOf(fault: Fault): number {
   const { kind, member } = fault;
-  const rank = SUSPECTS.indexOf(kind) + (kind === "partition" && member === null ? 0.5 : 0);
-  return rank + (isMinor(fault) && kind !== "restarted" ? SUSPECTS.length : 0);
+  const namesOnlyLinks = kind === "partition" && member === null;
+  const rank = SUSPECTS.indexOf(kind) + (namesOnlyLinks ? 0.5 : 0);
+  const ranksLast = isMinor(fault) && kind !== "restarted";
+  return rank + (ranksLast ? SUSPECTS.length : 0);
 }
 
 /** Returns a function that names the last leader before a given time, as far as the members have recorded it. */
@@ -204,8 +218,9 @@ function explainsElection(fault: Fault, election: Election): boolean {
   // A `fromMs` of 0 marks a member that had not started yet, and so has not led.
   if (fault.fromMs === 0 || fault.kind === "election") return false;
   // If the leader's process was gone, only a fault that ends a process explains the election.
-  const isEnd = fault.kind === "down" || fault.kind === "crashed" || fault.kind === "restarted";
-  if (election.cause === "leaderGone" && !isEnd) return false;
+  const endsProcess =
+    fault.kind === "down" || fault.kind === "crashed" || fault.kind === "restarted";
+  if (election.cause === "leaderGone" && !endsProcess) return false;
   // A busy machine has short waits all the time. So a minor fault counts only if one wait took half an election timeout.
   if (isMinor(fault) && (fault.worstMs ?? Infinity) < election.timeoutMs / 2) return false;
   const fromMs = fault.fromMs - (fault.isUndated === true ? NOTICE_MS : 0);
@@ -221,17 +236,19 @@ function lostQuorum(
   const { voters, needed } = quorumOf(evidence);
   // A voter counts as away if it was absent during any part of the middle half of the time without a leader.
   const middleMs = election.untilMs - election.leaderlessMs / 2;
+  const quarterMs = election.leaderlessMs / 4;
   const middle = { fromMs: middleMs, untilMs: middleMs, isOngoing: false };
   const away = voters.filter((name) =>
     faults.some(
       (fault) =>
         fault.member === name &&
-        ABSENT.includes(fault.kind) &&
+        ABSENCES.includes(fault.kind) &&
         (!isMinor(fault) || fault.kind === "restarted") &&
-        overlaps(absenceOf(fault, election), middle, election.leaderlessMs / 4),
+        overlaps(absenceOf(fault, election), middle, quarterMs),
     ),
   );
-  if (away.length < 2 || voters.length - away.length >= needed) return null;
+  const hadQuorum = voters.length - away.length >= needed;
+  if (away.length < 2 || hadQuorum) return null;
   const { untilMs, leaderlessMs } = election;
   const cause = `The cluster had no quorum: ${list(away)} were away at the same time.`;
   const period = { fromMs: untilMs - leaderlessMs, untilMs, isOngoing: false };
@@ -270,8 +287,10 @@ function explainsHarm(
   leader: string | undefined,
 ): boolean {
   const { kind, elections } = incident;
-  const only = event.kind === "failedCalls" ? CAUSES_OF_ERRORS.get(event.cause) : undefined;
-  if (only !== undefined) return only.includes(kind) && explainsError(incident, event, period);
+  const possibleCauses =
+    event.kind === "failedCalls" ? CAUSES_OF_ERRORS.get(event.cause) : undefined;
+  if (possibleCauses !== undefined)
+    return possibleCauses.includes(kind) && explainsError(incident, event, period);
 
   const waited = {
     ...period,
@@ -308,10 +327,11 @@ function affectsClients(fault: Fault, event: ShownEvent, leader: string | undefi
   // Of all its links, a member needs only the one to the leader.
   const isFollower = leader !== undefined && leader !== event.member;
   if (isFollower && fault.ends?.includes(leader) && involves(fault, event.member)) return true;
-  if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENT.includes(kind);
+  if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENCES.includes(kind);
   // The fault is elsewhere. It affects these clients if it slows the cluster down, as a slow or paused member can. A follower
   // that is away harms only its own clients.
-  return !isMinor(fault) && kind !== "unreachable" && (kind === "paused" || !ABSENT.includes(kind));
+  const isAway = kind === "unreachable" || (kind !== "paused" && ABSENCES.includes(kind));
+  return !isMinor(fault) && !isAway;
 }
 
 function unexplainedHarm(event: ShownEvent, period: Period): Fault {

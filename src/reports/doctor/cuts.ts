@@ -65,13 +65,14 @@ export function cutsOf(spells: readonly Spell[], members: readonly string[]): Cu
   let open = new Map<string, OpenCut>();
   for (const atMs of [...times].toSorted((a, b) => a - b)) {
     down = [...down, ...(beginning.get(atMs) ?? [])].filter(({ untilMs }) => untilMs > atMs);
-    const next = cutsAt(atMs, down, members);
+    const current = cutsAt(atMs, down, members);
     for (const [key, cut] of open) {
-      const same = next.get(key);
-      if (same === undefined) cuts.push(closed(cut, atMs));
-      else next.set(key, { ...cut, outages: [...new Set([...cut.outages, ...same.outages])] });
+      const continued = current.get(key);
+      if (continued === undefined) cuts.push(closed(cut, atMs));
+      else
+        current.set(key, { ...cut, outages: [...new Set([...cut.outages, ...continued.outages])] });
     }
-    open = next;
+    open = current;
   }
   // A link that is only known to be down now may have worked at any earlier time. So an undated cut that has ended is dropped.
   return cuts.filter(({ isUndated, isOngoing }) => isOngoing || !isUndated);
@@ -92,17 +93,18 @@ function cutsAt(
     return group;
   };
   const alone = members.filter((member) => groupOf(member).size === 1);
-  const cutOff = alone.length < members.length ? alone : [];
+  const doesAnyLinkWork = alone.length < members.length;
+  const cutOff = doesAnyLinkWork ? alone : [];
   const cuts = new Map<string, OpenCut>();
   for (const member of cutOff) {
     const outages = down.filter(({ ends }) => ends.includes(member));
     cuts.set(`member ${member}`, { member, isSplit: true, fromMs, outages });
   }
   const outages = down.filter(({ ends }) => !ends.some((end) => cutOff.includes(end)));
-  const [first] = outages.flatMap(({ ends }) => ends);
-  if (first === undefined) return cuts;
+  const [anyEnd] = outages.flatMap(({ ends }) => ends);
+  if (anyEnd === undefined) return cuts;
   // The members that are not cut off are split if one group does not contain them all.
-  const isSplit = groupOf(first).size + cutOff.length < members.length;
+  const isSplit = groupOf(anyEnd).size + cutOff.length < members.length;
   const links = outages.map(({ ends }) => ends.join()).toSorted();
   return cuts.set(`links ${isSplit} ${links.join()}`, { member: null, isSplit, fromMs, outages });
 }

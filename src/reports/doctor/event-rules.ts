@@ -3,8 +3,8 @@
  * may cover an episode: repeated waits of one kind, with their count, their total, and the longest (`worstMs`).
  *
  * A fault whose severity is null is reported only if it explains something, such as an election. It can explain an election only
- * if its `worstMs` is long or absent, so `worstMs: 0` rules that out. If several faults are merged into one finding, the fault
- * with the highest `weight` describes it.
+ * if its `worstMs` is long or absent. If several faults are merged into one finding, the fault with the highest `weight`
+ * describes it.
  */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
@@ -17,6 +17,8 @@ import { clientText, counted } from "./words.ts";
 
 /** One wait of this length is noticed by clients, and at the default timeout it causes an election. */
 const LONG_WAIT_MS = 1_000;
+/** The `worstMs` of a fault that has no single wait that could cause an election. */
+const NO_LONG_WAIT = 0;
 /** Shorter waits count if they add up to `WAITS_MS`, and take `WAITS_SHARE` of their episode. */
 const WAITS_MS = 3_000;
 const WAITS_SHARE = 0.4;
@@ -103,27 +105,28 @@ function start(event: ShownEvent, evidence: Indexed): Found {
     .find((absence) => absence.fromMs < unixMs && absence.untilMs >= unixMs - LONG_WAIT_MS);
   // The member went down at its last sign of life or when its peers lost it, whichever is later. If neither time is known (0),
   // the time of the start stands in.
-  const fromMs = Math.min(unixMs, Math.max(noticed?.fromMs ?? 0, lastSeenUnixMs) || unixMs);
-  const back = `and started again ${noticed === undefined ? "at most " : ""}${span(unixMs - fromMs)} later`;
+  const wentDownMs = Math.max(noticed?.fromMs ?? 0, lastSeenUnixMs) || unixMs;
+  const fromMs = Math.min(unixMs, wentDownMs);
+  const startedAgain = `and started again ${noticed === undefined ? "at most " : ""}${span(unixMs - fromMs)} later`;
   const times = { fromMs, weight: unixMs - fromMs };
   if (ending === "clean")
     return {
       ...times,
       kind: "restarted",
       severity: null,
-      cause: `${member} was shut down, ${back}.`,
+      cause: `${member} was shut down, ${startedAgain}.`,
     };
-  const end = { fromMs: lastSeenUnixMs, untilMs: fromMs, isOngoing: false };
-  const full = during(evidence, member, "memoryPressure", end).find(
+  const lastMoments = { fromMs: lastSeenUnixMs, untilMs: fromMs, isOngoing: false };
+  const atMemoryLimit = during(evidence, member, "memoryPressure", lastMoments).find(
     ({ cause }) => cause === "limit",
   );
-  const cause = `${member} was killed or crashed, ${back}.`;
-  if (full === undefined) return { ...times, kind: "crashed", severity: "warning", cause };
+  const cause = `${member} was killed or crashed, ${startedAgain}.`;
+  if (atMemoryLimit === undefined) return { ...times, kind: "crashed", severity: "warning", cause };
   return {
     ...times,
     kind: "crashed",
     severity: "problem",
-    cause: `${cause} It probably ran out of memory: it had ${size(full.bytes)} of its limit of ${size(full.limitBytes)}.`,
+    cause: `${cause} It probably ran out of memory: it had ${size(atMemoryLimit.bytes)} of its limit of ${size(atMemoryLimit.limitBytes)}.`,
     remedy: ADVICE.memory[1],
   };
 }
@@ -148,7 +151,7 @@ function slowDisk(event: ShownEvent): Found {
       kind: "slowDisk",
       severity: worstMs >= LONG_COMMIT_MS ? "warning" : null,
       cause,
-      worstMs: 0,
+      worstMs: NO_LONG_WAIT,
     };
   }
   const cause = `${member} waited for the disk of its WAL ${howLong(event)}.`;
@@ -164,19 +167,19 @@ function slowDisk(event: ShownEvent): Found {
 function stall(event: ShownEvent, evidence: Indexed): Found {
   const { member } = event;
   const base = { severity: severityOfWaits(event), weight: event.totalMs, worstMs: event.worstMs };
-  const still = `${member} stalled ${howLong(event)}`;
+  const stalledText = `${member} stalled ${howLong(event)}`;
   switch (event.cause) {
     case "disk":
-      return { ...base, kind: "slowDisk", cause: `${still}, waiting for its disk.` };
+      return { ...base, kind: "slowDisk", cause: `${stalledText}, waiting for its disk.` };
     case "throttled":
-      return { ...base, kind: "throttled", cause: `${still}, throttled by its CPU limit.` };
+      return { ...base, kind: "throttled", cause: `${stalledText}, throttled by its CPU limit.` };
     case "starved":
       // Any shared machine has a long wait now and then. It still counts if it explains an election.
       if (event.totalMs < WAITS_MS) base.severity = null;
       return {
         ...base,
         kind: "stalled",
-        cause: `${still}, because other processes were using the CPUs.`,
+        cause: `${stalledText}, because other processes were using the CPUs.`,
       };
     case "paused": {
       const cause = `${member} was paused or blocked ${howLong(event)}.`;
@@ -190,7 +193,7 @@ function stall(event: ShownEvent, evidence: Indexed): Found {
     default: {
       const callers = during(evidence, member, "heavyCaller", periodOf(event, evidence));
       const caller = callers.find(({ percent }) => percent >= HEAVY_PERCENT);
-      const cause = `${still}, busy with its own work.`;
+      const cause = `${stalledText}, busy with its own work.`;
       if (caller !== undefined)
         return { ...base, kind: "heavyCaller", cause: `${callsOf(caller)} ${cause}` };
       const remedy = "Look for very large transactions, deletions, and ranges in its log.";
@@ -208,7 +211,7 @@ function cpuThrottled(event: ShownEvent, { members }: Evidence): Found {
     severity: percent >= THROTTLED_PERCENT && totalMs >= WAITS_MS ? "warning" : null,
     cause: `${member} was throttled by its CPU limit${limit} for ${span(durationMs)}, in up to ${percent}% of the scheduler's periods.`,
     weight: totalMs + durationMs,
-    worstMs: 0,
+    worstMs: NO_LONG_WAIT,
   };
 }
 
@@ -230,7 +233,7 @@ function heavyCaller(event: ShownEvent): Found | null {
     severity: null,
     cause: callsOf(event),
     weight: event.count,
-    worstMs: 0,
+    worstMs: NO_LONG_WAIT,
   };
 }
 
@@ -320,7 +323,8 @@ function rejectedConnections(event: ShownEvent, evidence: Indexed): Found | null
   if (why === "clientTls" && event.reason !== "") return lockedOut(event, evidence);
   // Port scanners and TCP health checks fail a few handshakes at every server. So failed handshakes count only if there are many,
   // and at least one a second.
-  if (why !== "limit" && count < Math.max(REJECTED_CONNECTIONS, durationMs / 1000)) return null;
+  const isOccasional = count < Math.max(REJECTED_CONNECTIONS, durationMs / 1000);
+  if (why !== "limit" && isOccasional) return null;
   const reason =
     why === "limit"
       ? "too many were open"

@@ -59,48 +59,62 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
     [...survey.reached, ...survey.unreached].map(({ id, label }) => [idText(id), label]),
   );
   const from = { sinceUnixMs: Math.max(0, sinceUnixMs - CAUSES_BEFORE_MS) };
-  const record = await readEvents(client, from, survey);
-  const gaps = [...record.gaps, ...gapsOfShortRecords(record, sinceUnixMs)];
-  const reached = survey.reached.map(async (member): Promise<MemberEvidence> => {
-    const { label: name, isLearner, refusingUrls = [] } = member;
-    const vitals = record.vitals.find(({ memberId }) => memberId === idText(member.id)) ?? null;
-    const known = {
-      name,
-      isLearner,
-      silence: null,
-      refusingUrls,
-      status: statusFrom(member),
-      vitals,
-    };
-    if (vitals !== null) return { ...known, readings: readingsFrom(vitals) };
-    const scraped = await tryScrape(member.endpoint, options);
-    if (typeof scraped !== "string" && memberIdOf(scraped) === idText(member.id)) {
-      // Before 3.6, etcd has its quota only in the metrics.
-      const quotaBytes = known.status.quotaBytes || statusOf(scraped).quotaBytes;
-      const status = { ...known.status, quotaBytes };
-      return { ...known, status, readings: readingsOf(scraped, names) };
-    }
-    const why = typeof scraped === "string" ? scraped : "another member answers at its address";
-    gaps.push(`Could not get metrics from ${name}: ${why}.`);
-    return { ...known, readings: null };
-  });
+  const recorded = await readEvents(client, from, survey);
+  const gaps = [...recorded.gaps, ...gapsOfShortRecords(recorded, sinceUnixMs)];
+  const reached = survey.reached.map((member) =>
+    evidenceOfReached(member, recorded.vitals, names, options, gaps),
+  );
   const unreached = survey.unreached.map(async ({ label, isLearner, reason, clientUrls }) => {
     const isClosing = await closesAtOnce(client.usableUrls(clientUrls)[0]);
     return silent(label, isClosing ? CLOSES_AT_ONCE : reason, isLearner);
   });
   const members = [...(await Promise.all(reached)), ...(await Promise.all(unreached))];
   const unixMs = Date.now();
-  const writers = await readWritersIfCounted(client, survey, record.vitals);
-  const lockWaitMs = await longestLockWaitMs(client, survey, record.vitals, gaps);
+  const writers = await readWritersIfCounted(client, survey, recorded.vitals);
+  const lockWaitMs = await longestLockWaitMs(client, survey, recorded.vitals, gaps);
   const compared = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
-  const events = byCallersClock(record.events, record.vitals);
+  const events = byCallersClock(recorded.events, recorded.vitals);
   const alarms = alarmsOf(survey, names);
   const growth = writers && growthOf(writers);
   const { foreignEndpoints = [] } = survey;
   const seen = { members, foreignEndpoints, alarms, events, growth, lockWaitMs, ...compared };
   const evidence = { unixMs, sinceUnixMs, ...seen };
   return { evidence, writers, gaps: [...gaps, ...(writers?.gaps ?? [])] };
+}
+
+/**
+ * Returns the evidence of a member that has answered. Its readings come from its vitals, or else from its metrics. If those
+ * cannot be read either, adds a sentence to `gaps`. `names` maps the members' hexadecimal IDs to their names.
+ */
+async function evidenceOfReached(
+  member: ReachedMember,
+  allVitals: readonly ShownVitals[],
+  names: ReadonlyMap<string, string>,
+  options: GatherOptions,
+  gaps: string[],
+): Promise<MemberEvidence> {
+  const { label: name, isLearner, refusingUrls = [] } = member;
+  const vitals = allVitals.find(({ memberId }) => memberId === idText(member.id)) ?? null;
+  const known = {
+    name,
+    isLearner,
+    silence: null,
+    refusingUrls,
+    status: statusFrom(member),
+    vitals,
+  };
+  if (vitals !== null) return { ...known, readings: readingsFrom(vitals) };
+  const scraped = await tryScrape(member.endpoint, options);
+  if (typeof scraped !== "string" && memberIdOf(scraped) === idText(member.id)) {
+    // Before 3.6, etcd has its quota only in the metrics.
+    const quotaBytes = known.status.quotaBytes || statusOf(scraped).quotaBytes;
+    const status = { ...known.status, quotaBytes };
+    return { ...known, status, readings: readingsOf(scraped, names) };
+  }
+  const why = typeof scraped === "string" ? scraped : "another member answers at its address";
+  gaps.push(`Could not get metrics from ${name}: ${why}.`);
+  return { ...known, readings: null };
 }
 
 /**
@@ -144,8 +158,9 @@ async function gatherWithoutLogin(
       typeof scraped === "string" ? [] : [[memberIdOf(scraped), name] as const],
     ),
   );
+  const hasNoMetrics = names.size === 0;
   const members = scrapes.map(([name, scraped]): MemberEvidence => {
-    if (typeof scraped === "string") return silent(name, names.size === 0 ? why : scraped, false);
+    if (typeof scraped === "string") return silent(name, hasNoMetrics ? why : scraped, false);
     const [status, readings] = [statusOf(scraped), readingsOf(scraped, names)];
     return { name, isLearner: false, silence: null, status, readings, vitals: null };
   });
@@ -163,7 +178,7 @@ async function gatherWithoutLogin(
   return {
     evidence: { unixMs: Date.now(), sinceUnixMs, members, ...unseen },
     writers: null,
-    gaps: names.size === 0 ? [] : [gap],
+    gaps: hasNoMetrics ? [] : [gap],
   };
 }
 

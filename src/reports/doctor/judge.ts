@@ -25,6 +25,8 @@ import { counted, list } from "./words.ts";
 
 /** Repetitions of a fault are one run, and so one finding, if at most this much time lies between them. */
 const REPETITION_MS = 600_000;
+/** Within a run, incidents count as one episode if at most this much time lies between them. */
+const SAME_EPISODE_MS = 1_000;
 /** The most findings of one kind about the same member or links. */
 const FINDINGS_MAX = 5;
 /** Fewer failed calls are ignored. A few calls fail at every restart, and for clients with short timeouts. */
@@ -64,16 +66,33 @@ interface Ranked {
 export function judge(evidence: Evidence): Diagnosis {
   const { unixMs, sinceUnixMs } = evidence;
   const rules = [stateFaults, spaceFaults, eventFaults, standingFaults, clientFaults, lockFaults];
-  const own = rules.flatMap((faultsOf) => faultsOf(evidence));
-  const faults = withImpairments(evidence, [...own, ...linkFaults(evidence, own)]);
+  const memberFaults = rules.flatMap((faultsOf) => faultsOf(evidence));
+  const faults = withImpairments(evidence, [
+    ...memberFaults,
+    ...linkFaults(evidence, memberFaults),
+  ]);
   const recent = correlate(evidence, faults)
     .map((incident) => ({ ...incident, severity: severityOf(incident) }))
     .filter((one) => one.isOngoing || lastMs(one) >= sinceUnixMs);
   const incidents = recent.filter(({ severity }) => severity !== null);
-  const failures = recent
+  const minorFailures = recent
     .filter(({ kind, severity }) => severity === null && FAILURES.includes(kind))
     .toSorted((a, b) => b.untilMs - a.untilMs)
     .slice(0, FINDINGS_MAX);
+  const { findings, gaps } = findingsOf(incidents);
+  const foundKinds = [...incidents, ...minorFailures].flatMap(({ kind, related = kind }) => [
+    kind,
+    related,
+  ]);
+  const { summary, notChecked } = coverageOf(evidence, foundKinds);
+  const summaryFinding = inOrder([summary, ...minorFailures.map(({ cause }) => cause)].join("\n"));
+  const isAnyAnswering = evidence.members.some(({ status }) => status !== null);
+  const all = isAnyAnswering ? [...findings, summaryFinding] : [nobodyAnswers(evidence)];
+  return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
+}
+
+/** Merges similar incidents into findings, the most urgent first. `gaps` says what was left out because of `FINDINGS_MAX`. */
+function findingsOf(incidents: readonly Incident[]): { findings: Finding[]; gaps: string[] } {
   const ranked: Ranked[] = [];
   const gaps: string[] = [];
   const groups = Map.groupBy(incidents, (one) => `${one.kind} ${one.subject ?? subjectOf(one)}`);
@@ -90,12 +109,7 @@ export function judge(evidence: Evidence): Diagnosis {
   const findings = ranked
     .toSorted((a, b) => byUrgency(a, b) || (a.finding.unixMs ?? 0) - (b.finding.unixMs ?? 0))
     .map(({ finding }) => finding);
-  const kinds = [...incidents, ...failures].flatMap(({ kind, related = kind }) => [kind, related]);
-  const { summary, notChecked } = coverageOf(evidence, kinds);
-  const last = inOrder([summary, ...failures.map(({ cause }) => cause)].join("\n"));
-  const isAnyAnswering = evidence.members.some(({ status }) => status !== null);
-  const all = isAnyAnswering ? [...findings, last] : [nobodyAnswers(evidence)];
-  return { unixMs, sinceUnixMs, findings: all, notChecked, gaps };
+  return { findings, gaps };
 }
 
 function subjectOf({ member, ends }: Incident): string {
@@ -157,9 +171,9 @@ function rankedOf(run: readonly Incident[]): Ranked {
 function findingOf(run: readonly Incident[], gravest: Incident): Finding {
   const { kind, member } = gravest;
   const dated = run.filter(({ isUndated }) => isUndated !== true);
-  const occasions = dated.length === 0 ? [] : runsOf(dated, 1_000);
+  const episodes = dated.length === 0 ? [] : runsOf(dated, SAME_EPISODE_MS);
   const { fromMs, untilMs, isOngoing } = joined(run);
-  const again = `There were ${occasions.length} such episodes in ${span(untilMs - fromMs)}.`;
+  const again = `There were ${episodes.length} such episodes in ${span(untilMs - fromMs)}.`;
   const [effect, remedy] = ADVICE[kind];
   return {
     severity: run.some(({ severity }) => severity === "problem") ? "problem" : "warning",
@@ -168,7 +182,7 @@ function findingOf(run: readonly Incident[], gravest: Incident): Finding {
     unixMs: dated.length === 0 ? null : Math.round(joined(dated).fromMs),
     isOngoing,
     // A cause may have several lines, and the sentence goes at the end of the first.
-    cause: occasions.length > 1 ? gravest.cause.replace(/$/m, ` ${again}`) : gravest.cause,
+    cause: episodes.length > 1 ? gravest.cause.replace(/$/m, ` ${again}`) : gravest.cause,
     effect: effectOf(run, gravest.effect ?? effect, isOngoing),
     remedy: gravest.remedy ?? remedy,
   };
@@ -181,10 +195,11 @@ function findingOf(run: readonly Incident[], gravest: Incident): Finding {
 function effectOf(run: readonly Incident[], defaultEffect: string, isOngoing: boolean): string {
   const all = { harms: run.flatMap(({ harms }) => harms) };
   // A finding about calls already has their number in its cause.
-  const others = (calls: FaultKind): number => (run[0]?.kind === calls ? 0 : countOf(all, calls));
+  const callsToMention = (calls: FaultKind): number =>
+    run[0]?.kind === calls ? 0 : countOf(all, calls);
   const counts = [
-    [others("failedCalls"), "call", "failed"],
-    [others("slowCalls"), "call", "took long"],
+    [callsToMention("failedCalls"), "call", "failed"],
+    [callsToMention("slowCalls"), "call", "took long"],
     [countOf(all, "leaseEnded"), "lease", "ended"],
   ] as const;
   const suffered = counts
@@ -196,7 +211,8 @@ function effectOf(run: readonly Incident[], defaultEffect: string, isOngoing: bo
       ? []
       : [`Meanwhile, ${new Intl.ListFormat("en-US").format(suffered)}.`]),
   ];
-  return [...(isOngoing || observed.length === 0 ? [defaultEffect] : []), ...observed].join(" ");
+  const needsDefault = isOngoing || observed.length === 0;
+  return [...(needsDefault ? [defaultEffect] : []), ...observed].join(" ");
 }
 
 function electionText(elections: readonly Election[]): string[] {

@@ -49,7 +49,7 @@ export const LINK_CAUSES = {
     remedy: "Check the host names in the peer URLs, and their DNS records.",
   },
 } as const;
-/** The texts for a rejected certificate. An event means that if it has a `reason`, and its cause is not "rejecting". */
+/** The texts for a rejected certificate. They apply to an event that has a `reason` and another cause than "rejecting". */
 const CERTIFICATE = {
   what: "the peer's certificate was rejected",
   remedy:
@@ -70,6 +70,7 @@ export function linkFaults(evidence: Evidence, faults: readonly Fault[]): Fault[
   const unexplained = new Set(
     unreachable.filter((spell) => !near(spell).some((fault) => explainsCut(fault, spell))),
   );
+  // All spells decide which members were cut off. But a cut is reported only if an unexplained spell overlaps it.
   const cuts = cutsOf(unreachable, names)
     .map((cut) => ({ ...cut, spells: cut.spells.filter((spell) => unexplained.has(spell)) }))
     .filter((cut) => cut.spells.some((spell) => overlaps(spell, cut, 0)));
@@ -91,11 +92,13 @@ const ENDED: ReadonlySet<string> = new Set(["down", "crashed", "restarted"]);
  */
 function explainsCut(fault: Fault, spell: Spell): boolean {
   if (fault.member !== spell.peer && fault.member !== spell.observer) return false;
-  if (!ENDED.has(fault.kind) && (fault.worstMs ?? 0) < CUT_MS) return false;
+  const hasProcessEnded = ENDED.has(fault.kind);
+  if (!hasProcessEnded && (fault.worstMs ?? 0) < CUT_MS) return false;
   if (fault.kind === "down") return spell.isOngoing || spell.untilMs > fault.fromMs;
 
   // A restart explains refused connections for however long the member took to open its port.
-  if (ENDED.has(fault.kind) && spell.cause === "gone") return overlaps(fault, spell, CUT_MS);
+  if (hasProcessEnded && spell.cause === "gone") return overlaps(fault, spell, CUT_MS);
+  // Otherwise the fault must cover the whole spell, apart from the time to connect again.
   return spell.fromMs >= fault.fromMs - CUT_MS && spell.untilMs <= fault.untilMs + RECONNECT_MS;
 }
 
@@ -111,7 +114,8 @@ function explainsDelay(fault: Fault, spell: Spell): boolean {
   return sharedMs + CUT_MS >= (spell.untilMs - spell.fromMs) / 2;
 }
 
-function recorded(evidence: Evidence, kind: string): (Spell & { readonly count: number })[] {
+/** Returns a spell for each event of this kind. */
+function recordedSpells(evidence: Evidence, kind: string): (Spell & { readonly count: number })[] {
   return evidence.events
     .filter((event) => event.kind === kind)
     .map((event) => {
@@ -128,7 +132,7 @@ function cutSpells(evidence: Evidence): Spell[] {
       .filter(({ isConnected }) => !isConnected)
       .map(({ peer }) => ({ ...now(evidence), observer, peer, cause: "silent", tripMs: 0 })),
   );
-  return [...recorded(evidence, "peerUnreachable"), ...present];
+  return [...recordedSpells(evidence, "peerUnreachable"), ...present];
 }
 
 function slowSpells(evidence: Evidence): Spell[] {
@@ -145,7 +149,7 @@ function slowSpells(evidence: Evidence): Spell[] {
         return { ...now(evidence), observer, peer, cause: "", tripMs: roundTripMs ?? 0 };
       }),
   );
-  const episodes = recorded(evidence, "slowPeer").filter(
+  const episodes = recordedSpells(evidence, "slowPeer").filter(
     ({ count, tripMs }) => count >= SLOW_EPISODE.trips && tripMs >= SLOW_EPISODE.meanMs,
   );
   // On a busy machine, far shorter round trips keep an episode open, while its mean still reflects the fault. So an episode
@@ -163,8 +167,9 @@ function partition(cut: Cut, tlsFailures: Near<ShownEvent & Period>, evidence: E
   const { member, spells, isSplit, ...period } = cut;
   const lastedMs = period.untilMs - period.fromMs;
   const lasted = period.isUndated ? "" : ` for ${span(lastedMs)}`;
-  const grave = period.isOngoing && isSplit ? "problem" : "warning";
-  const severity = period.isUndated || lastedMs >= CUT_MS ? grave : null;
+  const isWorthFinding = period.isUndated || lastedMs >= CUT_MS;
+  const findingSeverity = period.isOngoing && isSplit ? "problem" : "warning";
+  const severity = isWorthFinding ? findingSeverity : null;
   const fault = { ...period, severity, weight: lastedMs } as const;
 
   // A peer that records no events and was unreachable for a while may have been restarted. It is reported as having been down.

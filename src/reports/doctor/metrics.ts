@@ -36,7 +36,8 @@ export async function scrape(
   tls: TlsOptions | undefined,
   signal: AbortSignal | undefined,
 ): Promise<Scrape> {
-  const { secure, proxy } = routeTo(endpoint, true);
+  const useHttpsProxy = true;
+  const { secure, proxy } = routeTo(endpoint, useHttpsProxy);
   if (proxy !== null) throw new Error("they are not read through a proxy");
   const isSecure = secure ?? tls !== undefined;
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
@@ -86,9 +87,10 @@ function secureOptions(tls: TlsOptions): RequestOptions {
 /** Estimates the member's clock from the header `Date`, which is rounded down to a second. */
 function clockOf(dateMs: number, askedMs: number, answeredMs: number): Readings["clock"] {
   if (Number.isNaN(dateMs)) return null;
+  const halfSecondMs = 500;
   return {
-    aheadMs: dateMs + 500 - (askedMs + answeredMs) / 2,
-    errorMs: 500 + (answeredMs - askedMs) / 2,
+    aheadMs: dateMs + halfSecondMs - (askedMs + answeredMs) / 2,
+    errorMs: halfSecondMs + (answeredMs - askedMs) / 2,
   };
 }
 

@@ -105,10 +105,9 @@ const VERDICTS: { readonly [Kind in EventKind]?: Readonly<Record<EventCauses[Kin
 };
 
 export function standingFaults(evidence: Evidence): Fault[] {
-  const table: Readonly<Record<string, Readonly<Record<string, Verdict>>>> = VERDICTS;
   return evidence.events.flatMap((event): Fault[] => {
-    const causes = Object.hasOwn(table, event.kind) ? table[event.kind] : undefined;
-    const verdict = Object.hasOwn(causes ?? {}, event.cause) ? causes?.[event.cause] : undefined;
+    const verdict = verdictOf(event);
+    // A summary has only the count of events that came too fast to keep.
     if (verdict === undefined || event.isSummary) return [];
     const period = periodOf(event, evidence);
     const isReported = event.durationMs >= (period.isOngoing ? LASTING_MS : MEMORABLE_MS);
@@ -119,6 +118,13 @@ export function standingFaults(evidence: Evidence): Fault[] {
       { ...period, ...verdict, ...memberAndCauseOf(event, period.isOngoing), ...own, severity },
     ];
   });
+}
+
+/** Looks the event up in `VERDICTS`. Its kind and cause can be any text, so inherited properties must not match. */
+function verdictOf(event: ShownEvent): Verdict | undefined {
+  const table: Readonly<Record<string, Readonly<Record<string, Verdict>>>> = VERDICTS;
+  const causes = Object.hasOwn(table, event.kind) ? table[event.kind] : undefined;
+  return Object.hasOwn(causes ?? {}, event.cause) ? causes?.[event.cause] : undefined;
 }
 
 function memberAndCauseOf(event: ShownEvent, isOngoing: boolean): Pick<Fault, "member" | "cause"> {

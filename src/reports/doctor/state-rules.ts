@@ -66,16 +66,13 @@ export function stateFaults(evidence: Evidence): Fault[] {
   ];
 }
 
-/**
- * Explains why a member does not answer. `silence` is the reason that the attempt to reach it gave. The peers tell the rest:
- * `links` are their links to the member, and `seen` is their latest ongoing event about not reaching it.
- */
+/** Explains why a member does not answer. `silence` is the error of the attempt to reach it, and its peers tell the rest. */
 function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidence): Fault[] {
   if (silence === null) return [];
-  const links = evidence.members.flatMap(
+  const linksFromPeers = evidence.members.flatMap(
     ({ readings }) => readings?.links.filter(({ peer }) => peer === name) ?? [],
   );
-  if (links.some(({ isConnected }) => isConnected)) {
+  if (linksFromPeers.some(({ isConnected }) => isConnected)) {
     if (silence === CLOSES_AT_ONCE) {
       const cause = `${name} runs, but closes new connections of clients at once. It probably has too many.`;
       return [{ ...now(evidence), kind: "connections", member: name, severity: "problem", cause }];
@@ -83,26 +80,26 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
     const cause = `${name} does not answer this command, although its peers are connected to it: ${silence}.`;
     return [{ ...now(evidence), kind: "unreachable", member: name, severity: "warning", cause }];
   }
-  const known = links.flatMap(({ stateMs }) => stateMs ?? []);
-  const forMs = known.length === 0 ? null : Math.max(...known);
-  const seen = evidence.events.findLast(
+  const disconnectedMs = linksFromPeers.flatMap(({ stateMs }) => stateMs ?? []);
+  const forMs = disconnectedMs.length === 0 ? null : Math.max(...disconnectedMs);
+  const peerEvent = evidence.events.findLast(
     ({ kind, peer, isOngoing }) => kind === "peerUnreachable" && peer === name && isOngoing,
   );
   const since = forMs === null ? "" : ` for ${span(forMs)}`;
   const fault = { ...now(evidence, forMs), kind: "down", member: name } as const;
-  const grade = isLearner
+  const impact = isLearner
     ? ({ severity: "warning", effect: "It is a learner, so the quorum does not need it." } as const)
     : ({ severity: "problem" } as const);
-  if (silence === NEVER_STARTED && seen?.cause === "rejecting") {
-    const cause = `${name} runs, but has not joined: it rejects ${seen.member}${seen.reason && ` (${seen.reason})`}.`;
+  if (silence === NEVER_STARTED && peerEvent?.cause === "rejecting") {
+    const cause = `${name} runs, but has not joined: it rejects ${peerEvent.member}${peerEvent.reason && ` (${peerEvent.reason})`}.`;
     const remedy =
       "Stop it, and delete its data directory. Then start it with the settings that `member add` printed, including --initial-cluster-state=existing.";
-    return [{ ...fault, ...grade, cause, remedy }];
+    return [{ ...fault, ...impact, cause, remedy }];
   }
   if (silence === NEVER_STARTED) {
     const cause = `${name} was added, but has never started.`;
     const remedy = "Start it with the settings that `member add` printed, or remove it.";
-    return [{ ...fault, ...grade, cause, remedy }];
+    return [{ ...fault, ...impact, cause, remedy }];
   }
   if (silence.startsWith(OTHER_CLUSTER)) {
     const cause = `${name} is missing: ${silence}. It was probably started with --force-new-cluster, or with an empty or wrong data directory.`;
@@ -112,26 +109,26 @@ function absence({ name, silence, isLearner }: MemberEvidence, evidence: Evidenc
   if (silence.startsWith(OTHER_ANSWERS)) {
     const cause = `${name} is missing: ${silence}.`;
     const remedy = `Check the --data-dir and the --advertise-client-urls of that process. If the disk of ${name} is lost, replace the member (docs/recovery.md).`;
-    return [{ ...fault, ...grade, cause, remedy }];
+    return [{ ...fault, ...impact, cause, remedy }];
   }
-  if (seen?.cause === "gone" || silence.includes("ECONNREFUSED"))
+  if (peerEvent?.cause === "gone" || silence.includes("ECONNREFUSED"))
     return [
       {
         ...fault,
-        ...grade,
+        ...impact,
         cause: `${name} has been down${since || " for some time"}: nothing listens at its address.`,
       },
     ];
-  if (seen?.cause === "dnsFailing") {
+  if (peerEvent?.cause === "dnsFailing") {
     const { what, remedy } = LINK_CAUSES.dnsFailing;
     return [
-      { ...fault, ...grade, cause: `${name} could not be reached${since}: ${what}.`, remedy },
+      { ...fault, ...impact, cause: `${name} could not be reached${since}: ${what}.`, remedy },
     ];
   }
-  const peers = links.length === 0 ? "" : ` It has not answered its peers${since} either.`;
+  const peers = linksFromPeers.length === 0 ? "" : ` It has not answered its peers${since} either.`;
   const cause = `${name} does not answer this command: ${silence}.${peers} Its process is paused or hangs, or its machine is off or cut off.`;
   const remedy = "Check its machine and its network, and restart it if it hangs.";
-  return [{ ...fault, ...grade, cause, remedy }];
+  return [{ ...fault, ...impact, cause, remedy }];
 }
 
 function advertised({ name, refusingUrls = [] }: MemberEvidence, evidence: Evidence): Fault[] {
@@ -168,8 +165,8 @@ function quorum(evidence: Evidence): Fault[] {
   if (answering.length === 0 || answering.some(({ status }) => status?.hasLeader)) return [];
   const { voters, needed } = quorumOf(evidence);
   const missing = voters.filter((name) => answering.every((member) => member.name !== name));
-  const known = answering.flatMap(({ vitals }) => vitals?.leaderlessMs ?? []);
-  const forMs = known.length === 0 ? null : Math.max(...known);
+  const leaderlessMs = answering.flatMap(({ vitals }) => vitals?.leaderlessMs ?? []);
+  const forMs = leaderlessMs.length === 0 ? null : Math.max(...leaderlessMs);
   const since = forMs === null ? "" : ` for ${span(forMs)}`;
   const fault = { ...now(evidence, forMs), kind: "noQuorum", member: null } as const;
   if (voters.length - missing.length >= needed) {
@@ -197,16 +194,16 @@ function disk({ name, vitals, readings }: MemberEvidence, evidence: Evidence): F
     const fault = { ...now(evidence, hangingMs), member: name, weight: Number.MAX_VALUE, cause };
     faults.push({ ...fault, kind: "slowDisk", severity: "problem" });
   }
-  const writeMs = readings?.totals?.walWriteMs ?? 0;
-  const { ms = 0, samples = 0 } = readings?.usualWrite ?? {};
-  if (samples >= WRITES_MIN && ms > WRITE_WARNING_MS) {
+  const percentile99Ms = readings?.totals?.walWriteMs ?? 0;
+  const { ms: medianMs = 0, samples = 0 } = readings?.usualWrite ?? {};
+  if (samples >= WRITES_MIN && medianMs > WRITE_WARNING_MS) {
     // Metrics give only a lower bound of the median.
-    const takes = vitals === null ? `over ${span(ms)}` : span(ms);
+    const takes = vitals === null ? `over ${span(medianMs)}` : span(medianMs);
     const cause = `A write to the disk of ${name} usually takes ${takes}. It should take at most ${WRITE_WARNING_MS} ms.`;
-    const severity = ms > WRITE_PROBLEM_MS ? "problem" : "warning";
+    const severity = medianMs > WRITE_PROBLEM_MS ? "problem" : "warning";
     faults.push({ ...present, kind: "slowDisk", severity, cause });
-  } else if (writeMs >= WRITE_PROBLEM_MS) {
-    const cause = `Since ${name} started, more than 1% of the writes to its WAL have taken over ${span(writeMs)}.`;
+  } else if (percentile99Ms >= WRITE_PROBLEM_MS) {
+    const cause = `Since ${name} started, more than 1% of the writes to its WAL have taken over ${span(percentile99Ms)}.`;
     faults.push({ ...present, kind: "slowDisk", severity: "warning", cause });
   }
   return faults;
@@ -234,19 +231,19 @@ function stuck({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
   return [{ ...now(evidence), kind: "stuck", member: name, severity: "problem", cause }];
 }
 
-function behind({ name, status, vitals: own }: MemberEvidence, evidence: Evidence): Fault[] {
+function behind({ name, status, vitals: ownVitals }: MemberEvidence, evidence: Evidence): Fault[] {
   // A sidelined member (see `sidelined`) may have another history, so the others are not compared with it.
   const serving = evidence.members.filter((member) => member.status?.sidelined === undefined);
   const newest = Math.max(...serving.map((member) => member.status?.appliedIndex ?? 0));
   // A member without a leader is behind for that reason.
   if (status?.hasLeader !== true) return [];
-  const seen = serving.flatMap(
+  const asSeenByPeers = serving.flatMap(
     ({ vitals }) => vitals?.peers.filter((peer) => peer.name === name) ?? [],
   );
-  const unacknowledged = Math.max(0, ...seen.map(({ lagEntries }) => lagEntries));
+  const unacknowledged = Math.max(0, ...asSeenByPeers.map(({ lagEntries }) => lagEntries));
   const unapplied = newest - status.appliedIndex;
   const isFar = unapplied >= BEHIND_ENTRIES || unacknowledged >= UNACKNOWLEDGED_ENTRIES;
-  if (!isFar && own?.state !== ("behind" satisfies MemberState)) return [];
+  if (!isFar && ownVitals?.state !== ("behind" satisfies MemberState)) return [];
   const entries = Math.max(unapplied, unacknowledged).toLocaleString("en-US");
   const cause = isFar
     ? `${name} is ${entries} entries behind the others.`
@@ -280,22 +277,23 @@ function crowded({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] 
       [openFiles, openFilesMax, "open file"],
     ] as const
   )
-    .filter(([count, most]) => most > 0 && count > most * CROWDED_SHARE)
-    .map(([count, most, noun]) => {
-      return `${name} has ${counted(count, noun)}, and its limit is ${most.toLocaleString("en-US")}.`;
+    .filter(([count, limit]) => limit > 0 && count > limit * CROWDED_SHARE)
+    .map(([count, limit, noun]) => {
+      return `${name} has ${counted(count, noun)}, and its limit is ${limit.toLocaleString("en-US")}.`;
     });
   if (sentences.length === 0) return [];
-  const { mostConnections: most } = vitals;
-  if (most !== null && most.count >= vitals.traffic.connections / 2)
-    sentences.push(`${clientText(most)} has ${counted(most.count, "connection")}.`);
+  // The client with the most connections is named if it has at least half of them.
+  const { mostConnections: topClient } = vitals;
+  if (topClient !== null && topClient.count >= vitals.traffic.connections / 2)
+    sentences.push(`${clientText(topClient)} has ${counted(topClient.count, "connection")}.`);
   const cause = sentences.join(" ");
   return [{ ...now(evidence), kind: "connections", member: name, severity: "warning", cause }];
 }
 
 function leakedWatchers({ name, vitals }: MemberEvidence, evidence: Evidence): Fault[] {
-  const share = vitals?.repeatedWatchers ?? null;
-  if (share === null) return [];
-  const cause = `${clientText(share)} has ${counted(share.count, "watcher")} on one connection to ${name}, and many of them watch the same keys.`;
+  const repeated = vitals?.repeatedWatchers ?? null;
+  if (repeated === null) return [];
+  const cause = `${clientText(repeated)} has ${counted(repeated.count, "watcher")} on one connection to ${name}, and many of them watch the same keys.`;
   const effect = "The member sends each change once for every watcher, which takes CPU and memory.";
   const remedy =
     "Restart that client, and have it cancel the watches that it no longer needs. `quorate ctl watchers` lists them.";
