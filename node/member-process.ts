@@ -114,6 +114,7 @@ function greet(config: Config, logger: MemberLogger): void {
   const text = greetingText({
     ready: `Member ${config.name} is ready`,
     clientUrls,
+    // A client needs no flags for plain HTTP. For other URLs, its flags are unknown (null), so the greeting shows no example.
     clientFlags: clientUrls[0]?.startsWith("http:") === true ? [] : null,
     dataDir: config.dataDir,
     stop: `Ctrl-C stops the member, and so does: kill ${process.pid}`,

@@ -96,6 +96,7 @@ async function answer(
       return await health(context, parameters);
     case "livez":
     case "readyz":
+      // A second segment names a single check, as in /readyz/non_learner.
       return await probes(context, stuck, first, second === "" ? null : second, parameters);
     case "ready":
       return await ready(context);
@@ -104,6 +105,7 @@ async function answer(
     case "version":
       return version(context);
     default: {
+      // The only remaining route is /metrics.
       const metrics = await registry();
       const headers = { "content-type": metrics.contentType };
       return { status: 200, headers, body: await metrics.metrics() };

@@ -62,7 +62,8 @@ export function bootResponse(status: BootStatus): HttpResponse {
 }
 
 function bootHandler(config: Config, status: BootStatus): HttpHandler {
-  const access = new Access(config, () => false);
+  const usesCertificates = (): boolean => false;
+  const access = new Access(config, usesCertificates);
   return (request, respond) => {
     const rejection = access.findError(request);
     if (rejection !== null) respond(rejection);

@@ -94,7 +94,9 @@ class FetchTarget implements SnapshotTarget {
   refusal(header: SnapshotHeader): string {
     const { handshake, mark } = header;
     if (handshake === null || mark === null) return "the snapshot header is incomplete";
-    const refused = refusalOf(this.#parts.identity, handshake, () => false);
+    // The list of removed members is in the damaged store, so no peer counts as removed.
+    const isRemoved = (): boolean => false;
+    const refused = refusalOf(this.#parts.identity, handshake, isRemoved);
     if (refused !== "") return refused;
     return mark.index < this.#request.least
       ? "the snapshot ends before this member's log starts"

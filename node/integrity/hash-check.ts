@@ -16,6 +16,8 @@ import { compareHashes, type MemberHash, type Verdict } from "./verdict.ts";
 const HASH_MS_MAX = 600_000;
 /** A starting member waits at most this long for a peer. */
 const START_MS_MAX = 10_000;
+/** As in HashKV, revision 0 stands for the newest one. */
+const NEWEST_REVISION = 0;
 
 /** The result of a comparison that found a difference. */
 export interface Difference {
@@ -79,9 +81,9 @@ export class HashCheck {
       const answers = await this.#ask(own.revision, HASH_MS_MAX);
       const difference = this.#compare(own, answers);
       if (difference !== null) return difference;
-      // Some member has no comparable hash at this revision, so try the compaction before it.
-      if (this.#comparable(own, answers).length < this.#context.machine.members.list().length)
-        continue;
+      // If a member has no comparable hash at this revision, try the compaction before it.
+      const comparedCount = this.#comparable(own, answers).length;
+      if (comparedCount < this.#context.machine.members.list().length) continue;
       this.#checkedRevision = own.revision;
       return null;
     }
@@ -89,7 +91,10 @@ export class HashCheck {
   }
 
   async #localHash(): Promise<HistoryHash> {
-    const outcome = await this.#context.machine.store.hash(0, AbortSignal.timeout(HASH_MS_MAX));
+    const outcome = await this.#context.machine.store.hash(
+      NEWEST_REVISION,
+      AbortSignal.timeout(HASH_MS_MAX),
+    );
     if (outcome.kind !== "hash")
       throw new QuorateError("internal", "the newest revision cannot be hashed");
     return outcome.hash;

@@ -83,9 +83,9 @@ export class Integrity {
       return;
     }
     const { verdict, reason } = difference;
-    const isOwn = verdict.kind === "split" || verdict.divergent.includes(identity.memberId);
+    const mayBeWrong = verdict.kind === "split" || verdict.divergent.includes(identity.memberId);
     logger.error({ reason, verdict: verdict.kind }, "the members' histories differ");
-    if (!isOwn) return;
+    if (!mayBeWrong) return;
     const found = `${reason}: found data inconsistency with peers`;
     if (verdict.kind === "split") {
       // The code is not "corruption", which would have this member rebuilt although it may be the one with the right data.
@@ -129,18 +129,20 @@ export class Integrity {
     return true;
   }
 
-  /**
-   * Decides whether the damage that the scrub found stops this member.
-   * - Wrong data in the store (the code "corruption" without a read error) always stops the member.
-   * - With a damaged old log file, the member can still serve, but might not start again. It stops only if the cluster can do
-   *   without it.
-   * - The same holds for an unreadable sector (a read error), but then the member stops only if it will also be rebuilt.
-   */
+  /** Stops this member because of the damage that the scrub found, or logs why it keeps serving. */
   async #onScrubbed(damage: QuorateError): Promise<void> {
     const { config, logger } = this.#context;
-    const stops = isReadError(damage)
-      ? canRebuild(config) && (await this.#tryLeave())
-      : damage.code === "corruption" || (await this.#tryLeave());
+    let stops: boolean;
+    if (isReadError(damage)) {
+      // An unreadable sector: stop only if the member will be rebuilt, and the cluster can do without it.
+      stops = canRebuild(config) && (await this.#tryLeave());
+    } else if (damage.code === "corruption") {
+      // Wrong data in the store must not be served.
+      stops = true;
+    } else {
+      // A damaged old log file: the member can still serve, but might not start again. Stop if the cluster can do without it.
+      stops = await this.#tryLeave();
+    }
     if (stops) return this.#onFatal(damage);
     logger.error(
       { reason: damage.message },
@@ -165,6 +167,7 @@ export class Integrity {
     );
     this.isLeaving = true;
     const answers = await Promise.allSettled(others.map((id) => peers.describe(id)));
+    // A peer that is leaving rejects the call.
     const staying = answers.filter(({ status }) => status === "fulfilled");
     this.isLeaving = staying.length >= majority(voters.length);
     return this.isLeaving;

@@ -1,6 +1,6 @@
 /**
  * Rebuilds a damaged member from its peers before it joins the cluster again. The member keeps its ID. The store is always
- * replaced, and the log only if it is damaged, which `log` in the rebuild request says. `DESIGN.md` explains why this is safe.
+ * replaced, and the log only if it is damaged. `DESIGN.md` explains why this is safe.
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -59,6 +59,7 @@ export async function repair(
 ): Promise<SavedVote | null> {
   const { logger, dataDir } = parts;
   logger.warn({ reason: request.reason }, "rebuilding this member from its peers");
+  // The request, with what this attempt finds out. Its `log` is true if the log is damaged.
   let current = request;
   // The log index that the snapshot must reach, so that the intact log continues it without a gap.
   let least = 0;
@@ -106,7 +107,7 @@ async function fetchFromAny(
   const deadline = performance.now() + ROUNDS_MS_MAX;
   let reason = "no peer answers";
   while (performance.now() < deadline) {
-    for (const { url, described } of await sources(parts, request, options.fence)) {
+    for (const { url, described } of await findSources(parts, request, options.fence)) {
       // Move the damaged files aside only now that a peer has answered, because they may have been the only copy. The move also
       // frees the space of files that an earlier rebuild set aside.
       if (request.log) dataDir.setLogAside();
@@ -117,7 +118,7 @@ async function fetchFromAny(
         return { path: await fetchSnapshot(parts, client, { ...options, from: source }), source };
       } catch (error) {
         reason = QuorateError.from(error).message;
-        if (reason.includes(REMOVED_REFUSAL)) throw removed();
+        if (reason.includes(REMOVED_REFUSAL)) throw removedError();
         logger.warn({ peer: source, reason }, "could not fetch snapshot from peer");
       } finally {
         client.close();
@@ -131,37 +132,37 @@ async function fetchFromAny(
   );
 }
 
-function removed(): QuorateError {
+function removedError(): QuorateError {
   return new QuorateError("configuration", `${REMOVED_REFUSAL}: remove its data directory`);
 }
 
 /**
- * Returns the peers to ask, in order. `fence` means that the log is lost, and then only the leader can help. Otherwise the
- * followers come first, to spare the leader.
+ * Returns the peers to ask, in order. If the log is lost, only the leader can help. Otherwise the followers come first, to spare
+ * the leader.
  */
-async function sources(
+async function findSources(
   parts: RepairParts,
   request: RebuildRequest,
-  fence: boolean,
+  isLogLost: boolean,
 ): Promise<readonly Source[]> {
   const { config, identity, dataDir } = parts;
-  const own = [...config.advertisePeerUrls, ...(config.initialCluster.get(config.name) ?? [])];
+  const ownUrls = [...config.advertisePeerUrls, ...(config.initialCluster.get(config.name) ?? [])];
   const urls = new Set([...readPeers(dataDir), ...[...config.initialCluster.values()].flat()]);
-  const asked = [...urls].filter((url) => !own.some((each) => isSameUrl(each, url)));
-  if (asked.length === 0) {
+  const peerUrls = [...urls].filter((url) => !ownUrls.some((each) => isSameUrl(each, url)));
+  if (peerUrls.length === 0) {
     throw new QuorateError(
       "configuration",
       `${request.reason}; this member has no peers to rebuild it from: keep a copy of the data directory, and restore a snapshot`,
     );
   }
   const answers = await Promise.all(
-    asked.map(async (url) => {
+    peerUrls.map(async (url) => {
       const described = await describePeer(parts.dial, url, DESCRIBE_MS).catch(() => null);
       return described === null ? null : { url, described };
     }),
   );
   const found = answers.filter((answer): answer is Source => answer !== null).filter(isSameCluster);
-  if (fence) return found.filter(isLeader);
+  if (isLogLost) return found.filter(isLeader);
   const usable = found.filter(({ described }) => !isAvoided(described.memberId));
   // The request lists peers to avoid, whose data was divergent or damaged. If that leaves none, try them anyway: any of them may
   // have the right data.

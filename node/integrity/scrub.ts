@@ -97,10 +97,10 @@ export class Scrub {
   #schedule(afterMs: number): void {
     if (this.#intervalMs === 0 || this.#stop.signal.aborted) return;
     this.#timer?.cancel();
-    this.#timer = new Timer(afterMs, () => void this.#scheduled()).unref();
+    this.#timer = new Timer(afterMs, () => void this.#runAndReschedule()).unref();
   }
 
-  async #scheduled(): Promise<void> {
+  async #runAndReschedule(): Promise<void> {
     const began = performance.now();
     await this.run();
     if (this.hasDamage) this.#schedule(Math.min(this.#intervalMs, DAMAGED_MS));
@@ -112,21 +112,23 @@ export class Scrub {
     const { logger, machine } = this.#context;
     const began = performance.now();
     const before = this.bytes;
+    // Each part, with the error code that it reports if its data stays unreadable.
     const parts = [
-      ["corruption", () => this.#files()],
-      ["corruption", () => this.#records()],
-      ["logCorruption", () => this.#log()],
+      ["corruption", () => this.#verifyStoreFiles()],
+      ["corruption", () => this.#verifyRecords()],
+      ["logCorruption", () => this.#verifyLog()],
     ] as const;
     const errors: QuorateError[] = [];
     this.isRunning = true;
     try {
       for (const [code, read] of parts) {
-        const error = await this.#check(code, read);
+        const error = await this.#runWithRereads(code, read);
         // Give up if the member is stopping, or if a snapshot has replaced the store, which closes the old one.
         if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
         if (error === null) continue;
         errors.push(error);
-        if (findingOf(error) !== null) await this.#onDamage(error);
+        const isDamage = findingOf(error) !== null;
+        if (isDamage) await this.#onDamage(error);
         else logger.warn({ reason: error.message }, "scrub failed");
       }
     } finally {
@@ -145,15 +147,15 @@ export class Scrub {
    * Runs `read`, and resolves with its error, or null. After a read error it tries again, unless the last scrub has already found
    * damage. A read error that persists is damage, and is returned with the code `code`.
    */
-  async #check(code: ErrorCode, read: () => Promise<void>): Promise<QuorateError | null> {
-    for (let rereads = this.hasDamage ? 0 : REREADS; ; rereads--) {
+  async #runWithRereads(code: ErrorCode, read: () => Promise<void>): Promise<QuorateError | null> {
+    for (let rereadsLeft = this.hasDamage ? 0 : REREADS; ; rereadsLeft--) {
       try {
         await read();
         return null;
       } catch (thrown) {
         const error = QuorateError.from(thrown);
         if (!isReadError(error) || this.#stop.signal.aborted) return error;
-        if (rereads === 0) return new QuorateError(code, error.message, error);
+        if (rereadsLeft === 0) return new QuorateError(code, error.message, error);
         this.#context.logger.warn({ reason: error.message }, "scrub failed to read: trying again");
         this.#isSuspicious = true;
         await this.#sleep(Math.min(this.#intervalMs, REREAD_MS));
@@ -162,7 +164,7 @@ export class Scrub {
   }
 
   /** Checks the files of the store against their checksums. */
-  async #files(): Promise<void> {
+  async #verifyStoreFiles(): Promise<void> {
     const { logger, machine } = this.#context;
     const onHarmless = ({ message: reason }: Error): void =>
       logger.warn({ reason }, "a value file is damaged, but its live data is intact: rewriting it");
@@ -170,7 +172,7 @@ export class Scrub {
   }
 
   /** Checks every record in a consistent view of the store. */
-  async #records(): Promise<void> {
+  async #verifyRecords(): Promise<void> {
     const sealed = await this.#context.machine.buffer.sealedView();
     try {
       await this.#throttled(verifyRecords(sealed));
@@ -179,7 +181,7 @@ export class Scrub {
     }
   }
 
-  /** Runs the steps of `work` with pauses, to stay below the processor share. */
+  /** Runs the steps of `work` with pauses, to stay below the processor share. Each step yields the bytes that it read. */
   async #throttled(work: AsyncGenerator<number, void>): Promise<void> {
     const { stats, machine } = this.#context;
     const { values } = machine.backend;
@@ -194,18 +196,20 @@ export class Scrub {
         // store.
         const isAwaited = stats.defragmenting > 0 || !values.isConverted;
         const share = isAwaited || this.#isSuspicious ? FAST_SHARE : this.#share;
-        // Sleep so long that the step was only `share` of the step and the pause together.
-        await this.#sleep((performance.now() - began) * (1 / share - 1));
+        const stepMs = performance.now() - began;
+        // Pause so that stepMs / (stepMs + pause) = share.
+        await this.#sleep(stepMs * (1 / share - 1));
       }
     } finally {
       await work.return();
     }
   }
 
-  async #log(): Promise<void> {
+  async #verifyLog(): Promise<void> {
     const { wal, dataDir } = this.#context;
-    await this.#votes();
+    await this.#verifyVotes();
     const extent = wal.extent();
+    // Holds at most one file: the one that was read last.
     const files = new Map<string, FileHandle>();
     const read = async (name: string, offset: number, length: number): Promise<Uint8Array> => {
       let file = files.get(name);
@@ -226,14 +230,15 @@ export class Scrub {
       // Ignore the error if a WAL file (a segment) was released during the scrub, because the file may have been reused for new
       // data. The next scrub reads that data.
       const needed = new Set(wal.extent().segments.map(({ name }) => name));
-      if (extent.segments.every(({ name }) => needed.has(name))) throw error;
+      const wasAnyReleased = extent.segments.some(({ name }) => !needed.has(name));
+      if (!wasAnyReleased) throw error;
     } finally {
       for (const file of files.values()) await file.close();
     }
   }
 
   /** Checks the vote file, which has two copies of the Raft term and vote, and rewrites both if one is damaged. */
-  async #votes(): Promise<void> {
+  async #verifyVotes(): Promise<void> {
     if (await this.#areVotesIntact()) return;
     await this.#sleep(APPEND_MS);
     if (await this.#areVotesIntact()) return;

@@ -71,8 +71,8 @@ export class LogRetention {
   tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    // `wal.full` means that there is no space for the next WAL file, and `wal.isStalled` means that appends are waiting for it.
-    // Check the first, because it already rejects writes, so the WAL may never stall.
+    // `wal.full` means that there is no space for the next WAL file. Do not wait until appends stall for lack of that file:
+    // writes are already rejected, so that may never happen.
     this.#isDiskFull = this.#disk.isFull || this.#wal.full;
     this.#release();
     if (!this.#isDiskFull) this.#checkpoints.tick(nowMs);
@@ -109,19 +109,21 @@ export class LogRetention {
    */
   #release(): void {
     const { durableIndex, appliedIndex } = this.#machine().buffer;
-    const forFollowers = appliedIndex - this.#catchUpEntries;
-    const below = Math.min(durableIndex, forFollowers, this.#firstForReaders(durableIndex));
-    // First release what nothing needs. Then release what only followers and readers need, until the log fits its size limit.
-    if (below > this.#wal.firstIndex()) this.#wal.release(below as Index);
-    this.#wal.release(durableIndex as Index, this.#isDiskFull ? 0 : this.#bytesMax);
+    const firstForFollowers = appliedIndex - this.#catchUpEntries;
+    const firstForReaders = this.#firstForReaders(durableIndex);
+    const firstNeeded = Math.min(durableIndex, firstForFollowers, firstForReaders);
+    if (firstNeeded > this.#wal.firstIndex()) this.#wal.release(firstNeeded as Index);
+    // Also release what only followers and readers need, until the log fits its size limit.
+    const sizeLimit = this.#isDiskFull ? 0 : this.#bytesMax;
+    this.#wal.release(durableIndex as Index, sizeLimit);
   }
 
   /**
-   * Returns the first entry that the log keeps for its readers. If the disk is low on space, the log keeps none before `end` for
-   * them, so that readers never block writes.
+   * Returns the first entry that the log keeps for its readers. If the disk is low on space, it keeps none before
+   * `durableIndex` for them, so that readers never block writes.
    */
-  #firstForReaders(end: number): number {
+  #firstForReaders(durableIndex: number): number {
     const first = this.#readers.firstNeeded(this.#nowMs);
-    return first < end && this.#disk.isLogDiskLow() ? end : first;
+    return first < durableIndex && this.#disk.isLogDiskLow() ? durableIndex : first;
   }
 }

@@ -34,6 +34,9 @@ import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;
 const NOT_FOLLOWED = "this member does not follow the sender";
+/** The outcomes of a transfer, for the statistics. */
+const SUCCEEDED = true;
+const FAILED = false;
 
 export interface SnapshotTransferContext {
   readonly config: LevelOptions;
@@ -76,7 +79,8 @@ export class SnapshotTransfer implements SnapshotTarget {
   readonly #sending = new Map<MemberId, Sending>();
   readonly #catchingUp = new Map<MemberId, CatchingUp>();
   /** Updates the statistics when the incoming snapshot ends. Null while no snapshot is being received. */
-  #received: ((nowMs: number, ok: boolean, bytes: number) => void) | null = null;
+  #onReceiveEnd: ((nowMs: number, ok: boolean, bytes: number) => void) | null = null;
+  /** The snapshot that was offered to Raft, until it is installed or discarded. */
   #candidate: Candidate | null = null;
   #isClosed = false;
 
@@ -147,9 +151,9 @@ export class SnapshotTransfer implements SnapshotTarget {
     if (!this.#context.admission.accepts(header.handshake)) return NOT_FOLLOWED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     if (header.mark.index > machine.appliedIndex) return "";
-    // This member does not need the data. It still offers the mark to Raft, so that Raft replies with this member's progress.
-    // Otherwise a leader of release 0.1.0 would keep sending snapshots to a member that was rebuilt from its peers. Raft first
-    // compares the sender's last entry with the log, and does not reply if the two logs have diverged.
+    // This member does not need the data. It still offers the mark, so that Raft replies with this member's progress, unless the
+    // mark shows that the two logs have diverged. Without that reply, a leader of release 0.1.0 would keep sending snapshots to a
+    // member that was rebuilt from its peers.
     const { index, term } = header.mark;
     this.#offer(header, { index, term, membership: machine.membership() } as SnapshotMark);
     return "the snapshot is not newer than this member's data";
@@ -159,7 +163,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     header: SnapshotHeader,
   ): Promise<{ readonly backend: Backend; readonly path: string }> {
     const from = (header.handshake?.from ?? 0n) as MemberId;
-    this.#received = this.#context.stats.received.begin(from, performance.now());
+    this.#onReceiveEnd = this.#context.stats.received.begin(from, performance.now());
     try {
       const { config, dataDir, machine, storeFormat } = this.#context;
       // A new member adopts the leader's store format first. `separates` then says whether large values go to value files.
@@ -169,7 +173,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       return { path, backend: await openStore(path, { ...config, separates }) };
     } catch (error) {
       // The disk may be full. The leader tries again.
-      this.#ended(false, 0);
+      this.#recordReceive(FAILED, 0);
       throw error;
     }
   }
@@ -179,7 +183,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     // Prepare the change of stores on disk now. Once Raft has accepted the snapshot, a full disk must not prevent its use.
     this.#context.dataDir.prepareStore(path);
     const machine = await this.#context.openMachine(backend);
-    this.#ended(true, machine.buffer.liveBytes);
+    this.#recordReceive(SUCCEEDED, machine.buffer.liveBytes);
     // During a long transfer, this member may have learned that the sender's log has diverged from its own.
     if (admission.isApart(header.handshake?.from ?? 0n)) {
       await machine.close();
@@ -194,8 +198,8 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#offer(header, mark);
     await nextTurn();
     while (this.#mayInstall(mark)) await sleep(POLL_INSTALL_MS);
-    // `take` clears the candidate when the member installs it.
-    if (this.#candidate === null) {
+    const wasTaken = this.#candidate === null;
+    if (wasTaken) {
       logger.info({ index: mark.index }, "installed snapshot from peer");
       return;
     }
@@ -227,14 +231,14 @@ export class SnapshotTransfer implements SnapshotTarget {
   }
 
   async abandon(path: string, backend: Backend): Promise<void> {
-    this.#ended(false, 0);
+    this.#recordReceive(FAILED, 0);
     await backend.close();
     await rm(path, { recursive: true, force: true });
   }
 
-  #ended(ok: boolean, bytes: number): void {
-    this.#received?.(performance.now(), ok, bytes);
-    this.#received = null;
+  #recordReceive(ok: boolean, bytes: number): void {
+    this.#onReceiveEnd?.(performance.now(), ok, bytes);
+    this.#onReceiveEnd = null;
   }
 
   async #send(message: SnapshotMessage, signal: AbortSignal): Promise<void> {
@@ -266,7 +270,7 @@ export class SnapshotTransfer implements SnapshotTarget {
         const size = await sendSnapshot(connect, header, sealed.view, signal);
         logger.info({ peer: to, index: sealed.appliedIndex, size }, "sent snapshot to peer");
         stats.snapshots.observe((performance.now() - began) / 1000);
-        onEnd(performance.now(), true, size);
+        onEnd(performance.now(), SUCCEEDED, size);
       } finally {
         disconnect();
         await sealed.view.close();
@@ -275,7 +279,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       const { code, message: reason } = QuorateError.from(error);
       if (code === "corruption") throw error;
       this.#catchingUp.delete(to);
-      onEnd(performance.now(), false, 0);
+      onEnd(performance.now(), FAILED, 0);
       if (!signal.aborted) logger.warn({ peer: to, reason }, "could not send snapshot to peer");
     }
     loop.onSnapshotEnded(to);

@@ -29,16 +29,16 @@ interface StateContext extends Replica {
 export class StateKeeper implements States {
   readonly #context: StateContext;
   readonly #firstRead = Promise.withResolvers<void>();
-  #hasRead = false;
+  #isFirstReadDone = false;
   /** The member may have missed entries, and no linearizable read has succeeded since. */
   #mustCatchUp = true;
   /**
    * A token that identifies the read that will clear `#mustCatchUp`. Null if no read is waiting, or if the member may have missed
    * more since the read began.
    */
-  #read: object | null = null;
+  #pendingRead: object | null = null;
   /** A member that has not caught up by this time counts as behind. Most members catch up at once. */
-  #patienceEndsMs = Number.POSITIVE_INFINITY;
+  #catchUpDeadlineMs = Number.POSITIVE_INFINITY;
   #startedAtMs = Number.POSITIVE_INFINITY;
   #isBehind = false;
   #standIn: MemberId | null = null;
@@ -67,7 +67,10 @@ export class StateKeeper implements States {
     if (this.#isStopping) return "stopping";
     const hasLeader = context.leader() !== NO_MEMBER;
     // A member that still has no leader one election timeout after its start is leaderless instead of starting.
-    if (!this.#hasRead && (hasLeader || performance.now() - this.#startedAtMs < config.electionMs))
+    if (
+      !this.#isFirstReadDone &&
+      (hasLeader || performance.now() - this.#startedAtMs < config.electionMs)
+    )
       return "starting";
     if (!hasLeader) return "leaderless";
     if (freshness.error !== null) return "stale";
@@ -115,7 +118,7 @@ export class StateKeeper implements States {
 
   start(): void {
     this.#startedAtMs = performance.now();
-    this.#patienceEndsMs = this.#startedAtMs + this.#context.config.electionMs;
+    this.#catchUpDeadlineMs = this.#startedAtMs + this.#context.config.electionMs;
     this.#catchUp();
   }
 
@@ -130,23 +133,32 @@ export class StateKeeper implements States {
   tick(nowMs: number, lateMs: number): void {
     const { config, health } = this.#context;
     const hasLeader = this.#context.leader() !== NO_MEMBER;
-    if (health.impairment !== null || !hasLeader || lateMs > config.electionMs) {
-      this.#mustCatchUp = true;
-      // After the first read, an impairment discards the pending read. A read that only waits for a leader is kept, because it
-      // covers all that the member has missed until then.
-      if (this.#hasRead && health.impairment !== null) this.#read = null;
-      // A member that already forwards gets no time to catch up. It counts as behind at once, and so keeps forwarding.
-      this.#patienceEndsMs = nowMs + (this.calls === "forward" ? 0 : config.electionMs);
-    }
+    const wasPaused = lateMs > config.electionMs;
+    if (health.impairment !== null || !hasLeader || wasPaused) this.#requireCatchUp(nowMs);
     if (!this.#mustCatchUp) return;
-    // An impaired member starts no read, except for its first one, because the read would not count as catching up.
-    if (this.#read === null && (health.impairment === null || !this.#hasRead)) this.#catchUp();
-    // After a pause of this process, the peers' latest reports are still unread, so their states may be outdated.
-    if (lateMs > config.electionMs / 2) return;
+    // A read during an impairment does not count as catching up, so an impaired member starts only its first one.
+    const isReadUseful = health.impairment === null || !this.#isFirstReadDone;
+    if (this.#pendingRead === null && isReadUseful) this.#catchUp();
+    // Even after a shorter pause, the peers' latest reports are still unread.
+    const mayHaveOldPeerStates = lateMs > config.electionMs / 2;
+    if (mayHaveOldPeerStates) return;
     const ready = this.#readyPeers();
     // A member is behind only if some peer is ready. The leader never is behind, however long its first commit takes.
-    this.#isBehind = nowMs >= this.#patienceEndsMs && ready.length > 0 && !this.#context.isLeader();
+    this.#isBehind =
+      nowMs >= this.#catchUpDeadlineMs && ready.length > 0 && !this.#context.isLeader();
     this.#standIn = this.#nearest(ready.filter((peer) => health.takesCalls(peer)));
+  }
+
+  /** Notes that this member may have missed entries, and sets the deadline for catching up. */
+  #requireCatchUp(nowMs: number): void {
+    const { config, health } = this.#context;
+    this.#mustCatchUp = true;
+    // An impairment discards the pending read, except for the first one. A read that only waits for a leader is kept, because it
+    // covers all that the member has missed until then.
+    if (this.#isFirstReadDone && health.impairment !== null) this.#pendingRead = null;
+    // A member that already forwards gets no time to catch up. It counts as behind at once, and so keeps forwarding.
+    const graceMs = this.calls === "forward" ? 0 : config.electionMs;
+    this.#catchUpDeadlineMs = nowMs + graceMs;
   }
 
   /**
@@ -178,21 +190,21 @@ export class StateKeeper implements States {
     const { health, loop, restartGate } = this.#context;
     if (loop.reads.isStopped) return;
     const read = {};
-    this.#read = read;
+    this.#pendingRead = read;
     loop.linearize({
       onReadable: () => {
-        if (!this.#hasRead) restartGate.onLinearized();
-        this.#hasRead = true;
+        if (!this.#isFirstReadDone) restartGate.onLinearized();
+        this.#isFirstReadDone = true;
         this.#firstRead.resolve();
-        if (this.#read !== read) return;
-        this.#read = null;
+        if (this.#pendingRead !== read) return;
+        this.#pendingRead = null;
         if (health.impairment !== null) return;
         this.#mustCatchUp = false;
         this.#isBehind = false;
         this.#standIn = null;
       },
       onReadFailure: () => {
-        if (this.#read === read) this.#catchUp();
+        if (this.#pendingRead === read) this.#catchUp();
       },
     });
   }

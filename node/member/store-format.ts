@@ -51,12 +51,14 @@ export interface FormatContext extends Pick<
 
 export class FormatKeeper {
   readonly #context: FormatContext;
+  /** The format that was last read from FORMAT, or successfully written to it. */
   #format: StoreFormat;
   /** Whether FORMAT durably says `#format`. After a failed write it may say either. */
   #isRecorded = true;
   /** The format to which records are being converted; null if there is nothing to do. */
   #target: StoreFormat | null = null;
   #stableSinceMs: number | null = null;
+  /** The last result of `#hasRoom`, so that it warns only once. */
   #hadRoom = true;
 
   constructor(context: FormatContext) {
@@ -74,7 +76,8 @@ export class FormatKeeper {
   }
 
   /**
-   * Whether this member has chosen format 2 by itself. A choice forced by --store-format says nothing about the other members.
+   * Whether this member has settled on format 2 by itself, which new members may copy. A choice forced by --store-format does not
+   * count, because it says nothing about the other members.
    */
   get isSettled(): boolean {
     const { config, machine } = this.#context;
@@ -82,35 +85,55 @@ export class FormatKeeper {
   }
 
   /**
-   * Called before storing the snapshot of a leader that has chosen format 2 by itself. A new member then adopts format 2 at once,
-   * so that it need not write its data twice.
+   * Called before storing the snapshot of a leader that `isSettled`. A new member, which has no member list yet, then adopts
+   * format 2 at once, so that it need not write its data twice.
    */
   onSettledLeader(): void {
-    if (this.#context.machine.members.list().length === 0) this.tick(performance.now(), true);
+    const joinsFormat2 = this.#context.machine.members.list().length === 0;
+    if (joinsFormat2) this.tick(performance.now(), joinsFormat2);
+  }
+
+  /** Chooses the format, and starts or ends a conversion. Called at the start, and then once a second. */
+  tick(nowMs: number, joinsFormat2: boolean = false): void {
+    const formatBefore = this.#format;
+    const wanted = this.#choose(nowMs, joinsFormat2);
+    this.#apply(wanted);
+    this.#trackConversion(wanted, formatBefore);
+  }
+
+  /** Returns the planned format, unless that is a step up to format 2 for which there is no room. */
+  #choose(nowMs: number, joinsFormat2: boolean): StoreFormat {
+    const facts = { ...this.#observe(nowMs), joinsFormat2 };
+    const planned = planStoreFormat(facts);
+    const isStepUp = planned > facts.current;
+    return isStepUp && !this.#hasRoom() ? facts.current : planned;
   }
 
   /**
-   * Chooses the format, and starts or ends a conversion. Called at the start, and then once a second. The store converts its
-   * records in the background, in the direction that `values.separates` gives.
+   * Updates FORMAT and `values.separates`, which sets the direction in which the store converts its records in the background.
+   * FORMAT says 2 before the first value file exists, and until the last one is gone.
    */
-  tick(nowMs: number, joinsFormat2: boolean = false): void {
+  #apply(wanted: StoreFormat): void {
     const { dataDir, machine } = this.#context;
     const { values } = machine.backend;
-    const before = this.#format;
-    const facts = { ...this.#observe(nowMs), joinsFormat2 };
-    const planned = planStoreFormat(facts);
-    const wanted = planned > facts.current && !this.#hasRoom() ? facts.current : planned;
     values.pauseConversion(dataDir.space.isFull);
-    // FORMAT says 2 before the first value file exists, and until the last one is gone.
-    values.separates = wanted === 2 && this.#writeFormat(2);
-    if (wanted === 1) {
-      // A snapshot that is being received may have value files, too.
-      const mayHaveFiles = values.isUsed || (before === 2 && dataDir.hasOtherStores);
-      this.#writeFormat(mayHaveFiles ? 2 : 1);
+    if (wanted === 2) {
+      const isWritten = this.#writeFormat(2);
+      values.separates = isWritten;
+      return;
     }
+    values.separates = false;
+    // Another store, such as a snapshot that is being received, may have value files, too.
+    const mayHaveValueFiles = values.isUsed || (this.#format === 2 && dataDir.hasOtherStores);
+    this.#writeFormat(mayHaveValueFiles ? 2 : 1);
+  }
+
+  /** Notes and logs when a conversion begins and ends. One that takes only this tick does both at once. */
+  #trackConversion(wanted: StoreFormat, formatBefore: StoreFormat): void {
+    const { values } = this.#context.machine.backend;
     const isDone = this.#format === wanted && values.isConverted;
-    // A conversion begins if work remains. It also begins, and ends at once, if this tick alone has changed the format.
-    if (this.#target !== wanted && (!isDone || before !== wanted)) this.#onBegin(wanted);
+    const hadNothingToDo = isDone && formatBefore === wanted;
+    if (this.#target !== wanted && !hadNothingToDo) this.#onBegin(wanted);
     if (this.#target !== null && isDone) this.#onEnd(wanted);
   }
 
@@ -124,8 +147,10 @@ export class FormatKeeper {
     const hasOlderMember = protocols.some((each) => each > 0 && each < FORMAT_2_PROTOCOL);
     const isDowngrading = machine.versions.downgrade.enabled;
     // A member that joins has no member list before its snapshot.
-    const isWhole = members.length > 0 && peers.every((id) => links.activeSinceMs(id) !== null);
-    const isStable = isWhole && context.leader() !== NO_MEMBER && !hasOlderMember && !isDowngrading;
+    const areAllConnected =
+      members.length > 0 && peers.every((id) => links.activeSinceMs(id) !== null);
+    const isStable =
+      areAllConnected && context.leader() !== NO_MEMBER && !hasOlderMember && !isDowngrading;
     this.#stableSinceMs = isStable ? (this.#stableSinceMs ?? nowMs) : null;
     const settledMs = nowMs - (this.#stableSinceMs ?? nowMs);
     // A conversion continues in its direction. For example, one to format 1 continues after the older member has left.

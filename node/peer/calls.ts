@@ -69,20 +69,21 @@ export class PeerCalls {
    * share one call.
    */
   async renewLease(leader: MemberId, id: bigint): Promise<number> {
-    let turn = this.#renewals;
-    if (turn === null || turn.leader !== leader || turn.ids.length >= RENEWALS_MAX) {
-      turn = this.#collectRenewals(leader);
-      this.#renewals = turn;
+    let batch = this.#renewals;
+    if (batch === null || batch.leader !== leader || batch.ids.length >= RENEWALS_MAX) {
+      batch = this.#beginRenewals(leader);
+      this.#renewals = batch;
     }
-    const at = turn.ids.push(id) - 1;
-    const { ttls } = await turn.answer;
+    const at = batch.ids.push(id) - 1;
+    const { ttls } = await batch.answer;
     return ttls[at] ?? 0;
   }
 
-  #collectRenewals(leader: MemberId): Renewals {
+  /** Returns an empty batch, which is sent at the end of this event-loop turn with the IDs that it has by then. */
+  #beginRenewals(leader: MemberId): Renewals {
     const ids: bigint[] = [];
-    const ended = new Promise<void>((resolve) => setImmediate(resolve));
-    const answer = ended.then(() => {
+    const turnEnded = new Promise<void>((resolve) => setImmediate(resolve));
+    const answer = turnEnded.then(() => {
       if (this.#renewals?.ids === ids) this.#renewals = null;
       return this.ask(leader, Peer.leaseRenew, { ids, tellsHolders: true });
     });

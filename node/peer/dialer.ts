@@ -99,12 +99,14 @@ async function connectToAny(found: Awaited<ReturnType<Locate>>, port: number): P
   for (const { address: host, localAddress } of found) {
     if (attempts.length > 0) {
       // Wait before trying the next address. Stop if an attempt succeeds meanwhile, and continue at once if all have failed.
-      const connected = Promise.any(attempts).then(Boolean, () => false);
-      if (await Promise.race([connected, sleep(NEXT_ADDRESS_MS, false)])) break;
+      const anySucceeds = Promise.any(attempts).then(Boolean, () => false);
+      const falseAfterDelay = sleep(NEXT_ADDRESS_MS, false);
+      const isConnected = await Promise.race([anySucceeds, falseAfterDelay]);
+      if (isConnected) break;
     }
     const socket = connectTcp({ host, port, localAddress, noDelay: true });
     sockets.push(socket);
-    const attempt = settled(socket, "connect", "the connection took too long", CONNECT_MS_MAX);
+    const attempt = waitFor(socket, "connect", "the connection took too long", CONNECT_MS_MAX);
     attempts.push(attempt.then(() => socket));
   }
   const first = await Promise.any(attempts).catch(({ errors }: { errors: Error[] }) => {
@@ -123,13 +125,10 @@ export function isRefused(error: NodeJS.ErrnoException): boolean {
     : error.code === "ECONNREFUSED";
 }
 
-/**
- * Resolves when the socket emits `event`. Rejects, and destroys the socket, on an error or after `ms`. `late` is the error text
- * for the timeout.
- */
-function settled(socket: Socket, event: string, late: string, ms: number): Promise<void> {
+/** Resolves when the socket emits `event`. Rejects, and destroys the socket, on an error or after `ms`. */
+function waitFor(socket: Socket, event: string, timeoutText: string, ms: number): Promise<void> {
   return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => socket.destroy(new Error(late)), ms);
+    const timer = setTimeout(() => socket.destroy(new Error(timeoutText)), ms);
     socket.once(event, () => {
       clearTimeout(timer);
       resolve();

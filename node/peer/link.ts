@@ -68,6 +68,7 @@ export class Link {
   readonly #connect: PeerConnector;
   readonly #events: LinkEvents;
   readonly #logger: Logger;
+  /** Tracks the streams in both directions, and calls `onDisconnected` when none is left. */
   readonly #absence: Absence;
   /** The peer's URLs in the member list of this member. */
   #peerUrls: readonly string[];
@@ -340,17 +341,22 @@ export class Link {
     this.roundTrips.observe((performance.now() - this.#probedAtMs) / 1000);
     if (answer.handshake !== null) this.#events.onAnswer(this.peer, answer.handshake);
     const refusal = answer.handshake?.refusal ?? "";
-    if (refusal === "") {
-      if (!this.#connected) this.#onConnected();
-      this.#etcdVersion = answer.handshake?.etcdVersion ?? "";
-      this.#protocolMax = answer.handshake?.protocolMax ?? 0;
-      this.#activeSinceMs ??= performance.now();
-      if (this.#down) this.#logger.info({ peer: this.peer }, "peer is reachable again");
-      this.#down = false;
-      this.#refusal = "";
-      this.#retries = 0;
-      return;
-    }
+    if (refusal === "") this.#onAccepted(answer.handshake);
+    else this.#onRejected(refusal);
+  }
+
+  #onAccepted(theirs: Handshake | null): void {
+    if (!this.#connected) this.#onConnected();
+    this.#etcdVersion = theirs?.etcdVersion ?? "";
+    this.#protocolMax = theirs?.protocolMax ?? 0;
+    this.#activeSinceMs ??= performance.now();
+    if (this.#down) this.#logger.info({ peer: this.peer }, "peer is reachable again");
+    this.#down = false;
+    this.#refusal = "";
+    this.#retries = 0;
+  }
+
+  #onRejected(refusal: string): void {
     this.#activeSinceMs = null;
     if (refusal !== this.#refusal)
       this.#logger.warn({ peer: this.peer, refusal }, "peer rejects the link");
@@ -373,12 +379,13 @@ export class Link {
     );
   }
 
+  /** `wasRefused` is about the TCP connection, not the handshake: nothing listens at the peer's address. */
   #onEnd(stream: ClientStream, reason: string, wasRefused: boolean): void {
     if (stream !== this.#stream || this.#closed) return;
     this.#stream = null;
     this.isGone = wasRefused;
-    // A URL that has worked gets one more attempt before the others.
-    const again = this.#connected ? this.#url : undefined;
+    // A URL that has worked gets one more attempt before the others. Without one, `#open` takes the next URL.
+    const workingUrl = this.#connected ? this.#url : undefined;
     if (this.#connected) this.disconnects++;
     this.#connected = false;
     this.#activeSinceMs = null;
@@ -392,7 +399,7 @@ export class Link {
     // While the peer's process may just have died, `Absence` asks for quick attempts, to find that out soon.
     const redialMs = this.#absence.onOutgoingClosed(wasRefused);
     const delayMs = redialMs ?? backoffMs(BACKOFF, ++this.#retries);
-    this.#retry = setTimeout(() => this.#open(again), delayMs);
+    this.#retry = setTimeout(() => this.#open(workingUrl), delayMs);
     this.#retry.unref();
   }
 

@@ -43,19 +43,20 @@ export async function packRows(
   const reads: ValueRead[] = [];
   const packed: BackendRow[] = [];
   let end = 0;
-  for (const [row, [key, value]] of rows.entries()) {
-    const from = end;
-    const at = from + ROW_HEAD_BYTES + key.length;
-    end += sizes[row] as number;
-    bytes.writeUInt32LE(key.length, from);
-    bytes.writeUInt32LE(end - at, from + 4);
-    bytes.set(key, from + ROW_HEAD_BYTES);
-    packed.push([key, bytes.subarray(at, end)]);
+  for (const [index, [key, value]] of rows.entries()) {
+    const rowAt = end;
+    const keyAt = rowAt + ROW_HEAD_BYTES;
+    const valueAt = keyAt + key.length;
+    end += sizes[index] as number;
+    bytes.writeUInt32LE(key.length, rowAt);
+    bytes.writeUInt32LE(end - valueAt, rowAt + 4);
+    bytes.set(key, keyAt);
+    packed.push([key, bytes.subarray(valueAt, end)]);
     const summary = summaryOf(key, value);
-    if (summary === null) bytes.set(value, at);
+    if (summary === null) bytes.set(value, valueAt);
     else {
       // `read` later fills in the record from its value file. The CRC after the record comes from the summary.
-      reads.push({ ...positionOf(key), into: bytes, at });
+      reads.push({ ...positionOf(key), into: bytes, at: valueAt });
       bytes.writeUInt32LE(summary.crc, end - CRC_BYTES);
     }
   }

@@ -37,6 +37,9 @@ export interface SnapshotAnswers {
 
 /** The receiver acknowledges each time that it has written this many more bytes. */
 const ACKNOWLEDGE_BYTES = 512 * 1024;
+/** What an acknowledgment says about the new store: whether the member has taken it over. */
+const HANDED_OVER = true;
+const NOT_HANDED_OVER = false;
 
 /** Receives one snapshot. Gives it up if the sender makes no progress. */
 export class SnapshotReceiver {
@@ -103,12 +106,13 @@ export class SnapshotReceiver {
     this.#answers = answers;
     this.#resumingOn = this.#isComplete ? null : answers;
     // If everything has arrived, say so at once, because the step below must wait until the snapshot is installed.
-    if (this.#isComplete) this.#acknowledge(false);
+    if (this.#isComplete) this.#acknowledge(NOT_HANDED_OVER);
     this.#enqueue(async () => {
+      // Do nothing if the reply was sent above, or if yet another stream has taken over.
       if (this.#ended || this.#resumingOn !== answers) return;
       this.#resumingOn = null;
       this.#logger.info({ offset: this.#offset }, "resuming snapshot from peer");
-      this.#acknowledge(false);
+      this.#acknowledge(NOT_HANDED_OVER);
     });
   }
 
@@ -176,7 +180,7 @@ export class SnapshotReceiver {
     for (const row of rows)
       if (row.type === "put" && isLarge(row.key, row.value)) checkRecord(row.key, row.value);
     if (rows.length > 0) await store.backend.commit(rows);
-    if (this.#offset - this.#acknowledged >= ACKNOWLEDGE_BYTES) this.#acknowledge(false);
+    if (this.#offset - this.#acknowledged >= ACKNOWLEDGE_BYTES) this.#acknowledge(NOT_HANDED_OVER);
   }
 
   async #finish(chunk: SnapshotChunk): Promise<void> {
@@ -194,19 +198,17 @@ export class SnapshotReceiver {
     await store.backend.flush();
     await this.#target.complete(header, store.path, store.backend);
     this.#store = null;
-    this.#acknowledge(true);
+    this.#acknowledge(HANDED_OVER);
     this.#ended = true;
     this.#answers.end();
   }
 
-  /**
-   * Tells the sender the current offset. `complete` means that the member has taken over the store. While a resumed stream waits
-   * for its first reply, the acknowledgments of earlier chunks are left out.
-   */
-  #acknowledge(complete: boolean): void {
-    if (this.#ended || (this.#resumingOn !== null && !complete)) return;
+  /** Tells the sender the current offset. */
+  #acknowledge(isHandedOver: boolean): void {
+    // A resumed stream gets no acknowledgments of the previous stream's chunks (see `#resumingOn`).
+    if (this.#ended || (this.#resumingOn !== null && !isHandedOver)) return;
     this.#acknowledged = this.#offset;
-    this.#answers.reply(snapshotReply({ offset: this.#offset, complete }));
+    this.#answers.reply(snapshotReply({ offset: this.#offset, complete: isHandedOver }));
   }
 
   #refuse(reason: string): void {

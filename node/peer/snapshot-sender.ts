@@ -43,26 +43,28 @@ export async function sendSnapshot(
 ): Promise<number> {
   signal.throwIfAborted();
   const sender = new SnapshotSender(header, INSTALL_SECONDS_MAX);
-  let stream: ClientDuplexStream<Buffer, SnapshotReply> | undefined;
+  // The stream in use; undefined after a break. Events of earlier streams are ignored.
+  let current: ClientDuplexStream<Buffer, SnapshotReply> | undefined;
   let retry: NodeJS.Timeout | undefined;
   const open = (): void => {
-    const own: ClientDuplexStream<Buffer, SnapshotReply> = connect().makeBidiStreamRequest(
+    const stream: ClientDuplexStream<Buffer, SnapshotReply> = connect().makeBidiStreamRequest(
       Peer.snapshot.path,
       (bytes: Buffer) => bytes,
       (bytes: Buffer) => decodeSnapshotReply(bytes),
     );
-    stream = own;
+    current = stream;
     const onBroken = (error: Error): void => {
-      if (stream !== own) return;
-      stream = undefined;
-      if (sender.onBroken(error)) retry = setTimeout(reopen, RESUME_AFTER_MS);
+      if (current !== stream) return;
+      current = undefined;
+      const canResume = sender.onBroken(error);
+      if (canResume) retry = setTimeout(reopen, RESUME_AFTER_MS);
     };
-    own.on("data", (reply: SnapshotReply) => {
-      if (stream === own) sender.onReply(reply);
+    stream.on("data", (reply: SnapshotReply) => {
+      if (current === stream) sender.onReply(reply);
     });
-    own.on("error", onBroken);
-    own.on("end", () => onBroken(new Error("the peer ended the stream")));
-    sender.attach((chunk) => own.write(chunk));
+    stream.on("error", onBroken);
+    stream.on("end", () => onBroken(new Error("the peer ended the stream")));
+    sender.attach((chunk) => stream.write(chunk));
   };
   const reopen = (): void => {
     try {
@@ -79,8 +81,8 @@ export async function sendSnapshot(
   } finally {
     signal.removeEventListener("abort", onAbort);
     clearTimeout(retry);
-    const last = stream;
-    stream = undefined;
+    const last = current;
+    current = undefined;
     last?.cancel();
   }
 }
@@ -110,6 +112,7 @@ export class SnapshotSender {
   /** True from the break of a stream until the peer has said where the next stream continues. */
   #isBroken = false;
   #hasSentAll = false;
+  /** Whether the peer has reported that it has the whole snapshot on disk. */
   #complete = false;
   #failure: Error | null = null;
   /** Resolved and replaced by `#wake`, so that `#until` checks its condition again. */
@@ -153,9 +156,7 @@ export class SnapshotSender {
       return;
     }
     this.#acknowledged = Math.max(this.#acknowledged, reply.offset);
-    for (const { offset, bytes } of this.#unacknowledged)
-      if (offset < reply.offset && offset >= this.#reusableFrom) giveBuffer(bytes);
-    this.#unacknowledged = this.#unacknowledged.filter(({ offset }) => offset >= reply.offset);
+    this.#dropChunksBefore(reply.offset);
     this.#isResumable = reply.resumable;
     this.#complete ||= reply.complete;
     // The first reply on a new stream says where to continue, so repeat the chunks that are still unacknowledged.
@@ -178,6 +179,13 @@ export class SnapshotSender {
   fail(error: Error): void {
     this.#failure ??= error;
     this.#wake();
+  }
+
+  /** Forgets the chunks that the peer has acknowledged, and returns their buffers to the pool where that is safe. */
+  #dropChunksBefore(end: number): void {
+    for (const { offset, bytes } of this.#unacknowledged)
+      if (offset < end && offset >= this.#reusableFrom) giveBuffer(bytes);
+    this.#unacknowledged = this.#unacknowledged.filter(({ offset }) => offset >= end);
   }
 
   async #sendRows(rows: readonly BackendRow[], view: BackendView): Promise<void> {

@@ -34,6 +34,12 @@ import type { DiskSpace } from "../storage/disk-space.ts";
 
 const MAGIC = Buffer.from("QAUTHOR1", "latin1");
 const CRC_BYTES = 4;
+/** The offsets of the fields in a frame's head. */
+const SIZE_AT = 4;
+const INDEX_AT = 8;
+const TERM_AT = 16;
+const FIRST_RUN_AT = 24;
+const NAMES_SIZE_AT = 28;
 const HEAD_BYTES = 32;
 /** The file is rewritten once the heads of its frames take about 1 MiB. */
 const FRAMES_MAX = 20_000;
@@ -79,18 +85,20 @@ export class AuthorFile {
     }
     const isOurs = bytes.subarray(0, this.#header.length).equals(this.#header);
     const intact = isOurs ? framesOf(bytes.subarray(this.#header.length)) : [];
-    const frames = intact.slice(0, intact.findLastIndex((frame) => isConfirmed(frame, log)) + 1);
+    const lastConfirmed = intact.findLastIndex((frame) => isConfirmed(frame, log));
+    const frames = intact.slice(0, lastConfirmed + 1);
     const runs = new AuthorRuns();
-    if (!frames.every((frame) => restore(runs, frame)))
-      return { runs: new AuthorRuns(), isWhole: false };
+    const isRestored = frames.every((frame) => restore(runs, frame));
+    if (!isRestored) return { runs: new AuthorRuns(), isWhole: false };
     runs.cutAfter(revision);
-    const used = frames.reduce((sum, { length }) => sum + length, isOurs ? this.#header.length : 0);
+    const headerBytes = isOurs ? this.#header.length : 0;
+    const usedBytes = frames.reduce((sum, { length }) => sum + length, headerBytes);
     // Cut off the unconfirmed frames. Otherwise a log that was restored from an older copy could later reach their terms with
     // other entries, and confirm them by mistake.
-    if (used < bytes.length) await this.#truncate(used).catch(() => {});
+    if (usedBytes < bytes.length) await this.#truncate(usedBytes).catch(() => {});
     else if (isOurs)
       this.#saved = { runs: runs.count, names: runs.names.length, frames: frames.length };
-    return { runs, isWhole: used === bytes.length };
+    return { runs, isWhole: usedBytes === bytes.length };
   }
 
   /** Runs were dropped, so the next save must rewrite the file. May be called during a save. */
@@ -100,13 +108,16 @@ export class AuthorFile {
 
   /** Appends a frame with the new runs, or rewrites the file with all runs. Calls must not overlap. */
   async save(runs: AuthorRuns, applied: Applied, syncs: boolean): Promise<void> {
+    // What the file holds before this frame. Null for a rewrite, which starts from an empty file.
     const before = this.#saved !== null && this.#saved.frames < FRAMES_MAX ? this.#saved : null;
     // Only a rewrite needs free space, because a second copy could take the room that the store needs. Appends are small, and
     // keep the file confirmed on a full disk.
     if (before === null && !this.#space.fits(runs.count * RUN_BYTES))
       throw new Error("the disk is nearly full");
     // The frame repeats the last run that was saved, because that run may have become longer.
-    const frame = encodeFrame(runs, applied, Math.max(0, (before?.runs ?? 0) - 1), before?.names);
+    const firstRun = Math.max(0, (before?.runs ?? 0) - 1);
+    const firstName = before?.names ?? 0;
+    const frame = encodeFrame(runs, applied, firstRun, firstName);
     const frames = (before?.frames ?? 0) + 1;
     this.#saved = { runs: runs.count, names: runs.names.length, frames };
     try {
@@ -137,14 +148,19 @@ export class AuthorFile {
   }
 }
 
-function encodeFrame(runs: AuthorRuns, applied: Applied, position: number, namesFrom = 0): Buffer {
-  const names = Buffer.from(JSON.stringify(runs.names.slice(namesFrom)));
-  const frame = Buffer.concat([Buffer.alloc(HEAD_BYTES), names, runs.bytesFrom(position)]);
-  frame.writeUInt32BE(frame.length, 4);
-  frame.writeDoubleBE(applied.appliedIndex, 8);
-  frame.writeDoubleBE(applied.appliedTerm, 16);
-  frame.writeUInt32BE(position, 24);
-  frame.writeUInt32BE(names.length, 28);
+function encodeFrame(
+  runs: AuthorRuns,
+  applied: Applied,
+  firstRun: number,
+  firstName: number,
+): Buffer {
+  const names = Buffer.from(JSON.stringify(runs.names.slice(firstName)));
+  const frame = Buffer.concat([Buffer.alloc(HEAD_BYTES), names, runs.bytesFrom(firstRun)]);
+  frame.writeUInt32BE(frame.length, SIZE_AT);
+  frame.writeDoubleBE(applied.appliedIndex, INDEX_AT);
+  frame.writeDoubleBE(applied.appliedTerm, TERM_AT);
+  frame.writeUInt32BE(firstRun, FIRST_RUN_AT);
+  frame.writeUInt32BE(names.length, NAMES_SIZE_AT);
   frame.writeUInt32BE(crc32(frame.subarray(CRC_BYTES)));
   return frame;
 }
@@ -153,7 +169,7 @@ function encodeFrame(runs: AuthorRuns, applied: Applied, position: number, names
 function framesOf(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
   for (let at = 0; at + HEAD_BYTES <= bytes.length;) {
-    const frame = bytes.subarray(at, at + bytes.readUInt32BE(at + 4));
+    const frame = bytes.subarray(at, at + bytes.readUInt32BE(at + SIZE_AT));
     if (frame.length < HEAD_BYTES || crc32(frame.subarray(CRC_BYTES)) !== frame.readUInt32BE())
       break;
     frames.push(frame);
@@ -167,14 +183,17 @@ function framesOf(bytes: Buffer): Buffer[] {
  * leader, so the frame and the log then have the same history.
  */
 function isConfirmed(frame: Buffer, log: ConfirmingLog): boolean {
-  const nearest = Math.min(Math.max(frame.readDoubleBE(8), log.firstIndex() - 1), log.lastIndex());
-  return log.term(nearest as Index) === frame.readDoubleBE(16);
+  const index = frame.readDoubleBE(INDEX_AT);
+  const nearest = Math.min(Math.max(index, log.firstIndex() - 1), log.lastIndex());
+  return log.term(nearest as Index) === frame.readDoubleBE(TERM_AT);
 }
 
 function restore(runs: AuthorRuns, frame: Buffer): boolean {
-  const runsAt = HEAD_BYTES + frame.readUInt32BE(28);
+  const runsAt = HEAD_BYTES + frame.readUInt32BE(NAMES_SIZE_AT);
   const names = parseNames(frame.toString("utf8", HEAD_BYTES, runsAt));
-  return names !== null && runs.restore(frame.readUInt32BE(24), names, frame.subarray(runsAt));
+  return (
+    names !== null && runs.restore(frame.readUInt32BE(FIRST_RUN_AT), names, frame.subarray(runsAt))
+  );
 }
 
 function parseNames(text: string): readonly string[] | null {

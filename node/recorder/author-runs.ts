@@ -13,6 +13,9 @@ import type { ChangeAuthor } from "../../src/api/gen/history.ts";
 import { type Kept, positionOf, type Stretches } from "./kept-stretches.ts";
 
 export const RUN_BYTES = 12;
+/** The offsets of the second and third field of a run. The position of a name in the list is also called its ID. */
+const LENGTH_AT = 8;
+const NAME_ID_AT = 10;
 /** This many runs take 18 MiB. Further runs are not recorded until some are dropped. */
 export const RUNS_MAX: number = 1_536 * 1024;
 const RUN_REVISIONS_MAX = 0xffff;
@@ -56,7 +59,7 @@ export class AuthorRuns implements Stretches {
   find(revision: number): ChangeAuthor | null {
     const position = positionOf(this, revision);
     if (position === this.count || revision < this.#firstOf(position)) return null;
-    const name = this.#names[this.#view.getUint16(position * RUN_BYTES + 10)];
+    const name = this.#names[this.#view.getUint16(position * RUN_BYTES + NAME_ID_AT)];
     if (name === undefined) return null;
     return { user: name.slice(1), cause: Number(name.charAt(0)) as ChangeAuthor["cause"] };
   }
@@ -65,19 +68,19 @@ export class AuthorRuns implements Stretches {
   add(revision: number, author: ChangeAuthor): void {
     if (this.#last?.user === author.user && this.#last.cause === author.cause) {
       const at = (this.count - 1) * RUN_BYTES;
-      const length = this.#view.getUint16(at + 8);
+      const length = this.#view.getUint16(at + LENGTH_AT);
       if (this.#view.getFloat64(at) === revision - 1 && length < RUN_REVISIONS_MAX) {
         this.#view.setFloat64(at, revision);
-        this.#view.setUint16(at + 8, length + 1);
+        this.#view.setUint16(at + LENGTH_AT, length + 1);
         return;
       }
     }
-    const id = this.#idOf(`${author.cause}${author.user}`);
+    const id = this.#findOrAddName(`${author.cause}${author.user}`);
     if (id === null || !this.#reserve(1)) return;
     const at = this.count++ * RUN_BYTES;
     this.#view.setFloat64(at, revision);
-    this.#view.setUint16(at + 8, 1);
-    this.#view.setUint16(at + 10, id);
+    this.#view.setUint16(at + LENGTH_AT, 1);
+    this.#view.setUint16(at + NAME_ID_AT, id);
     this.#last = author;
   }
 
@@ -88,7 +91,11 @@ export class AuthorRuns implements Stretches {
   restore(position: number, names: readonly string[], runs: Uint8Array): boolean {
     const added = runs.length / RUN_BYTES;
     if (position > this.count || !Number.isInteger(added)) return false;
-    if (!names.every((name) => this.#names.length === this.#idOf(name))) return false;
+    // Each saved name must be new, and so get the next ID.
+    for (const name of names) {
+      const nextId = this.#names.length;
+      if (this.#findOrAddName(name) !== nextId) return false;
+    }
     this.count = position;
     if (!this.#reserve(added)) return false;
     new Uint8Array(this.#view.buffer).set(runs, position * RUN_BYTES);
@@ -100,42 +107,48 @@ export class AuthorRuns implements Stretches {
   cutAfter(revision: number): void {
     const position = positionOf(this, revision + 1);
     if (position === this.count) return;
+    // How many revisions remain of the first run that ends above `revision`.
     const length = revision - this.#firstOf(position) + 1;
     this.#last = null;
     this.count = length > 0 ? position + 1 : position;
     if (length <= 0) return;
     this.#view.setFloat64(position * RUN_BYTES, revision);
-    this.#view.setUint16(position * RUN_BYTES + 8, length);
+    this.#view.setUint16(position * RUN_BYTES + LENGTH_AT, length);
   }
 
-  /** Drops the runs that are not listed as kept, and the names that only those runs used. */
+  /**
+   * Keeps the runs at the positions in `old`, and all from `recentFrom` on, by moving them to the front. Drops the other runs,
+   * and the names that only those used.
+   */
   keep({ recentFrom, old }: Kept): void {
-    const [view, names, count] = [this.#view, this.#names, this.count];
-    const ids = new Int32Array(names.length).fill(-1);
+    const view = this.#view;
+    const namesBefore = this.#names;
+    const countBefore = this.count;
+    // The new ID for each previous ID; -1 until a kept run uses the name.
+    const newIds = new Int32Array(namesBefore.length).fill(-1);
     this.#names = [];
     this.#ids = new Map();
     this.#characters = 0;
     this.count = 0;
     const move = (position: number): void => {
-      const [from, to] = [position * RUN_BYTES, this.count++ * RUN_BYTES];
-      const before = view.getUint16(from + 10);
-      if (ids[before] === -1) ids[before] = this.#addName(names[before] ?? "");
+      const from = position * RUN_BYTES;
+      const to = this.count++ * RUN_BYTES;
+      const id = view.getUint16(from + NAME_ID_AT);
+      if (newIds[id] === -1) newIds[id] = this.#addName(namesBefore[id] ?? "");
       view.setFloat64(to, view.getFloat64(from));
-      view.setUint16(to + 8, view.getUint16(from + 8));
-      view.setUint16(to + 10, ids[before] ?? NAMES_MAX);
+      view.setUint16(to + LENGTH_AT, view.getUint16(from + LENGTH_AT));
+      view.setUint16(to + NAME_ID_AT, newIds[id] ?? NAMES_MAX);
     };
     for (const position of old) move(position);
-    for (let position = recentFrom; position < count; position++) move(position);
+    for (let position = recentFrom; position < countBefore; position++) move(position);
   }
 
   #firstOf(position: number): number {
-    return this.endOf(position) - this.#view.getUint16(position * RUN_BYTES + 8) + 1;
+    return this.endOf(position) - this.#view.getUint16(position * RUN_BYTES + LENGTH_AT) + 1;
   }
 
-  /**
-   * Returns the name's position in the list, after adding the name if it is new. Returns null if there is no room for a new name.
-   */
-  #idOf(name: string): number | null {
+  /** Returns the name's ID, or null if the name is new and there is no room for it. */
+  #findOrAddName(name: string): number | null {
     const known = this.#ids.get(name);
     if (known !== undefined) return known;
     const isFull =

@@ -85,10 +85,10 @@ export class CallEvents {
   /** How many calls of any kind had ended at the last `flush`. */
   #endedCalls = 0;
   /** How many calls had ended before each episode of slow calls. An episode reports how many calls there were in all. */
-  readonly #endedBefore = new WeakMap<Episode, number>();
+  readonly #endedBeforeEpisode = new WeakMap<Episode, number>();
   /** How many rejected connections have been recorded since the start, by cause. */
   readonly #rejected = { limit: 0, clientTls: 0, peerTls: 0 };
-  #lookedMs = performance.now();
+  #lastTickMs = performance.now();
 
   constructor(context: RecorderContext, listeners: Listeners) {
     this.#context = context;
@@ -107,8 +107,10 @@ export class CallEvents {
       this.#countFailure(call, cause, isUnary ? elapsedMs : 0);
     };
     listeners.slow.onCounted = (call, phase, elapsedMs) => {
+      // The cause of a slow call is the phase that took most of its time. All callers share the episode.
+      const subject = phase;
       if (!WAITING.has(call.path))
-        this.#count(this.#slow, phase, phase, elapsedMs, () => this.#callerOf(call));
+        this.#count(this.#slow, subject, phase, elapsedMs, () => this.#callerOf(call));
     };
   }
 
@@ -119,12 +121,12 @@ export class CallEvents {
   /** Called once a second. */
   tick(): void {
     const { clients, tls } = this.#listeners;
-    const elapsedMs = performance.now() - this.#lookedMs;
-    this.#lookedMs += elapsedMs;
+    const elapsedMs = performance.now() - this.#lastTickMs;
+    this.#lastTickMs += elapsedMs;
     this.flush();
     for (const callers of this.#failingCallers.values())
       for (const [caller, atMs] of callers)
-        if (this.#lookedMs - atMs >= QUIET_MS) callers.delete(caller);
+        if (this.#lastTickMs - atMs >= QUIET_MS) callers.delete(caller);
     this.#noteRejected("limit", clients.counters.connectionsRefused);
     this.#noteFailedTls("clientTls", tls.client);
     this.#noteFailedTls("peerTls", tls.peer);
@@ -133,16 +135,17 @@ export class CallEvents {
 
   /** Records the calls that were counted so far. */
   flush(): void {
-    const endedBefore = this.#endedCalls;
+    const endedAtLastFlush = this.#endedCalls;
     this.#endedCalls = this.#listeners.calls.endedCount;
-    this.#flush("failedCalls", this.#failed);
-    for (const episode of this.#flush("slowCalls", this.#slow)) {
-      if (!this.#endedBefore.has(episode)) this.#endedBefore.set(episode, endedBefore);
-      episode.allCalls = this.#endedCalls - (this.#endedBefore.get(episode) ?? 0);
+    this.#addToEpisodes("failedCalls", this.#failed);
+    for (const episode of this.#addToEpisodes("slowCalls", this.#slow)) {
+      if (!this.#endedBeforeEpisode.has(episode))
+        this.#endedBeforeEpisode.set(episode, endedAtLastFlush);
+      episode.allCalls = this.#endedCalls - (this.#endedBeforeEpisode.get(episode) ?? 0);
     }
   }
 
-  #flush(kind: "failedCalls" | "slowCalls", bySubject: Map<string, Counted>): Episode[] {
+  #addToEpisodes(kind: "failedCalls" | "slowCalls", bySubject: Map<string, Counted>): Episode[] {
     const { events } = this.#context;
     const episodes = [...bySubject].map(([subject, counted]) => {
       const { cause, first, firstMs, count, totalMs, worstMs } = counted;
@@ -181,20 +184,22 @@ export class CallEvents {
   }
 
   #countFailure(call: ServerCall, cause: string, elapsedMs: number): void {
+    const sharedSubject = cause;
     // A fault of the cluster fails the calls of all clients alike, so they share one episode.
     if (isServerError(cause))
-      return this.#count(this.#failed, cause, cause, elapsedMs, () => this.#callerOf(call));
+      return this.#count(this.#failed, sharedSubject, cause, elapsedMs, () => this.#callerOf(call));
     const callers = this.#failingCallers.get(cause) ?? new Map<string, number>();
     this.#failingCallers.set(cause, callers);
     const caller = this.#callerOf(call);
-    const subject = JSON.stringify([cause, caller]);
-    if (!callers.has(subject) && callers.size >= FAILING_CALLERS_MAX)
-      return this.#count(this.#failed, cause, cause, elapsedMs, () => ({
+    const ownSubject = JSON.stringify([cause, caller]);
+    const isOverLimit = !callers.has(ownSubject) && callers.size >= FAILING_CALLERS_MAX;
+    if (isOverLimit)
+      return this.#count(this.#failed, sharedSubject, cause, elapsedMs, () => ({
         ...caller,
         ...OTHER_CALLERS,
       }));
-    callers.set(subject, performance.now());
-    this.#count(this.#failed, subject, cause, elapsedMs, () => caller);
+    callers.set(ownSubject, performance.now());
+    this.#count(this.#failed, ownSubject, cause, elapsedMs, () => caller);
   }
 
   #callerOf(call: ServerCall): Counted["first"] {
@@ -202,6 +207,7 @@ export class CallEvents {
     return { method: methodOf(call.path), address: withoutPort(call.remoteAddress), user };
   }
 
+  /** Counts one call for `subject`. `caller` is called only for the subject's first call, because finding a user is costly. */
   #count(
     bySubject: Map<string, Counted>,
     subject: string,

@@ -13,6 +13,8 @@ import type { RecorderContext } from "./context.ts";
 import { Recent } from "./recent.ts";
 
 const STALL_MS_MIN = 200;
+/** The quantile at which `Recent` returns its greatest figure. */
+const GREATEST = 1;
 
 /** What the event loop's thread did during a stall. */
 export interface StallEvidence {
@@ -27,6 +29,10 @@ export interface StallEvidence {
   readonly runQueueMs: number;
 }
 
+/**
+ * Returns why the event loop stalled. It was "throttled" by the CPU quota, blocked by its "disk", "busy" with its own work,
+ * "starved" by other processes, or "paused" from outside, which is also assumed if nothing else explains the stall.
+ */
 export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
   const { stallMs, cpuMs, writeMs, throttledMs, runQueueMs } = evidence;
   // A cause needs to explain only half of `stallMs`. `stallMs` is how late a heartbeat was, so the real stall was at least that
@@ -44,22 +50,22 @@ export class DelayEvents {
   readonly #context: RecorderContext;
   readonly #group: ControlGroup;
   /** The last reading of Linux's counters of the time for which the thread was ready, but was not allowed to run. */
-  #withheld = { throttledMs: 0, runQueueMs: 0 };
+  #cpuWaits = { throttledMs: 0, runQueueMs: 0 };
   /**
-   * Whether the counters in `#withheld` are due to be read again. That waits for a heartbeat that is on time, because at any
+   * Whether the counters in `#cpuWaits` are due to be read again. That waits for a heartbeat that is on time, because at any
    * other moment they may include a stall that is yet to be noticed.
    */
-  #isWithheldOld = false;
+  #areCpuWaitsDue = false;
   #wasContinued = false;
   /**
    * How long the process stood still just before the last heartbeat. This time is also subtracted from the next writes, because a
    * write that the stall delayed may end only after that heartbeat.
    */
-  #excusedMs = 0;
+  #previousStoodMs = 0;
   /** When the WAL write began that was in progress at the last heartbeat; null if none was. */
   #writeBeganMs: number | null = null;
   #hangingMs = 0;
-  #second = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
+  #thisSecond = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
   readonly #delays = new Recent();
   readonly #writes = new Recent();
   readonly #writesMs = new Recent();
@@ -71,7 +77,7 @@ export class DelayEvents {
   }
 
   start(): void {
-    this.#takeWithheld();
+    this.#takeCpuWaits();
     process.on("SIGCONT", this.#onContinued);
   }
 
@@ -85,26 +91,27 @@ export class DelayEvents {
 
   /** Called at each heartbeat, which is `lateMs` late. The event loop has used `cpuMs` since the previous one. */
   onHeartbeat(lateMs: number, cpuMs: number): void {
-    this.#second.delayMs = Math.max(this.#second.delayMs, lateMs);
+    this.#thisSecond.delayMs = Math.max(this.#thisSecond.delayMs, lateMs);
     this.#lookForHanging();
     if (lateMs < STALL_MS_MIN) {
-      if (this.#isWithheldOld) this.#takeWithheld();
+      if (this.#areCpuWaitsDue) this.#takeCpuWaits();
       this.#wasContinued = false;
-      this.#judgeWrites(this.#context.stats.slowLogWrites.take(), 0);
+      const stoodMs = 0;
+      this.#judgeWrites(this.#context.stats.slowLogWrites.take(), stoodMs);
       return;
     }
-    const withheld = this.#takeWithheld();
+    const cpuWaits = this.#takeCpuWaits();
     // Judge the stall later in this turn, because timers run before a SIGCONT is delivered.
-    setImmediate(() => this.#onStall({ stallMs: lateMs, cpuMs, ...withheld }));
+    setImmediate(() => this.#onStall({ stallMs: lateMs, cpuMs, ...cpuWaits }));
   }
 
   /**
    * Called once a second. Stores that second's figures. `looksAtGroup` asks for a new reading of the control group's counters.
    */
   tick(looksAtGroup: boolean): void {
-    this.#isWithheldOld ||= looksAtGroup;
-    const { delayMs, writes, writesMs, worstMs } = this.#second;
-    this.#second = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
+    this.#areCpuWaitsDue ||= looksAtGroup;
+    const { delayMs, writes, writesMs, worstMs } = this.#thisSecond;
+    this.#thisSecond = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
     this.#delays.push(delayMs);
     this.#writes.push(writes);
     this.#writesMs.push(writesMs);
@@ -112,19 +119,21 @@ export class DelayEvents {
   }
 
   get loopDelayMs(): number {
-    return Math.round(Math.max(this.#delays.at(1), this.#second.delayMs));
+    return Math.round(Math.max(this.#delays.at(GREATEST), this.#thisSecond.delayMs));
   }
 
   vitals(): Omit<DiskVitals, "freeBytes" | "totalBytes" | "isFull" | "quotaUsedBytes"> {
-    const writes = this.#writes.sum + this.#second.writes;
-    const writesMs = this.#writesMs.sum + this.#second.writesMs;
+    const writes = this.#writes.sum + this.#thisSecond.writes;
+    const writesMs = this.#writesMs.sum + this.#thisSecond.writesMs;
     const { samples, medianMs } = this.#context.stats.slowLogWrites.usual.read();
     return {
       writeMedianMicros: Math.round(1000 * medianMs),
       medianWrites: samples,
       writes,
       writeMeanMicros: writes === 0 ? 0 : Math.round((1000 * writesMs) / writes),
-      writeWorstMicros: Math.round(1000 * Math.max(this.#worstWrites.at(1), this.#second.worstMs)),
+      writeWorstMicros: Math.round(
+        1000 * Math.max(this.#worstWrites.at(GREATEST), this.#thisSecond.worstMs),
+      ),
       hangingMs: this.#hangingMs,
     };
   }
@@ -136,9 +145,12 @@ export class DelayEvents {
     const wasContinued = this.#wasContinued;
     this.#wasContinued = false;
     const cause = causeOfStall({ ...known, wasContinued, writeMs: writes.loopWorstMs });
+    // Add one stall to its episode, which keeps a count, a total time, and a worst time.
     events.tally(events.episode({ kind: "stall", cause }, stallMs), 1, stallMs, stallMs);
     const isOwn = cause === "busy" || cause === "disk";
-    this.#judgeWrites(writes, isOwn ? 0 : stallMs + config.heartbeatMs);
+    // The process may have stood still ever since the previous heartbeat.
+    const stoodMs = isOwn ? 0 : stallMs + config.heartbeatMs;
+    this.#judgeWrites(writes, stoodMs);
     // Discard the store's slow commits. They are timed on the event loop, so any stall makes them look slow.
     stats.slowCommits.take();
   }
@@ -149,15 +161,20 @@ export class DelayEvents {
    */
   #judgeWrites(writes: TakenWrites, stoodMs: number): void {
     const { stats } = this.#context;
-    const excusedMs = Math.min(writes.worstMs, Math.max(stoodMs, this.#excusedMs));
-    const second = this.#second;
+    const excusedMs = Math.min(writes.worstMs, Math.max(stoodMs, this.#previousStoodMs));
+    const second = this.#thisSecond;
     second.writes += writes.count;
     second.writesMs += writes.totalMs - excusedMs;
     second.worstMs = Math.max(second.worstMs, writes.worstMs - excusedMs);
     this.#noteSlow("wal", writes, stats.slowLogWrites.slowMs, excusedMs);
     if (stoodMs === 0)
-      this.#noteSlow("store", stats.slowCommits.take(), stats.slowCommits.slowMs, this.#excusedMs);
-    this.#excusedMs = stoodMs;
+      this.#noteSlow(
+        "store",
+        stats.slowCommits.take(),
+        stats.slowCommits.slowMs,
+        this.#previousStoodMs,
+      );
+    this.#previousStoodMs = stoodMs;
   }
 
   #noteSlow(cause: "wal" | "store", writes: TakenWrites, slowMs: number, excusedMs: number): void {
@@ -180,16 +197,17 @@ export class DelayEvents {
     this.#hangingMs = isSame ? this.#hangingMs + config.heartbeatMs : 0;
     if (this.#hangingMs < Math.max(STALL_MS_MIN, stats.slowLogWrites.slowMs)) return;
     const episode = events.episode({ kind: "slowDisk", cause: "wal" }, this.#hangingMs);
+    // Only the worst time is updated. The write is counted when it ends.
     events.tally(episode, 0, 0, this.#hangingMs);
   }
 
-  /** Reads the counters of `#withheld` again, and returns how much they have grown. */
-  #takeWithheld(): Pick<StallEvidence, "throttledMs" | "runQueueMs"> {
-    const before = this.#withheld;
+  /** Reads the counters of `#cpuWaits` again, and returns how much they have grown. */
+  #takeCpuWaits(): Pick<StallEvidence, "throttledMs" | "runQueueMs"> {
+    const before = this.#cpuWaits;
     const throttledMs = this.#group.cpuQuota()?.throttledMs ?? 0;
     const runQueueMs = this.#group.runQueueMs();
-    this.#withheld = { throttledMs, runQueueMs };
-    this.#isWithheldOld = false;
+    this.#cpuWaits = { throttledMs, runQueueMs };
+    this.#areCpuWaitsDue = false;
     return {
       throttledMs: throttledMs - before.throttledMs,
       runQueueMs: runQueueMs - before.runQueueMs,

@@ -160,23 +160,28 @@ class MessageReader {
 
   /** Converts the JSON text of a scalar to the field's type. Returns null if the value does not have that type. */
   #scalar(spec: FieldSpec, raw: string, from: number): unknown {
+    // The content of a JSON string; null for any other value.
     const text = raw.startsWith('"') ? this.#unquote(raw, from) : null;
     switch (spec.type) {
       case "bool":
-        return raw === "true" ? true : raw === "false" ? false : null;
+        if (raw === "true") return true;
+        return raw === "false" ? false : null;
       case "string":
         return text;
       case "bytes":
         return text === null ? null : parseBase64(text);
       case "enum": {
         const names = assertDefined(ENUMS[spec.typeName ?? ""], "an enum");
-        if (text === null) return parseInteger("int32", false, raw);
+        const asBigint = false;
+        if (text === null) return parseInteger("int32", asBigint, raw);
         return Object.hasOwn(names, text) ? names[text] : UNKNOWN;
       }
       case "message":
         return null;
-      default:
-        return parseInteger(spec.type, spec.id, text ?? raw);
+      default: {
+        const asBigint = spec.id;
+        return parseInteger(spec.type, asBigint, text ?? raw);
+      }
     }
   }
 

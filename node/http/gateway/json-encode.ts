@@ -56,23 +56,26 @@ class MessageWriter {
     const fields = fieldsOf(type);
     this.text += "{";
     // The repeated field whose JSON array is still open.
-    let list: FieldSpec | null = null;
+    let openList: FieldSpec | null = null;
     let separator = "";
     while (this.#at < end) {
       // A tag has the wire type in its lowest three bits, and the field's number above them.
       const tag = Number(this.#varint());
       const field = fields.get(tag >>> 3);
-      const size = (tag & 7) === LENGTH_DELIMITED ? Number(this.#varint()) : null;
-      if (field === undefined || (size === null && (tag & 7) !== VARINT)) {
+      const wireType = tag & 7;
+      // The size of the value in bytes; null for a varint.
+      const size = wireType === LENGTH_DELIMITED ? Number(this.#varint()) : null;
+      if (field === undefined || (wireType !== LENGTH_DELIMITED && wireType !== VARINT)) {
         throw new QuorateError("internal", `${type.fullName} has no field for the tag ${tag}`);
       }
-      if (!field.repeated && field.oneof === null && this.#skipsUnset(field, size)) continue;
-      if (list === field) this.text += ",";
+      const omitsDefault = !field.repeated && field.oneof === null;
+      if (omitsDefault && this.#skipIfDefault(field, size)) continue;
+      if (openList === field) this.text += ",";
       else {
-        if (list !== null) this.text += "]";
+        if (openList !== null) this.text += "]";
         this.text += `${separator}"${field.name}":${field.repeated ? "[" : ""}`;
       }
-      list = field.repeated ? field : null;
+      openList = field.repeated ? field : null;
       separator = ",";
       if (field.type === "message") {
         const inner = assertDefined(MESSAGES[field.typeName ?? ""], "a message");
@@ -83,11 +86,11 @@ class MessageWriter {
       this.text = "";
       yield part;
     }
-    this.text += list === null ? "}" : "]}";
+    this.text += openList === null ? "}" : "]}";
   }
 
   /** Skips the field and returns true if it has the default value, which counts as unset. Some encoders write such fields. */
-  #skipsUnset(field: FieldSpec, size: number | null): boolean {
+  #skipIfDefault(field: FieldSpec, size: number | null): boolean {
     if (size !== null) return size === 0 && field.type !== "message";
     if (this.#bytes[this.#at] !== 0) return false;
     this.#at++;

@@ -7,6 +7,10 @@ import { checkJson, isSpace } from "./json-syntax.ts";
 
 const QUOTE = 0x22;
 const BACKSLASH = 0x5c;
+const OPEN_BRACE = 0x7b;
+const CLOSE_BRACE = 0x7d;
+const OPEN_BRACKET = 0x5b;
+const CLOSE_BRACKET = 0x5d;
 /** Characters within a string, up to a quote or a backslash. */
 const PLAIN = /[^"\\]*/y;
 
@@ -15,6 +19,7 @@ export class JsonSplitter {
   readonly #decoder = new TextDecoder("utf-8", { ignoreBOM: true });
   /** The pieces of the current value that were scanned already. */
   #pieces: string[] = [];
+  /** The total length of `#pieces`. */
   #size = 0;
   /** What has arrived and was not scanned yet. */
   #rest = "";
@@ -42,10 +47,10 @@ export class JsonSplitter {
   }
 
   /**
-   * Returns the next complete value, or null if there is none yet. Throws if it is not valid JSON. After the end of the body
-   * (`last`), an incomplete value is an error.
+   * Returns the next complete value, or null if there is none yet. Throws if it is not valid JSON. Once the body has ended,
+   * an incomplete value is an error.
    */
-  next(last: boolean): string | null {
+  next(hasBodyEnded: boolean): string | null {
     const end = this.#scan();
     this.#size += end ?? this.#rest.length;
     if (this.#size > this.#sizeMax) {
@@ -57,7 +62,7 @@ export class JsonSplitter {
     if (end === null) {
       if (this.#rest !== "") this.#pieces.push(this.#rest);
       this.#rest = "";
-      if (!last || this.#pieces.length === 0) return null;
+      if (!hasBodyEnded || this.#pieces.length === 0) return null;
     } else {
       this.#pieces.push(this.#rest.slice(0, end));
       this.#rest = this.#rest.slice(end);
@@ -70,8 +75,8 @@ export class JsonSplitter {
   }
 
   /**
-   * Returns the end of the current value in `#rest`, or null if the value is incomplete. Opening brackets (0x7b and 0x5b) and
-   * closing brackets (0x7d and 0x5d) are only counted here; `checkJson` checks that they match.
+   * Returns the end of the current value in `#rest`, or null if the value is incomplete. Braces and brackets are only counted
+   * here; `checkJson` checks that they match.
    */
   #scan(): number | null {
     if (this.#pieces.length === 0) this.#skipSpace();
@@ -87,8 +92,8 @@ export class JsonSplitter {
           PLAIN.test(text);
           at = PLAIN.lastIndex - 1;
         }
-      } else if (code === 0x7b || code === 0x5b) this.#depth++;
-      else if (code === 0x7d || code === 0x5d) {
+      } else if (code === OPEN_BRACE || code === OPEN_BRACKET) this.#depth++;
+      else if (code === CLOSE_BRACE || code === CLOSE_BRACKET) {
         this.#depth--;
         if (this.#depth <= 0) {
           this.#depth = 0;

@@ -27,7 +27,7 @@ export class Rendering {
   constructor(stream: HttpStream, message: Message) {
     this.#stream = stream;
     this.#message = message;
-    this.#parts = encodeJson(message.type, message.bytes, message.line);
+    this.#parts = encodeParts(message);
     const first = (message.line ? LINE_PREFIX : "") + (take(this.#parts) ?? "");
     // Taking a second part shows whether the first one was the whole text.
     const second = take(this.#parts);
@@ -45,7 +45,7 @@ export class Rendering {
    * it, and then to send it.
    */
   writeParts(onDone: () => void): void {
-    const { type, bytes, line } = this.#message;
+    const { line } = this.#message;
     const taken = this.#taken;
     this.#taken = "";
     if (!line || this.#stream.beginChunk === undefined) {
@@ -54,7 +54,7 @@ export class Rendering {
     }
     this.#measure(Buffer.byteLength(taken) + LINE_SUFFIX.length, (size) => {
       this.#stream.beginChunk?.(size);
-      this.#write(encodeJson(type, bytes, line), LINE_PREFIX, onDone);
+      this.#write(encodeParts(this.#message), LINE_PREFIX, onDone);
     });
   }
 
@@ -80,6 +80,11 @@ export class Rendering {
   #later(next: () => void): void {
     this.#stream.onDrained(QUEUED_BYTES_MAX, () => setImmediate(next));
   }
+}
+
+/** As in etcd, HTML characters are escaped only in the lines of a stream. */
+function encodeParts({ type, bytes, line: escapeHtml }: Message): Generator<string, void> {
+  return encodeJson(type, bytes, escapeHtml);
 }
 
 function take(parts: Generator<string, void>): string | null {

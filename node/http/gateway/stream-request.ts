@@ -50,15 +50,15 @@ export class StreamRequest implements HttpReceiver {
   onData(bytes: Buffer): void {
     if (this.#ignoresBody) return;
     this.#body.push(bytes);
-    if (this.#call !== null) this.#passOn(this.#call, false);
-    else this.#openOnce(false);
+    const hasBodyEnded = false;
+    this.#readBody(hasBodyEnded);
   }
 
   onEnd(): void {
     if (this.#ignoresBody) return;
     this.#body.finish();
-    if (this.#call !== null) this.#passOn(this.#call, true);
-    else this.#openOnce(true);
+    const hasBodyEnded = true;
+    this.#readBody(hasBodyEnded);
     this.#ignoresBody = true;
   }
 
@@ -69,6 +69,12 @@ export class StreamRequest implements HttpReceiver {
     this.#waiting = [];
     this.#timer?.cancel();
     this.#call?.cancel(Status.cancelled);
+  }
+
+  /** The call of a method that takes a stream is open from the start. Any other call waits for its only message. */
+  #readBody(hasBodyEnded: boolean): void {
+    if (this.#call !== null) this.#passOn(this.#call, hasBodyEnded);
+    else this.#openOnce(hasBodyEnded);
   }
 
   #openCall(): LocalStream {
@@ -87,19 +93,19 @@ export class StreamRequest implements HttpReceiver {
   }
 
   /**
-   * Passes the complete messages of the body to a method that takes a stream. `last` means that the body has ended. As in
-   * grpc-gateway, a malformed message ends the input of the call, and causes no error.
+   * Passes the complete messages of the body to a method that takes a stream. As in grpc-gateway, a malformed message ends the
+   * input of the call, and causes no error.
    */
-  #passOn(call: LocalStream, last: boolean): void {
+  #passOn(call: LocalStream, hasBodyEnded: boolean): void {
     const { messageBytesMax } = this.#exchange.options;
     try {
       for (;;) {
-        const text = this.#body.next(last);
+        const text = this.#body.next(hasBodyEnded);
         if (text === null) break;
         call.write(encodeRequest(this.#method, text, messageBytesMax));
       }
       this.#exchange.body.hold(this.#body.size);
-      if (last) call.halfClose();
+      if (hasBodyEnded) call.halfClose();
     } catch (error) {
       this.#ignoresBody = true;
       const failure = QuorateError.from(error);
@@ -109,11 +115,11 @@ export class StreamRequest implements HttpReceiver {
   }
 
   /** Calls a method that takes a single message, as soon as that message is complete. */
-  #openOnce(last: boolean): void {
+  #openOnce(hasBodyEnded: boolean): void {
     try {
-      const text = this.#body.next(last);
+      const text = this.#body.next(hasBodyEnded);
       this.#exchange.body.hold(text === null ? this.#body.size : 0);
-      if (text === null && !last) return;
+      if (text === null && !hasBodyEnded) return;
       this.#ignoresBody = true;
       const { messageBytesMax } = this.#exchange.options;
       const request = encodeRequest(this.#method, text, messageBytesMax);
@@ -192,7 +198,8 @@ export class StreamRequest implements HttpReceiver {
     }
     this.#sendHead({});
     if (failure.code !== Status.ok) {
-      stream.write(Buffer.from(`{"error":${failureJson(failure, true)}}\n`));
+      const escapeHtml = true;
+      stream.write(Buffer.from(`{"error":${failureJson(failure, escapeHtml)}}\n`));
     }
     stream.end();
   }

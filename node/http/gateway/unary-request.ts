@@ -36,13 +36,15 @@ export class UnaryRequest implements HttpReceiver {
   onData(bytes: Buffer): void {
     if (this.#ignoresBody) return;
     this.#body.push(bytes);
-    this.#take(false);
+    const hasBodyEnded = false;
+    this.#maybeCall(hasBodyEnded);
   }
 
   onEnd(): void {
     if (this.#ignoresBody) return;
     this.#body.finish();
-    this.#take(true);
+    const hasBodyEnded = true;
+    this.#maybeCall(hasBodyEnded);
   }
 
   onClose(): void {
@@ -54,13 +56,13 @@ export class UnaryRequest implements HttpReceiver {
     this.#answered = true;
   }
 
-  /** Calls the method if the JSON value is complete. `last` means that the body has ended. An empty body is an empty message. */
-  #take(last: boolean): void {
+  /** Calls the method if the JSON value is complete. An empty body is an empty message. */
+  #maybeCall(hasBodyEnded: boolean): void {
     const { options, caller } = this.#exchange;
     try {
-      const text = this.#body.next(last);
+      const text = this.#body.next(hasBodyEnded);
       this.#exchange.body.hold(text === null ? this.#body.size : 0);
-      if (text === null && !last) return;
+      if (text === null && !hasBodyEnded) return;
       this.#ignoresBody = true;
       const request = encodeRequest(this.#method, text, options.messageBytesMax);
       options.local.unaryBytes(caller, this.#method.path, request, this.#abort.signal).then(

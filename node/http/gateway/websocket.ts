@@ -168,23 +168,25 @@ class WebSocketStream implements HttpStream {
     this.#send(isLineEnd ? bytes.subarray(0, -1) : bytes, isLineEnd);
   }
 
-  onDrained(below: number, callback: () => void): void {
+  /** Calls back once the queue has shrunk to half of the caller's limit, as every `HttpStream` does. */
+  onDrained(queueLimit: number, callback: () => void): void {
     if (!this.#isOpen) return;
-    this.#drainedAt = below / 2;
+    this.#drainedAt = queueLimit / 2;
     if (this.queuedBytes <= this.#drainedAt) callback();
     else this.#onDrained = callback;
   }
 
   end(): void {
     if (!this.#isOpen) return;
-    if (this.#inMessage) this.#send(new Uint8Array(0), true);
+    const isLastFragment = true;
+    if (this.#inMessage) this.#send(new Uint8Array(0), isLastFragment);
     this.#webSocket.close(NORMAL_CLOSURE);
     this.#detach();
   }
 
-  #send(payload: Uint8Array, fin: boolean): void {
-    this.#inMessage = !fin;
-    this.#webSocket.send(payload, { binary: false, fin }, () => this.#onSent());
+  #send(payload: Uint8Array, isLastFragment: boolean): void {
+    this.#inMessage = !isLastFragment;
+    this.#webSocket.send(payload, { binary: false, fin: isLastFragment }, () => this.#onSent());
   }
 
   #onSent(): void {
