@@ -131,7 +131,8 @@ export function proposeCall<Context extends Replica>(
   user: Origin | null,
 ): void {
   const { following } = context.machine;
-  if (!following.isActive || following.errorFor(commandName(field)) === null) {
+  const isAllowed = !following.isActive || following.errorFor(commandName(field)) === null;
+  if (isAllowed) {
     propose(context, call, field, body, answer, user);
     return;
   }
@@ -198,7 +199,10 @@ export function proposeAsLeader(
   return proposeInternal(context, field, body, EntryKind.normal, INTERNAL_ORIGIN, isDeposed);
 }
 
-/** Proposes a command of the member itself. Rejects if the command fails before it is applied. */
+/**
+ * Proposes a command of the member itself. Rejects if the command fails before it is applied. If `isAbandoned` returns true
+ * before the command is submitted to Raft, the command is dropped, which counts as such a failure.
+ */
 export function proposeInternal(
   context: Proposer,
   field: CommandField,

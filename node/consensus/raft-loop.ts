@@ -81,11 +81,11 @@ export class RaftLoop {
   #tickDue = false;
   #stopped = false;
 
-  /** Committed entries, applied in order. Those from `#committedAt` on are not yet applied. */
+  /** Committed entries, applied in order. `#nextToApply` is the position of the first one that is not yet applied. */
   #committed: Entry[] = [];
-  #committedAt = 0;
-  /** The entry at `#committedAt` has been applied in part. */
-  #applying = false;
+  #nextToApply = 0;
+  /** The entry at `#nextToApply` has been applied in part. */
+  #isPartlyApplied = false;
   /** The disk read for which the partly applied entry waits, or null. */
   #loading: Promise<void> | null = null;
   /** Start time and first index of the entries that were applied since the clock was last read. */
@@ -131,7 +131,7 @@ export class RaftLoop {
 
   /** Committed entries that are not yet applied. */
   get applyBacklog(): number {
-    return this.#committed.length - this.#committedAt;
+    return this.#committed.length - this.#nextToApply;
   }
 
   get softState(): SoftState {
@@ -204,8 +204,9 @@ export class RaftLoop {
   /** Queues a command. If it is rejected, its `onFailure` is called before this returns. */
   propose(proposal: Proposal): void {
     if (!this.proposals.add(proposal, this.#options.clock.now())) return;
-    // The remainder is also 0 if the last proposal was not alone. In both cases, the turn waits until all sockets are read.
-    if (this.#loneIndex % LONE_PROPOSALS_PER_WAIT === 0) this.schedule();
+    // Also true if the last proposal was not alone, because `#loneIndex` is 0 then.
+    const waitsForSockets = this.#loneIndex % LONE_PROPOSALS_PER_WAIT === 0;
+    if (waitsForSockets) this.schedule();
     else this.#scheduleWrite();
   }
 
@@ -215,8 +216,8 @@ export class RaftLoop {
    * has at most one proposal.
    */
   #scheduleWrite(): void {
-    const isAlone = this.#loneIndex > 0 && this.#loneIndex - this.#applied <= 1;
-    this.schedule(isAlone && this.proposals.count <= 1 && !this.#inTurn);
+    const isLastEntryAlone = this.#loneIndex > 0 && this.#loneIndex - this.#applied <= 1;
+    this.schedule(isLastEntryAlone && this.proposals.count <= 1 && !this.#inTurn);
   }
 
   /** Calls the waiter once everything that is committed now has been applied. */
@@ -329,11 +330,11 @@ export class RaftLoop {
     for (;;) {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
       const before = this.#applied;
-      const more = this.#applyUntil(until);
+      const hasMoreToApply = this.#applyUntil(until);
       this.#maybeDropApplied();
       if (this.#applied > before) this.#raft.step({ kind: "applied", index: this.#applied });
       this.reads.release(this.#applied, now);
-      if (more) {
+      if (hasMoreToApply) {
         this.schedule();
         return;
       }
@@ -443,8 +444,8 @@ export class RaftLoop {
   #installSnapshot(mark: SnapshotMark): void {
     assert(mark.index > this.#applied, "an installed snapshot is newer than the store");
     this.#committed = [];
-    this.#committedAt = 0;
-    this.#applying = false;
+    this.#nextToApply = 0;
+    this.#isPartlyApplied = false;
     this.#loading = null;
     this.#options.events.installSnapshot(mark);
     this.#applied = mark.index;
@@ -480,33 +481,37 @@ export class RaftLoop {
     if (waitedMs !== null) this.#options.stats.readIndexes.observe(waitedMs / 1000);
   }
 
-  /** Applies committed entries until `until`. Returns true if some are left that the next turn can apply. */
+  /** Applies committed entries until the clock reaches `until`. Returns true if the next turn has more to apply. */
   #applyUntil(until: number): boolean {
-    if (this.#committedAt === this.#committed.length || this.#loading !== null) return false;
+    if (this.#nextToApply === this.#committed.length || this.#loading !== null) return false;
     const machine = this.#options.machine();
     let entriesSinceClock = 0;
-    let bytes = 0;
+    let bytesSinceClock = 0;
     let turnBytes = 0;
-    if (!this.#applying) this.#beginApply(this.#options.clock.now());
-    while (this.#committedAt < this.#committed.length) {
-      const entry = this.#committed[this.#committedAt];
+    if (!this.#isPartlyApplied) this.#startApplyTimer(this.#options.clock.now());
+    while (this.#nextToApply < this.#committed.length) {
+      const entry = this.#committed[this.#nextToApply];
       assert(entry !== undefined, "the queue of committed entries has no hole");
-      // The next turn continues a partly applied entry. If the entry needs a disk read first, that read schedules the turn.
-      if (!this.#applyOne(machine, entry)) return !this.#maybeLoad(machine);
-      bytes += entry.data.length;
-      if (++entriesSinceClock >= ENTRIES_PER_CLOCK_READ || bytes >= BYTES_PER_CLOCK_READ) {
-        turnBytes += bytes;
+      if (!this.#applyOne(machine, entry)) {
+        // A later turn continues this partly applied entry. If it needs a disk read first, that read schedules the turn.
+        const waitsForDisk = this.#maybeLoad(machine);
+        return !waitsForDisk;
+      }
+      bytesSinceClock += entry.data.length;
+      entriesSinceClock++;
+      if (entriesSinceClock >= ENTRIES_PER_CLOCK_READ || bytesSinceClock >= BYTES_PER_CLOCK_READ) {
+        turnBytes += bytesSinceClock;
         entriesSinceClock = 0;
-        bytes = 0;
+        bytesSinceClock = 0;
         const now = this.#options.clock.now();
-        this.#endApply(now);
+        this.#recordApplyTime(now);
         if (now >= until) break;
         if (turnBytes < TURN_APPLY_BYTES) continue;
         if (!this.#isLagging(now)) break;
         turnBytes = 0;
       }
     }
-    if (entriesSinceClock > 0) this.#endApply(this.#options.clock.now());
+    if (entriesSinceClock > 0) this.#recordApplyTime(this.#options.clock.now());
     return this.applyBacklog > 0;
   }
 
@@ -521,9 +526,9 @@ export class RaftLoop {
    * so it waits until half of the queue is applied. That keeps the cost per entry constant.
    */
   #maybeDropApplied(): void {
-    if (this.#committedAt === 0 || this.#committedAt < this.applyBacklog) return;
-    this.#committed = this.#committed.slice(this.#committedAt);
-    this.#committedAt = 0;
+    if (this.#nextToApply === 0 || this.#nextToApply < this.applyBacklog) return;
+    this.#committed = this.#committed.slice(this.#nextToApply);
+    this.#nextToApply = 0;
   }
 
   /** Starts the disk read that the partly applied entry needs, if any. Returns whether the entry has to wait for that read. */
@@ -543,16 +548,16 @@ export class RaftLoop {
     return true;
   }
 
-  #beginApply(now: number): void {
+  #startApplyTimer(now: number): void {
     this.#applySinceMs = now;
     this.#applySinceIndex = this.#applied + 1;
   }
 
   /**
-   * Records how long the entries since the last reading of the clock took, and warns if that was too long. For an entry that was
-   * applied in parts, the time includes the turns in between.
+   * Records how long the entries since the last reading of the clock took, warns if that was too long, and restarts the timer.
+   * For an entry that was applied in parts, the time includes the turns in between.
    */
-  #endApply(now: number): void {
+  #recordApplyTime(now: number): void {
     const { stats, logger, warnApplyMs } = this.#options;
     const tookMs = now - this.#applySinceMs;
     this.timeline.applied.add(this.#applied, now);
@@ -563,20 +568,20 @@ export class RaftLoop {
       logger.warn({ ...entries, operations, ms: Math.round(tookMs) }, "apply took too long");
     }
     stats.applies.onClock(tookMs / 1000);
-    this.#beginApply(now);
+    this.#startApplyTimer(now);
   }
 
   /** Applies an entry, or its next part. Returns true once the entry is applied completely. */
   #applyOne(machine: LoopStateMachine, entry: Entry): boolean {
     assert(entry.index === this.#applied + 1, "entries are applied in order, each once");
-    const done = this.#applying ? machine.resume() : machine.apply(entry);
-    this.#applying = !done;
+    const done = this.#isPartlyApplied ? machine.resume() : machine.apply(entry);
+    this.#isPartlyApplied = !done;
     if (!done) {
       this.slices++;
       return false;
     }
     this.#applied = entry.index;
-    this.#committedAt++;
+    this.#nextToApply++;
     if (entry.term >= this.#resubmitTerm) {
       this.#resubmitTerm = Number.POSITIVE_INFINITY;
       this.proposals.resubmitBefore(entry.term);

@@ -71,8 +71,10 @@ export class MemberRaftStorage implements RaftStorage {
     onLoaded: () => void,
   ): readonly Entry[] | null {
     if (this.#loading.has(from)) return [];
-    const entries = this.#take(from, end, bytesMax) ?? this.#wal.entriesNow(from, end, bytesMax);
-    if (entries?.length === 0 && this.#loading.size < LOADS_MAX)
+    const entries =
+      this.#takeLoaded(from, end, bytesMax) ?? this.#wal.entriesNow(from, end, bytesMax);
+    const needsDiskRead = entries?.length === 0;
+    if (needsDiskRead && this.#loading.size < LOADS_MAX)
       void this.#load(from, end, bytesMax, onLoaded);
     return entries;
   }
@@ -92,20 +94,21 @@ export class MemberRaftStorage implements RaftStorage {
    * Returns the entries that a finished read has loaded from `from` on, or null if there are none or they are out of date. Throws
    * the error of a read that has failed.
    */
-  #take(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
+  #takeLoaded(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
     const result = this.#loaded.get(from);
     if (result === undefined) return null;
     this.#loaded.delete(from);
     if (result.status === "rejected") throw result.reason;
-    // The entries may have been loaded with other limits, or before another leader replaced them. So check both again.
-    // The first entry is returned whatever its size.
+    // The read may have had other limits, so apply the present ones. The first entry is returned whatever its size.
     let bytes = 0;
     const entries = result.value.filter(({ index, data }) => {
       bytes += data.length;
       return index === from || (index < end && bytes <= bytesMax);
     });
     const last = entries.at(-1);
-    return last !== undefined && this.#wal.term(last.index) === last.term ? entries : null;
+    // Another leader may have replaced the entries since they were read.
+    const isStillInLog = last !== undefined && this.#wal.term(last.index) === last.term;
+    return isStillInLog ? entries : null;
   }
 
   /**

@@ -25,6 +25,8 @@ export interface ObservedMembership {
 
 /** etcd's HealthInterval: after a disconnection, a member counts towards the quorum again only after this time. */
 const STABLE_MS = 5_000;
+/** Used in place of `STABLE_MS` where a member counts as soon as it connects. */
+const NO_WAIT_MS = 0;
 
 /**
  * Returns the error that rejects the membership change, or null if the change is allowed. `id` is the member to promote or
@@ -45,10 +47,10 @@ export function reconfigurationError(
   }
 }
 
-/** Whether a quorum of the voters is connected. A member counts as soon as it connects, without the wait of `STABLE_MS`. */
+/** Whether a quorum of the voters is connected. */
 export function isQuorumConnected(observed: ObservedMembership): boolean {
   const voters = votersOf(observed);
-  return countConnected(voters, observed, 0) >= majority(voters.length);
+  return countConnected(voters, observed, NO_WAIT_MS) >= majority(voters.length);
 }
 
 /**
@@ -78,8 +80,8 @@ function promoteError(id: MemberId, observed: ObservedMembership): ApiError | nu
   const voters = votersOf(observed);
   const quorum = majority(voters.length + 1);
   if (voters.filter(isStarted).length + 1 < quorum) return API_ERRORS.notEnoughStarted;
-  const learners = observed.members.filter((member) => member.id === id);
-  const connected = countConnected([...voters, ...learners], observed, 0);
+  const promoted = observed.members.filter((member) => member.id === id);
+  const connected = countConnected([...voters, ...promoted], observed, NO_WAIT_MS);
   return connected < quorum ? API_ERRORS.unhealthy : null;
 }
 
@@ -89,18 +91,20 @@ function promoteError(id: MemberId, observed: ObservedMembership): ApiError | nu
  */
 function removeError(id: MemberId, observed: ObservedMembership): ApiError | null {
   const target = observed.members.find((member) => member.id === id);
-  // A removed member may stay connected for a moment. Its removal is allowed here, and fails as an unknown member when it is
-  // applied.
+  // `target` is undefined for a member that is already removed, even if it is still connected. Removing it again is allowed
+  // here, and fails as an unknown member when the entry is applied.
   if (target === undefined || target.isLearner) return null;
   const voters = votersOf(observed);
   const rest = voters.filter((member) => member.id !== id);
   if (rest.filter(isStarted).length < majority(rest.length)) return API_ERRORS.notEnoughStarted;
-  const { calls, counts } = MEMBER_STATES[observed.stateOf(id)];
-  // "withhold" means that the member serves nothing, because its disk lacks data or has another history.
-  if (calls === "withhold" || (id !== observed.self && observed.connectedMs(id) === null))
-    return null;
+  const { calls, counts: isTargetCounted } = MEMBER_STATES[observed.stateOf(id)];
+  // A member withholds all calls if its disk lacks data or has another history.
+  const hasWrongDisk = calls === "withhold";
+  if (hasWrongDisk) return null;
+  const isDown = id !== observed.self && observed.connectedMs(id) === null;
+  if (isDown) return null;
   // `voters` includes the member to remove, so subtract that member if its state counts.
-  const connected = countConnected(voters, observed, STABLE_MS) - Number(counts);
+  const connected = countConnected(voters, observed, STABLE_MS) - (isTargetCounted ? 1 : 0);
   return connected < majority(rest.length) ? API_ERRORS.unhealthy : null;
 }
 

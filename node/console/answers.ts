@@ -114,21 +114,18 @@ async function listVersions(
   const bounds = { limit: VERSIONS_MAX, bytesMax: VERSIONS_BYTES_MAX, omitsValues: true };
   const report = await readHistory(client, { key, beforeRevision, ...bounds, signal });
   const versions = report.versions.map(({ value: _value, diff: _diff, ...version }, at) => {
-    // `endedAt` is the revision that replaced or deleted the version to restore, and is null for the current version. The command
-    // names the revision just before it, because the revision at which the version was written may already be compacted.
+    const isNewest = at === 0 && beforeRevision === null;
+    const isOldest = at === report.versions.length - 1 && report.nextBeforeRevision === null;
     const isDeletion = version.kind === "deleted";
-    const endedAt = isDeletion
-      ? version.revision
-      : (report.versions[at - 1]?.revision ?? beforeRevision);
-    const isStillDeleted = isDeletion && at === 0 && beforeRevision === null;
-    // If a deletion is the oldest change that is left, the version before it was compacted.
-    const isLost =
-      isDeletion && at === report.versions.length - 1 && report.nextBeforeRevision === null;
-    return {
-      ...version,
-      undoCommand:
-        endedAt && !isLost ? undoCommand(report.key.text, endedAt - 1, !isStillDeleted) : null,
-    };
+    // The version before the oldest change was compacted, so that deletion cannot be undone.
+    if (isDeletion && isOldest) return { ...version, undoCommand: null };
+    const nextChangeAt = report.versions[at - 1]?.revision ?? beforeRevision;
+    // The revision that deleted or replaced the version to restore; null for the current version.
+    const endedAt = isDeletion ? version.revision : nextChangeAt;
+    if (!endedAt) return { ...version, undoCommand: null };
+    const overwrites = !(isDeletion && isNewest);
+    // Name the last revision that had the version, because the one at which it was written may already be compacted.
+    return { ...version, undoCommand: undoCommand(report.key.text, endedAt - 1, overwrites) };
   });
   return { ...report, versions };
 }

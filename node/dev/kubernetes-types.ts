@@ -19,6 +19,14 @@ export const TABLE_FILE: string = fileURLToPath(
   new URL("../../src/reports/gen/kubernetes-types.ts", import.meta.url),
 );
 const SCALARS = ["string", "bool", "int32", "int64", "float64"];
+/** Matches a pointer, slice, or map type. Captures the `*`, `[]`, or `map[KEY]`, and the inner type. */
+const WRAPPED_TYPE = /^(\*|\[\]|map\[[\w.]+\])(.*)$/;
+/** Matches a struct's field that has a protobuf tag. Captures its type, all its tags, and its protobuf number. */
+const FIELD_LINE = /^\t(?:\w+ +)?([^\s/]+) +`(.*protobuf:"\w+,(\d+).*)`/gm;
+/** Matches the import of a Kubernetes package. Captures its alias, if any, its path, and the last word of the path. */
+const IMPORT_LINE = /^(?:\t|import )(?:(\w+) )?"(k8s\.io\/\S*?(\w+))"$/gm;
+/** Matches the declaration of a type. Captures its name and its body. */
+const TYPE_DECLARATION = /^type (\w+) (?:= )?(struct \{\n(?:.*\n)*?\}|\S+)/gm;
 
 interface GoType {
   /** What follows the name: a struct with its fields, or another type. */
@@ -61,13 +69,14 @@ class Table {
   add(written: string, user: Omit<GoType, "body">): string {
     if (written === "[]byte") return "bytes";
     if (SCALARS.includes(written)) return written;
-    const [, wrapper, inner = ""] = /^(\*|\[\]|map\[[\w.]+\])(.*)$/.exec(written) ?? [];
+    const [, wrapper, inner = ""] = WRAPPED_TYPE.exec(written) ?? [];
     if (wrapper === "*") return this.add(inner, user);
     if (wrapper === "[]") return `[]${this.add(inner, user)}`;
     // Protobuf has no maps of lists, so Kubernetes wraps these in a message.
     if (wrapper !== undefined) return `{}${this.add(inner, user).replace("[]string", "Strings")}`;
-    const [name = "", from] = written.split(".").toReversed();
-    const home = from === undefined ? user.home : (user.imports.get(from) ?? from);
+    // `written` is either `Name` or `alias.Name`.
+    const [name = "", alias] = written.split(".").toReversed();
+    const home = alias === undefined ? user.home : (user.imports.get(alias) ?? alias);
     // Leaf types, such as Time, have a special JSON form. The decoder knows them, so they need no row.
     if (home.startsWith("k8s.io/apimachinery/") && LEAF_TYPES.includes(name)) return name;
     const type = this.typesOf(home).get(name);
@@ -77,19 +86,21 @@ class Table {
     if (!this.messages.has(id)) {
       // Reserve the entry first, because a type may contain itself.
       this.messages.set(id, "");
-      this.messages.set(id, this.#fieldsOf(type).replaceAll(id.slice(0, -name.length), "."));
+      const ownVersionPrefix = id.slice(0, -name.length);
+      this.messages.set(id, this.#fieldsOf(type).replaceAll(ownVersionPrefix, "."));
     }
     return id;
   }
 
   /** Returns a struct's row, which lists the fields that have a protobuf tag. */
   #fieldsOf(type: GoType): string {
-    const lines = type.body.matchAll(/^\t(?:\w+ +)?([^\s/]+) +`(.*protobuf:"\w+,(\d+).*)`/gm);
+    const lines = type.body.matchAll(FIELD_LINE);
     const fields = [...lines].map(([, written = "", tags = "", number]) => {
       const [name, ...options] = (/json:"(.*?)"/.exec(tags)?.[1] ?? "").split(",");
       const notation = this.add(written, type);
       const isPlain = !written.startsWith("*") && [...SCALARS, "bytes"].includes(notation);
-      return `${number} ${name}${isPlain && options.includes("omitempty") ? "?" : ""} ${notation}`;
+      const omitsZero = isPlain && options.includes("omitempty");
+      return `${number} ${name}${omitsZero ? "?" : ""} ${notation}`;
     });
     return fields.join(",");
   }
@@ -101,9 +112,11 @@ function readPackage(home: string, folder: string): ReadonlyMap<string, GoType> 
   for (const file of readdirSync(folder)) {
     if (!file.endsWith(".go") || /generated|_test/.test(file)) continue;
     const text = readFileSync(join(folder, file), "utf8");
-    const imported = [...text.matchAll(/^(?:\t|import )(?:(\w+) )?"(k8s\.io\/\S*?(\w+))"$/gm)];
-    const imports = new Map(imported.map(([, as, path = "", last = ""]) => [as ?? last, path]));
-    const declared = text.matchAll(/^type (\w+) (?:= )?(struct \{\n(?:.*\n)*?\}|\S+)/gm);
+    const imported = [...text.matchAll(IMPORT_LINE)];
+    const imports = new Map(
+      imported.map(([, alias, path = "", last = ""]) => [alias ?? last, path]),
+    );
+    const declared = text.matchAll(TYPE_DECLARATION);
     for (const [, name = "", body = ""] of declared) types.set(name, { body, home, imports });
   }
   return types;

@@ -147,6 +147,7 @@ interface StartOptions {
 function readOptions(args: readonly string[]): StartOptions {
   const { values } = parseFlags(FLAGS, args);
   const { members: count, port, tls } = values;
+  // The highest port in use is the last member's peer port.
   const most = PORT_MAX - 1 - (count - 1) * PORT_STEP;
   if (port < 1 || port > most) throw new Error(`--port=${port} must be a number from 1 to ${most}`);
   return { count, port, directory: values["data-dir"] ?? defaultDirectory(count, port, tls), tls };
@@ -175,20 +176,20 @@ async function main(): Promise<void> {
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const pki = tls ? openDevPki(join(directory, "pki")) : null;
   const members = plan(count, port, pki === null ? "http" : "https");
-  const [subject, object] = count === 1 ? ["1 member", "it"] : [`${count} members`, "them"];
+  const [membersText, pronoun] = count === 1 ? ["1 member", "it"] : [`${count} members`, "them"];
   // If the terminal is closed, writing fails, but the members must still be stopped.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => {});
-  process.stdout.write(`Starting ${subject}, with logs in ${join(directory, "*.log")}\n`);
+  process.stdout.write(`Starting ${membersText}, with logs in ${join(directory, "*.log")}\n`);
   const children = members.map((member) =>
     startMember(member, members, directory, pki?.memberFlags ?? []),
   );
-  const browser = startConsole(members, pki?.clientFlags ?? []);
+  const webConsole = startConsole(members, pki?.clientFlags ?? []);
   let stopping = false;
   const stop = (code: number): void => {
     if (stopping) return;
     stopping = true;
-    process.stdout.write(`\nStopping ${object}\n`);
-    void stopAll([...children, browser.child]).then(() => process.exit(code));
+    process.stdout.write(`\nStopping ${pronoun}\n`);
+    void stopAll([...children, webConsole.child]).then(() => process.exit(code));
   };
   onEndSignal(() => stop(0));
   const ended = await waitForAll(members, children, pki);
@@ -207,13 +208,13 @@ async function main(): Promise<void> {
     });
   }
   const greeting = greetingText({
-    ready: `${subject} ${count === 1 ? "is" : "are"} ready`,
+    ready: `${membersText} ${count === 1 ? "is" : "are"} ready`,
     clientUrls: members.map(({ client }) => (tls ? client : withoutScheme(client))),
     clientFlags: pki?.clientFlags ?? [],
     dataDir: directory,
-    stop: `Ctrl-C stops ${object}, and the data stays.`,
+    stop: `Ctrl-C stops ${pronoun}, and the data stays.`,
   });
-  const address = await browser.printed;
+  const address = await webConsole.printed;
   if (!stopping) process.stdout.write(`\n${address}${greeting}`);
 }
 

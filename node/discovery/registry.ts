@@ -42,9 +42,9 @@ export async function joinRegistry(
     reject(`the size of the cluster ${found}: write it to _config/size below the token`);
   }
   const before = await retry(() => registry.members(), logger);
-  const known = before.findIndex(({ id }) => id === own.id);
-  if (known < 0 && before.length < size) await retry(() => registry.register(own), logger);
-  let seen = -1;
+  const isRegistered = before.some(({ id }) => id === own.id);
+  if (!isRegistered && before.length < size) await retry(() => registry.register(own), logger);
+  let loggedCount = -1;
   for (;;) {
     // More members than `size` may register at the same time. The first ones form the cluster.
     const members = (await retry(() => registry.members(), logger)).slice(0, size);
@@ -52,10 +52,10 @@ export async function joinRegistry(
       reject(`${size} other members have registered: the cluster is full`);
     }
     if (members.length === size) return members.map(({ value }) => value);
-    if (members.length !== seen) {
+    if (members.length !== loggedCount) {
       logger.info({ size, registered: members.length }, "waiting for members to register");
     }
-    seen = members.length;
+    loggedCount = members.length;
     await sleep(POLL_MS);
   }
 }

@@ -63,6 +63,7 @@ export const searchSrv: ResolveSrv = async (name) => {
  */
 export function namesToTry(name: string, settings: string, host: string): string[] {
   if (name.endsWith(".")) return [name];
+  // The default search domain is the part of the host name after its first dot.
   let domains = /\.(.+)/.exec(host)?.slice(1) ?? [];
   let dotsMin = 1;
   for (const line of settings.split("\n")) {
@@ -71,7 +72,8 @@ export function namesToTry(name: string, settings: string, host: string): string
     if (keyword === "options") dotsMin = Number(/\bndots:(\d+)/.exec(line)?.[1] ?? dotsMin);
   }
   const searched = domains.filter((domain) => domain !== ".").map((domain) => `${name}.${domain}`);
-  return name.split(".").length > dotsMin ? [name, ...searched] : [...searched, name];
+  const hasEnoughDots = name.split(".").length > dotsMin;
+  return hasEnoughDots ? [name, ...searched] : [...searched, name];
 }
 
 function isAbsent(error: unknown): boolean {

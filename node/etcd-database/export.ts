@@ -76,8 +76,8 @@ export class EtcdExport {
   async plan(name: EtcdBucket): Promise<BucketPlan> {
     if (name === EtcdBucket.key) {
       const { count, bytes } = totalsOf(this.#sealed.totals, Bucket.keys);
-      const grown = bytes + count * REVISION_EXTRA_BYTES;
-      return { name, count, bytes: grown, keyBytesMax: ETCD_REVISION_BYTES_MAX };
+      const etcdBytes = bytes + count * REVISION_EXTRA_BYTES;
+      return { name, count, bytes: etcdBytes, keyBytesMax: ETCD_REVISION_BYTES_MAX };
     }
     let [count, bytes, keyBytesMax] = [0, 0, 0];
     for await (const rows of this.rows(name)) {
@@ -126,7 +126,8 @@ export class EtcdExport {
     name: EtcdBucket,
   ): AsyncGenerator<readonly (readonly [key: Buffer, value: Buffer | UnreadRecord])[]> {
     if (name !== EtcdBucket.key) return yield* this.rows(name);
-    yield* checkedRows(this.#sealed, Bucket.keys, true, (recordKey, value, counted) => {
+    const summaries = true;
+    yield* checkedRows(this.#sealed, Bucket.keys, summaries, (recordKey, value, counted) => {
       const key = recordKey.subarray(1);
       // For a record in a value file, LevelDB has only a summary with its size. Null means that `value` is the record itself.
       const summary = countRow(counted, recordKey, value);
@@ -185,10 +186,10 @@ export class EtcdExport {
       rows.push([Buffer.from(MetaKey.storageVersion), Buffer.from(this.#storageVersion)]);
     }
     // Of the store's own metadata, etcd needs only the revisions of the scheduled and the finished compaction.
-    const marks = new Set<string>([MetaKey.scheduled, MetaKey.finished]);
+    const compactionKeys = new Set<string>([MetaKey.scheduled, MetaKey.finished]);
     for await (const own of records(this.#sealed, Bucket.meta)) {
       for (const [key, payload] of own) {
-        if (marks.has(toBuffer(key).toString()))
+        if (compactionKeys.has(toBuffer(key).toString()))
           rows.push([toBuffer(key), etcdRevisionOf(readU64(payload, 0))]);
       }
     }
@@ -218,7 +219,8 @@ function downgradeValue(payload: Uint8Array): Buffer {
 
 /** The records of a bucket without prefix and CRC. */
 function records(sealed: SealedView, bucket: Bucket): AsyncGenerator<readonly BackendRow[]> {
-  return checkedRows(sealed, bucket, false, (recordKey, value, counted) => [
+  const summaries = false;
+  return checkedRows(sealed, bucket, summaries, (recordKey, value, counted) => [
     recordKey.subarray(1),
     counted.addStored(recordKey, value),
   ]);
@@ -236,20 +238,21 @@ async function* checkedRows<Row>(
   open: (recordKey: Uint8Array, value: Uint8Array, counted: BucketTotals) => Row,
 ): AsyncGenerator<readonly Row[]> {
   const counted = new BucketTotals();
-  const rows = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1), { summaries });
+  const iterator = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1), { summaries });
   try {
     for (;;) {
-      const part = await rows.next(ROWS_MAX, BYTES_MAX);
+      const part = await iterator.next(ROWS_MAX, BYTES_MAX);
       if (part.length === 0) break;
       const opened: Row[] = [];
       for (const [recordKey, value] of part) {
-        if (bucket === Bucket.meta && equalBytes(recordKey.subarray(1), STATE_KEY)) continue; // not part of the totals
+        // The store's state record is not part of the totals.
+        if (bucket === Bucket.meta && equalBytes(recordKey.subarray(1), STATE_KEY)) continue;
         opened.push(open(recordKey, value, counted));
       }
       yield opened;
     }
   } finally {
-    await rows.close();
+    await iterator.close();
   }
   const expected = totalsOf(totals, bucket);
   if (counted.equals(expected)) return;
@@ -278,13 +281,10 @@ function removedRow(member: Member): BoltRow {
 }
 
 function confState(members: readonly Member[]): string {
-  const ids = (learner: boolean): string =>
-    members
-      .filter(({ isLearner }) => isLearner === learner)
-      .map(({ id }) => id)
-      .join(",");
-  const learners = ids(true);
-  const fields = [`"voters":[${ids(false)}]`];
+  const idsOf = (some: readonly Member[]): string => some.map(({ id }) => id).join(",");
+  const learners = idsOf(members.filter(({ isLearner }) => isLearner));
+  const voters = idsOf(members.filter(({ isLearner }) => !isLearner));
+  const fields = [`"voters":[${voters}]`];
   if (learners !== "") fields.push(`"learners":[${learners}]`);
   return `{${[...fields, '"auto_leave":false'].join(",")}}`;
 }

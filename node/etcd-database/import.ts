@@ -152,7 +152,7 @@ export class EtcdReading {
         case EtcdBucket.auth:
           return { recordKey: toRecordKey(Bucket.auth, key), payload: value };
         case EtcdBucket.users:
-          decodeUser(value);
+          decodeUser(value); // throws if the user is damaged
           return { recordKey: toRecordKey(Bucket.users, key), payload: value };
         case EtcdBucket.roles:
           return { recordKey: toRecordKey(Bucket.roles, key), payload: importedRole(value) };
@@ -178,12 +178,11 @@ export class EtcdReading {
     const { main, tombstone } = readRevisionKey(revisionKey);
     const reader = this.#reader;
     reader.read(value);
-    // A tombstone has only a key. Any other record is a version of a key, or the empty record with which a restore has raised the
-    // revision.
-    const isWhole = tombstone
-      ? reader.keyEnd === value.length && value.length > 0
-      : value.length === 0 || isVersionAt(main, reader);
-    if (!isWhole) throw new Error("no version of a key at this revision");
+    const hasOnlyKey = reader.keyEnd === value.length && value.length > 0;
+    // A restore raises the revision by writing an empty record.
+    const isRevisionBump = value.length === 0;
+    const isValid = tombstone ? hasOnlyKey : isRevisionBump || isVersionAt(main, reader);
+    if (!isValid) throw new Error("no version of a key at this revision");
     reader.lease(value); // throws if the lease ID is damaged
     this.#revision = main;
     return { recordKey: toRecordKey(Bucket.keys, revisionKey), payload: value };
@@ -206,7 +205,8 @@ export class EtcdReading {
     if (revisionKey === null) throw new Error("no revision");
     const { main } = readRevisionKey(revisionKey);
     if (name === MetaKey.scheduled) this.#compactRevision = main;
-    return { recordKey: toRecordKey(Bucket.meta, key), payload: revisionKey.subarray(0, 8) };
+    const mainBytes = revisionKey.subarray(0, 8);
+    return { recordKey: toRecordKey(Bucket.meta, key), payload: mainBytes };
   }
 }
 

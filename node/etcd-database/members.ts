@@ -19,6 +19,7 @@ const { addVoter, addLearner, promote, remove, update } = MembershipChangeKind;
 const KINDS = [addVoter, remove, update, addLearner] as const;
 /** etcd writes the entries that add the first members with this term. The first leader has a later one. */
 const FIRST_TERM = 1;
+/** Matches a member's path in the v2 store. Captures the folder, the ID in hexadecimal, and the file below it, if any. */
 const TREE_PATH = /^\/0\/(members|removed_members)\/([0-9a-f]+)(\/\w+)?$/;
 
 /** The buckets `members` and `members_removed`, as of the entry `appliedIndex`. */
@@ -53,26 +54,28 @@ export function membersAt(
   index: number,
 ): Members {
   const changes = log.entries.filter(({ type }) => type === EntryType.confChange).map(changeOf);
-  const recorded = stored.present.map(([key, value]) => memberOf(idOf(key), value.toString()));
-  const removed = stored.removed.map(([key]) => idOf(key));
+  const inDatabase = stored.present.map(([key, value]) => memberOf(idOf(key), value.toString()));
+  const removedIds = stored.removed.map(([key]) => idOf(key));
   const applied = changes.filter((change) => change.index <= stored.appliedIndex);
   // The members are needed only in memory, so their writes are discarded.
   const members = new Members({ put() {}, delete() {} });
-  members.bootstrap(v2 === null ? appliedMembers(recorded, log, applied) : membersOfTree(v2));
+  members.bootstrap(v2 === null ? appliedMembers(inDatabase, log, applied) : membersOfTree(v2));
 
   // Whether etcd accepted another learner depends on its --max-learners flag, so only the database can tell.
   const wasRejected = (change: Change): boolean =>
     change.kind === addLearner &&
     change.index <= stored.appliedIndex &&
-    ![...removed, ...recorded.map(({ id }) => id)].includes(change.member.id);
+    ![...removedIds, ...inDatabase.map(({ id }) => id)].includes(change.member.id);
+  const startIndex = v2?.index ?? stored.appliedIndex;
   for (const change of changes) {
-    const isLater = change.index > (v2?.index ?? stored.appliedIndex) && change.index <= index;
-    if (isLater && !wasRejected(change)) members.change(change);
+    const isInRange = change.index > startIndex && change.index <= index;
+    if (isInRange && !wasRejected(change)) members.change(change);
   }
-  for (const { id, name, clientUrls } of recorded)
+  // Add what else the database knows: the members' names and client URLs, and the IDs of removed members.
+  for (const { id, name, clientUrls } of inDatabase)
     if (name !== "") members.publish(id, name, clientUrls);
-  const gone = removed.filter((id) => members.get(id) === null);
-  members.bootstrap(gone.map((id) => storedMember({ id, removed: true })));
+  const missingIds = removedIds.filter((id) => members.get(id) === null);
+  members.bootstrap(missingIds.map((id) => storedMember({ id, removed: true })));
   return members;
 }
 
@@ -98,22 +101,30 @@ function membersOfTree({ values }: V2Store): Member[] {
  * The members of the WAL's last snapshot, or else the cluster's first members, are certain. A member that a later entry adds
  * counts only if the database has it too, because the addition may have failed.
  */
-function appliedMembers(stored: Member[], log: MemberLog, applied: readonly Change[]): Member[] {
-  const base = log.snapshot !== null && log.snapshot.ids.length > 0 ? log.snapshot : null;
-  if (base === null && (!log.hasAllEntries || applied.length === 0)) return stored;
-  const since = applied.filter(({ index }) => index > (base?.index ?? 0));
-  const first = applied.filter(({ term }) => term === FIRST_TERM).map(({ member }) => member);
-  const certain = new Set(base?.ids ?? first.map(({ id }) => id));
-  const ids = new Set(certain);
-  const voters = new Set(base?.voters);
-  for (const { kind, member } of since) {
+function appliedMembers(
+  inDatabase: Member[],
+  log: MemberLog,
+  applied: readonly Change[],
+): Member[] {
+  // A snapshot of etcd 3.4 lists no members, and is of no use here.
+  const snapshot = log.snapshot !== null && log.snapshot.ids.length > 0 ? log.snapshot : null;
+  const hasAllChanges = log.hasAllEntries && applied.length > 0;
+  if (snapshot === null && !hasAllChanges) return inDatabase;
+  const laterChanges = applied.filter(({ index }) => index > (snapshot?.index ?? 0));
+  const firstMembers = applied
+    .filter(({ term }) => term === FIRST_TERM)
+    .map(({ member }) => member);
+  const certainIds = new Set(snapshot?.ids ?? firstMembers.map(({ id }) => id));
+  const ids = new Set(certainIds);
+  const voters = new Set(snapshot?.voters);
+  for (const { kind, member } of laterChanges) {
     if (kind === remove) ids.delete(member.id);
     else ids.add(member.id);
     if (kind === promote) voters.add(member.id);
   }
   return [...ids].flatMap((id) => {
-    const member = [...stored, ...first].find((each) => each.id === id);
-    if (member === undefined) return certain.has(id) ? storedMember({ id }) : [];
+    const member = [...inDatabase, ...firstMembers].find((each) => each.id === id);
+    if (member === undefined) return certainIds.has(id) ? storedMember({ id }) : [];
     return { ...member, isLearner: member.isLearner && !voters.has(id) };
   });
 }

@@ -74,12 +74,13 @@ export function translate({ type, data }: EtcdEntry, replay: Replay): Uint8Array
   const request = new Fields(data);
   // Skip a request of the v2 API. If there are v2 keys, the user has agreed to drop them before the directory is adopted.
   if (request.present.includes(V2_REQUEST.method)) return EMPTY;
+  // Besides its ID and its header, a request has one field, whose number says which kind of request it is.
   const [field = 0] = request.present.filter((at) => at !== REQUEST.id && at !== REQUEST.header);
   if (WITHOUT_EFFECT.has(field)) return EMPTY;
   const commandField = COMMANDS[field];
-  const { kind } = decodeCommand(
-    encodeFields(commandField ? { [commandField]: request.bytes(field) } : {}),
-  );
+  // Decode the same bytes under Quorate's field number. Without such a number, the command is empty and has no kind.
+  const renumbered = encodeFields(commandField ? { [commandField]: request.bytes(field) } : {});
+  const { kind } = decodeCommand(renumbered);
   if (kind === null) throw new Error(`its kind of request (${field}) is unknown`);
   const header = new Fields(request.bytes(REQUEST.header));
   const user = header.text(HEADER.user);
@@ -115,20 +116,21 @@ function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | 
   const { alarms, auth, authorizer } = replay.machine;
   if (kind.kind === "authUserAdd" || kind.kind === "authUserChangePassword") {
     const { password, hashedPassword } = kind.value;
-    const isUsed = kind.kind !== "authUserAdd" || kind.value.options?.noPassword !== true;
-    if (isUsed && password !== "" && hashedPassword === "")
+    const usesPassword = kind.kind !== "authUserAdd" || kind.value.options?.noPassword !== true;
+    if (usesPassword && password !== "" && hashedPassword === "")
       return "it has a password that is not hashed, as etcd 3.4 writes it";
   }
   if (kind.kind.startsWith("auth") && alarms.isFrozen)
     return "it changes users or roles of a frozen cluster";
   if (kind.kind !== "txn") return null;
-  const errorOf = (value: TxnRequest): unknown => alarms.errorFor({ kind: "txn", value });
-  const shallow = asOlderReleasesCheck(kind.value);
-  if (alarms.isRaised(AlarmType.nospace) && errorOf(kind.value) !== errorOf(shallow))
+  const alarmErrorOf = (value: TxnRequest): unknown => alarms.errorFor({ kind: "txn", value });
+  const whole = kind.value;
+  const checkedPart = partThatOlderReleasesCheck(whole);
+  if (alarms.isRaised(AlarmType.nospace) && alarmErrorOf(whole) !== alarmErrorOf(checkedPart))
     return "only some releases of etcd accept this nested transaction during a NOSPACE alarm";
   const isDenied = (value: TxnRequest): boolean =>
     auth.enabled && authorizer.checkEntry(command, { kind: "txn", value }) !== null;
-  return !isSince37(replay.clusterVersion) && isDenied(kind.value) && !isDenied(shallow)
+  return !isSince37(replay.clusterVersion) && isDenied(whole) && !isDenied(checkedPart)
     ? "only some releases of etcd permit this transaction to its user"
     : null;
 }
@@ -137,7 +139,7 @@ function doubtOf(command: Command, kind: CommandKind, replay: Replay): string | 
  * Returns the part of a transaction that older etcd releases check. They ignore nested transactions, and the lease and the
  * previous value of a put.
  */
-function asOlderReleasesCheck(txn: TxnRequest): TxnRequest {
+function partThatOlderReleasesCheck(txn: TxnRequest): TxnRequest {
   const reduce = (ops: readonly RequestOp[]): RequestOp[] =>
     ops.flatMap(({ request }): RequestOp[] => {
       if (request?.kind === "requestTxn") return [];

@@ -63,8 +63,9 @@ export function readV2Store(directory: string, snapshots: readonly WalSnapshot[]
       const { Root } = JSON.parse(new Fields(data).text(SNAPSHOT.data)) as { Root: V2Node };
       return { index: snapshot.index, values: new Map(valuesOf(Root)) };
     } catch (error) {
-      // Try the previous snapshot if the file is missing or damaged. Damage causes an error without a code.
-      if ((codeOf(error) ?? "ENOENT") !== "ENOENT") throw error;
+      // Damage causes an error without a code.
+      const isMissingOrDamaged = (codeOf(error) ?? "ENOENT") === "ENOENT";
+      if (!isMissingOrDamaged) throw error;
     }
   }
   return null;

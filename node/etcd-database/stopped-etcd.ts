@@ -48,7 +48,8 @@ export async function openStoppedEtcd(
   // The files stay open, because closing a file ends this process's lock on it.
   for (const path of walFilesOf(paths.wal).map((name) => join(paths.wal, name)))
     files.set(path, held.use(await open(path)));
-  await lockFile([...files.keys()].at(-1) ?? "", paths.lock, held);
+  const lastWalFile = [...files.keys()].at(-1) ?? "";
+  await lockFile(lastWalFile, paths.lock, held);
   const handle = held.use(await open(paths.database));
   const database = await EtcdFile.open(sourceOf(handle, (await handle.stat()).size));
   const meta = await database.rows(EtcdBucket.meta);
@@ -69,19 +70,18 @@ export async function openStoppedEtcd(
   const isSince36 = meta.some(([key]) => key.toString() === MetaKey.storageVersion);
   const v2 = isSince36 ? null : v2StoreOf(dirname(paths.database), log);
   const members = membersAt(stored, log, v2, lastIndex);
-  // The member is alone if there is no other member after the last entry, and no other voter at the commit index. The second test
-  // is needed because the removal of a voter may not be committed.
-  const voters = membersAt(stored, log, v2, log.commit)
+  // The voters at the commit index count too, because the removal of a voter may not be committed.
+  const committedVoters = membersAt(stored, log, v2, log.commit)
     .list()
     .filter(({ isLearner }) => !isLearner);
-  const isAlone = [...voters, ...members.list()].every(({ id }) => id === log.memberId);
+  const isAlone = [...committedVoters, ...members.list()].every(({ id }) => id === log.memberId);
   const isVoter = members.get(log.memberId)?.isLearner === false;
   // After `etcdutl snapshot restore`, all members have the same entries until one of them writes a new one.
   const isComplete = isVoter && (isAlone || isFreshlyRestored(log));
-  const later = log.entries
+  const requestsAfterV2Store = log.entries
     .filter((entry) => entry.type === EntryType.normal && entry.index > (v2?.index ?? 0))
     .map(({ data }) => data);
-  const v2Keys = isSince36 ? [] : v2KeysOf(v2?.values.keys() ?? [], later);
+  const v2Keys = isSince36 ? [] : v2KeysOf(v2?.values.keys() ?? [], requestsAfterV2Store);
   return { database, log, appliedIndex, pending, members, isComplete, v2Keys };
 }
 

@@ -110,9 +110,11 @@ export class EtcdLog {
     for (let at = 0; at + HEADER_BYTES <= file.length && file.readBigUInt64LE(at) !== 0n;) {
       const start = at + HEADER_BYTES;
       const length = Number(BigInt.asUintN(56, file.readBigUInt64LE(at)));
-      const mark = file.readUInt8(start - 1);
-      const end = start + length + (mark >= PADDED ? mark & 7 : 0);
-      const record = end > file.length ? null : this.#checked(file.subarray(start, start + length));
+      const lastHeaderByte = file.readUInt8(start - 1);
+      const padding = lastHeaderByte >= PADDED ? lastHeaderByte & 7 : 0;
+      const end = start + length + padding;
+      const record =
+        end > file.length ? null : this.#decodeAndVerify(file.subarray(start, start + length));
       // A crash may leave a half-written frame at the end of the last file. The log ends there.
       if (record === null && isLast && isTorn(file, start, end)) return;
       try {
@@ -126,8 +128,8 @@ export class EtcdLog {
     }
   }
 
-  /** Returns the record's fields, or null if the record cannot be decoded or has the wrong checksum. */
-  #checked(bytes: Uint8Array): Fields | null {
+  /** Returns the record's fields, and advances the running checksum. Returns null if decoding fails or the checksum is wrong. */
+  #decodeAndVerify(bytes: Uint8Array): Fields | null {
     try {
       const record = new Fields(bytes);
       const stored = record.number(RECORD.crc);
@@ -180,9 +182,10 @@ export class EtcdLog {
     this.lastIndex = index;
     this.term = Math.max(this.term, term);
     const data = fields.bytes(ENTRY.data);
+    const isNeeded =
+      index > this.#appliedIndex || type !== EntryType.normal || v2WriteOf(data) !== null;
     // Copied, since a view would keep the whole file in memory.
-    if (index > this.#appliedIndex || type !== EntryType.normal || v2WriteOf(data) !== null)
-      this.entries.push({ type, term, index, data: Buffer.from(data) });
+    if (isNeeded) this.entries.push({ type, term, index, data: Buffer.from(data) });
   }
 }
 

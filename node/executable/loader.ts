@@ -41,9 +41,10 @@ function unpack(addon: string): string {
   if (found === undefined)
     throw new Error(`cannot load ${addon}: mount /proc, and allow the system call memfd_create`);
   const bytes = new Uint8Array(getAsset(addon));
-  // Threads that get here at the same time write the same bytes to the same places.
-  for (let at = fs.fstatSync(Number(found)).size; at < bytes.length;)
-    at += fs.writeSync(Number(found), bytes, at, bytes.length - at, at);
+  const descriptor = Number(found);
+  // Write only what the file still lacks. Threads that get here at the same time write the same bytes to the same places.
+  for (let at = fs.fstatSync(descriptor).size; at < bytes.length;)
+    at += fs.writeSync(descriptor, bytes, at, bytes.length - at, at);
   return `${DESCRIPTORS}/${found}`;
 }
 

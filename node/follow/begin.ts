@@ -32,8 +32,9 @@ export async function beginFollowing(context: StandbyContext): Promise<void> {
     throw preconditionError(
       "no cluster has taken over from this one by a switch, which would have frozen it",
     );
-  // The members whose release cannot follow a cluster. With `true`, this includes members whose release is unknown.
-  const lacking = membersWithout(context, ENTRY_RULES.follow, true);
+  // Look for members whose release cannot follow a cluster, or is unknown.
+  const includesUnknown = true;
+  const lacking = membersWithout(context, ENTRY_RULES.follow, includesUnknown);
   if (lacking.length > 0)
     throw preconditionError(
       `upgrade ${lacking.join(", ")} first, or start any of them that are not running`,

@@ -7,6 +7,8 @@ import type { Replica } from "../consensus/replica.ts";
 
 /** The timeout of the source's HashKV. Without it, a hanging member of the source would block all further comparisons. */
 const HASH_MS_MAX = 600_000;
+/** In a HashKV request, revision 0 stands for the newest revision. */
+const NEWEST_REVISION = 0;
 
 /** The result of a comparison. `unfit` means that the two clusters cannot be compared now. */
 export type Comparison =
@@ -31,9 +33,8 @@ export async function compareHashes(
   signal: AbortSignal,
 ): Promise<Comparison> {
   const { revision } = context.machine.store;
-  // At the revision of a compaction, a member that has run the compaction answers with the hash from before it. So in that case,
-  // ask for revision 0, which means the newest revision.
-  const asked = revision === context.machine.store.compactRevision ? 0 : revision;
+  // If asked for the revision of a compaction, a member that has run the compaction answers with the hash from before it.
+  const asked = revision === context.machine.store.compactRevision ? NEWEST_REVISION : revision;
   const options = { revision: asked, signal, timeoutMs: HASH_MS_MAX };
   const theirs = await client.maintenance.hashKv(options);
   // Hashes depend on what was compacted.
@@ -47,7 +48,10 @@ export async function compareHashes(
   const outcome = await store.hash(asked, signal);
   if (outcome.kind !== "hash")
     return { kind: "unfit", reason: `revision ${revision} was compacted during the comparison` };
-  if (asked === 0 && [outcome.hash, theirs.header].some((each) => each?.revision !== revision))
+  const areBothAtRevision = [outcome.hash, theirs.header].every(
+    (each) => each?.revision === revision,
+  );
+  if (asked === NEWEST_REVISION && !areBothAtRevision)
     return { kind: "unfit", reason: `revision ${revision} is not the newest in both clusters` };
   if (outcome.hash.hash === theirs.hash) return { kind: "equal", revision };
   const [here, there] = [outcome.hash.hash, theirs.hash];

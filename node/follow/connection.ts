@@ -27,7 +27,7 @@ import type { Staleness } from "./staleness.ts";
 
 /** The connection fails if no member of the source answers within this time. */
 const TIMEOUT_MS = 5_000;
-const ASK_EVERY_MS = 1_000;
+const SAMPLE_EVERY_MS = 1_000;
 const LOOK_FOR_FREEZES_EVERY_MS = 10_000;
 /** The pause after a comparison, by its result. `unfit` means that the clusters could not be compared. */
 const COMPARE_AGAIN_MS = { equal: 600_000, different: 60_000, unfit: 10_000 } as const;
@@ -84,16 +84,16 @@ export class Connection {
   /** Resolves once the signal is aborted; rejects if anything fails. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await runTogether(signal, (any) => {
-        // Ends everything that waits for commands to be applied.
-        any.addEventListener("abort", () => this.log.close(), { once: true });
-        if (any.aborted) this.log.close();
+      await runTogether(signal, (ending) => {
+        // Closing the pipeline ends everything that waits for commands to be applied.
+        ending.addEventListener("abort", () => this.log.close(), { once: true });
+        if (ending.aborted) this.log.close();
         return [
-          this.source.read(this.log, any),
+          this.source.read(this.log, ending),
           this.log.failed,
-          repeat(ASK_EVERY_MS, any, () => this.#ask(any)),
-          repeat(LOOK_FOR_FREEZES_EVERY_MS, any, () => this.#lookForFreezes(any)),
-          this.#compareRegularly(any),
+          repeat(SAMPLE_EVERY_MS, ending, () => this.#samplePosition(ending)),
+          repeat(LOOK_FOR_FREEZES_EVERY_MS, ending, () => this.#lookForFreezes(ending)),
+          this.#compareRegularly(ending),
         ];
       });
     } catch (error) {
@@ -123,9 +123,9 @@ export class Connection {
     const { context, onFreeze } = this.#options;
     // Only etcd must be asked for its alarms. The alarms of a Quorate cluster arrive with its log.
     const { followsEtcd } = context.machine.following;
-    const listed = followsEtcd ? unlessAborted(signal, this.#freezes.get()) : null;
-    const [found] = await Promise.all([listed, this.reach(signal)]);
-    const rival = found ?? context.machine.following.rivalFreeze;
+    const askingEtcd = followsEtcd ? unlessAborted(signal, this.#freezes.get()) : null;
+    const [freezeInEtcd] = await Promise.all([askingEtcd, this.reach(signal)]);
+    const rival = freezeInEtcd ?? context.machine.following.rivalFreeze;
     onFreeze(rival);
     return rival === null;
   }
@@ -143,7 +143,7 @@ export class Connection {
   async isUpToDate(withinMs: number): Promise<boolean> {
     const limit = AbortSignal.timeout(withinMs);
     try {
-      const position = await this.#ask(limit);
+      const position = await this.#samplePosition(limit);
       await unlessAborted(
         limit,
         this.log.until(() => this.source.applied >= position),
@@ -184,7 +184,7 @@ export class Connection {
   /**
    * Returns the source's position, and records it with the time of the request. The age of this cluster's data follows from that.
    */
-  async #ask(signal: AbortSignal): Promise<number> {
+  async #samplePosition(signal: AbortSignal): Promise<number> {
     const askedAtMs = performance.now();
     const position = await this.source.position(signal);
     this.#options.staleness.add({ position, askedAtMs });

@@ -27,7 +27,7 @@ export class EtcdLeases {
   readonly #context: Pick<Replica, "machine">;
   readonly #client: Client;
   /** Leases that are proposed, and may not be applied yet. */
-  readonly #coming = new Set<bigint>();
+  readonly #proposed = new Set<bigint>();
 
   constructor(context: Pick<Replica, "machine">, client: Client) {
     this.#context = context;
@@ -40,7 +40,7 @@ export class EtcdLeases {
     signal: AbortSignal,
   ): Promise<Map<bigint, StoredLease>> {
     const ids = events.map(({ row }) => row.lease).filter((id) => id !== NO_LEASE);
-    return await this.#describe(ids, signal);
+    return await this.#fetchMissing(ids, signal);
   }
 
   /**
@@ -50,13 +50,13 @@ export class EtcdLeases {
    */
   async difference(signal: AbortSignal, exactly: boolean): Promise<LeaseDifference> {
     const { lessor } = this.#context.machine;
-    const before = lessor.list();
-    const there = await (exactly ? this.#listExactly(signal) : this.#list({ signal }));
-    for (const id of this.#coming) if (lessor.has(id)) this.#coming.delete(id);
-    const known = new Set(there);
+    const idsHere = lessor.list();
+    const idsInEtcd = await (exactly ? this.#listExactly(signal) : this.#list({ signal }));
+    for (const id of this.#proposed) if (lessor.has(id)) this.#proposed.delete(id);
+    const inEtcd = new Set(idsInEtcd);
     return {
-      leases: [...(await this.#describe(there, signal)).values()],
-      revokedLeases: before.filter((id) => !known.has(id)),
+      leases: [...(await this.#fetchMissing(idsInEtcd, signal)).values()],
+      revokedLeases: idsHere.filter((id) => !inEtcd.has(id)),
     };
   }
 
@@ -71,7 +71,8 @@ export class EtcdLeases {
     const either = AbortSignal.any([signal, ending.signal]);
     const lists = this.#client.endpoints.map(async (endpoint) => {
       const options = { endpoint, signal: either };
-      await this.#client.kv.range("\0", { ...options, countOnly: true }); // waits until the member has caught up
+      // A linearizable read of any key waits until the member has caught up.
+      await this.#client.kv.range("\0", { ...options, countOnly: true });
       return await this.#list(options);
     });
     try {
@@ -86,15 +87,18 @@ export class EtcdLeases {
   /**
    * Asks etcd for the TTLs of the leases that are neither here nor proposed. Returns those leases, and marks them as proposed.
    */
-  async #describe(ids: readonly bigint[], signal: AbortSignal): Promise<Map<bigint, StoredLease>> {
+  async #fetchMissing(
+    ids: readonly bigint[],
+    signal: AbortSignal,
+  ): Promise<Map<bigint, StoredLease>> {
     const { lessor } = this.#context.machine;
-    const unknown = [...new Set(ids)].filter((id) => !lessor.has(id) && !this.#coming.has(id));
+    const unknown = [...new Set(ids)].filter((id) => !lessor.has(id) && !this.#proposed.has(id));
     const found = new Map<bigint, StoredLease>();
     for (let from = 0; from < unknown.length; from += QUESTIONS_MAX) {
       const some = unknown.slice(from, from + QUESTIONS_MAX);
       for (const lease of await Promise.all(some.map((id) => this.#ask(id, signal)))) {
         found.set(lease.id, lease);
-        this.#coming.add(lease.id);
+        this.#proposed.add(lease.id);
       }
     }
     return found;

@@ -57,10 +57,10 @@ function takeDue({ machine }: StandbyContext, dueAtMs: Map<bigint, number>): rea
   const due: bigint[] = [];
   for (const [id, atMs] of dueAtMs) {
     if (atMs > now) continue;
-    const left = machine.lessor.timeToLive(id, now)?.ttl;
-    if (left === undefined) dueAtMs.delete(id);
-    else if (left < DUE_SECONDS) due.push(id);
-    else dueAtMs.set(id, now + (left - DUE_SECONDS) * 1000);
+    const secondsLeft = machine.lessor.timeToLive(id, now)?.ttl;
+    if (secondsLeft === undefined) dueAtMs.delete(id);
+    else if (secondsLeft < DUE_SECONDS) due.push(id);
+    else dueAtMs.set(id, now + (secondsLeft - DUE_SECONDS) * 1000);
   }
   return due;
 }
@@ -71,9 +71,9 @@ async function maybeRenew(
   id: bigint,
   signal: AbortSignal,
 ): Promise<void> {
-  const there = (await client.leases.timeToLive(id, { signal })).ttl;
+  const ttlInEtcd = (await client.leases.timeToLive(id, { signal })).ttl;
   // A lease that has ended here in the meantime gets Infinity, so that it is not renewed.
-  const here = context.machine.lessor.timeToLive(id, performance.now())?.ttl ?? Infinity;
+  const ttlHere = context.machine.lessor.timeToLive(id, performance.now())?.ttl ?? Infinity;
   // Both TTLs are rounded down, so the lease may last longer in etcd even if the numbers are equal.
-  if (there > 0 && there >= here) await context.leases.renew(id);
+  if (ttlInEtcd > 0 && ttlInEtcd >= ttlHere) await context.leases.renew(id);
 }

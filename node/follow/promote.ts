@@ -21,11 +21,11 @@ export const BUMP_REVISION = 1_000_000_000;
 /** How long to wait for the followed cluster's answer. The wait is short, because that cluster is probably lost. */
 const ANSWER_MS_MAX = 1_000;
 
-const UNFROZEN =
+const NOT_FROZEN_WARNING =
   "The other cluster was not frozen, so it takes writes if it still runs or comes back. A Quorate cluster freezes itself once it reaches this one at its --follow-endpoints. Keep its clients away, and promote no other standby of it.";
-const UNIDENTIFIED =
+const NEVER_REACHED_WARNING =
   "This cluster has never reached the other one, which therefore cannot find out that it was replaced: stop it.";
-const REPLACED =
+const REPLACED_WARNING =
   "Another standby had frozen the followed cluster, and may have taken over from it. Stop that standby, or both clusters will accept writes.";
 
 /**
@@ -40,11 +40,15 @@ export async function promote(
   if (connection !== null) await assertNoRival(context, connection);
   // The followed cluster's ID is stored at the first contact.
   const isIdentified = context.machine.following.record.clusterId !== 0n;
-  const warnings = [isIdentified ? UNFROZEN : UNIDENTIFIED, ...(wasReplaced ? [REPLACED] : [])];
+  const warnings = [
+    isIdentified ? NOT_FROZEN_WARNING : NEVER_REACHED_WARNING,
+    ...(wasReplaced ? [REPLACED_WARNING] : []),
+  ];
   // An older release cannot apply the entry that raises the revision, so look for members that run one. Members whose release is
   // unknown because they are down do not count, so that they cannot prevent the raise. If such a member returns with an older
   // release, it is rejected until it is upgraded.
-  const lacking = membersWithout(context, ENTRY_RULES.promotion, false);
+  const includesUnknown = false;
+  const lacking = membersWithout(context, ENTRY_RULES.promotion, includesUnknown);
   if (lacking.length > 0) {
     await proposeChange(context, { action: FollowAction.end });
     warnings.push(

@@ -80,11 +80,14 @@ export class EtcdSource implements Source {
   }
 
   async read(log: FollowedLog, signal: AbortSignal): Promise<void> {
-    await runTogether(signal, (any) => [
-      this.#readEvents(log, any),
-      repeat(LOOK_EVERY_MS, any, async () => log.add(await this.#leaseChange(any, false))),
-      repeat(LOOK_EVERY_MS, any, async () => {
-        if (await this.#users.haveChanged(any)) await log.add([await this.#users.replacement(any)]);
+    // Any etcd member may list the leases, because a later listing finds those that it has left out.
+    const exactly = false;
+    await runTogether(signal, (ending) => [
+      this.#readEvents(log, ending),
+      repeat(LOOK_EVERY_MS, ending, async () => log.add(await this.#leaseChange(ending, exactly))),
+      repeat(LOOK_EVERY_MS, ending, async () => {
+        if (await this.#users.haveChanged(ending))
+          await log.add([await this.#users.replacement(ending)]);
       }),
     ]);
   }
@@ -97,7 +100,8 @@ export class EtcdSource implements Source {
         "aborted",
         "users or roles have just changed in the followed cluster: try again",
       );
-    return await this.#leaseChange(signal, true);
+    const exactly = true;
+    return await this.#leaseChange(signal, exactly);
   }
 
   /**
@@ -112,10 +116,10 @@ export class EtcdSource implements Source {
   async #readEvents(log: FollowedLog, signal: AbortSignal): Promise<void> {
     let next = this.applied + 1;
     try {
-      // Read first, because a read fails at once if the revision was compacted. A watch would start, and only then end.
+      // If etcd already has `next`, check with a read that it was not compacted. A watch would start, and only then end.
       if ((await this.position(signal)) >= next) {
         const { version } = await this.#client.maintenance.status({ signal });
-        // If such an etcd was compacted exactly at `next`, that revision may lack deletions. So the one before it must exist too.
+        // In an etcd before 3.6, `next` may lack deletions if it was compacted exactly there. So `next - 1` must exist too.
         const revision = DROPS_DELETIONS.test(version) ? next - 1 : next;
         await this.#client.kv.range("\0", { revision, countOnly: true, signal });
       }
@@ -124,11 +128,11 @@ export class EtcdSource implements Source {
       await watch.started;
       log.onReading();
       for await (const { events } of watch) {
-        const missing = await this.#leases.missingFor(events, signal);
+        const missingLeases = await this.#leases.missingFor(events, signal);
         for (const ofRevision of groupByRevision(events)) {
           // A compaction at the watch's first revision may have removed that revision without any error.
           if (ofRevision[0]?.row.modRevision !== next) throw gone(next);
-          await log.add([toRevision(next, ofRevision, missing)]);
+          await log.add([toRevision(next, ofRevision, missingLeases)]);
           next++;
         }
       }

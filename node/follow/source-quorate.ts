@@ -57,11 +57,11 @@ export class QuorateSource implements Source {
       await using reader = await this.#open(signal);
       this.#reader.resolve(reader);
       log.onReading();
-      await runTogether(signal, (any) => [
+      await runTogether(signal, (ending) => [
         this.#readEntries(reader, log),
         // An acknowledgement lets the source delete its log up to that entry. That is safe, because whatever is applied here is
         // in the logs of a majority of this cluster.
-        repeat(ACKNOWLEDGE_EVERY_MS, any, async () => reader.ack(this.applied)),
+        repeat(ACKNOWLEDGE_EVERY_MS, ending, async () => reader.ack(this.applied)),
       ]);
     } catch (error) {
       this.#reader.reject(error);
@@ -93,8 +93,8 @@ export class QuorateSource implements Source {
           const index = firstIndex + at;
           const command = decodeEntry(data, index);
           // A denied command had no effect in the source. It becomes an empty entry, so that the position still advances.
-          const isVoid = changesAlarms(command) && (await this.#wasDenied(command, log));
-          await log.add([toCommand({ term, data: isVoid ? EMPTY : data }, index)]);
+          const isDenied = changesAlarms(command) && (await this.#wasDenied(command, log));
+          await log.add([toCommand({ term, data: isDenied ? EMPTY : data }, index)]);
         }
       }
     } catch (error) {

@@ -59,7 +59,8 @@ export class SourceReader {
   /** When the data of both clusters were last found equal; null if this leader has not compared them. */
   equal: { readonly revision: number; readonly unixMs: number } | null = null;
   /** The source's revision, as the last closed connection knew it. */
-  #sourceRevision = 0;
+  #lastSourceRevision = 0;
+  /** Counts how often reading the source has failed. */
   failures = 0;
 
   constructor(context: StandbyContext) {
@@ -91,7 +92,7 @@ export class SourceReader {
     else if (this.#ending === null) {
       this.#ending = new AbortController();
       this.#staleness = new Staleness();
-      this.#sourceRevision = 0;
+      this.#lastSourceRevision = 0;
       [this.#failure, this.#frozenBy, this.#comparison, this.equal] = [null, null, null, null];
       const { signal } = this.#ending;
       this.#ended = this.#ended.then(() => this.#follow(signal));
@@ -114,8 +115,8 @@ export class SourceReader {
 
   /** The newest revision of the source that is known; 0 if none is. */
   get sourceRevision(): number {
-    const told = this.#connection?.source.revision ?? this.#sourceRevision;
-    return told === 0 ? 0 : Math.max(told, this.#context.machine.store.revision);
+    const reported = this.#connection?.source.revision ?? this.#lastSourceRevision;
+    return reported === 0 ? 0 : Math.max(reported, this.#context.machine.store.revision);
   }
 
   /**
@@ -140,7 +141,7 @@ export class SourceReader {
   async status(): Promise<FollowStatusResponse> {
     const follow = this.#context.machine.following.record;
     if (follow.state === FollowState.off) return followStatusResponse({ follow, lagMs: -1 });
-    // An error can be ignored here, because `#failure` reports it.
+    // Refresh the lag and the source's revision. An error can be ignored here, because `#failure` reports it.
     await this.#connection?.isUpToDate(STATUS_MS_MAX).catch(() => false);
     return followStatusResponse({
       follow,
@@ -155,10 +156,11 @@ export class SourceReader {
 
   /** Makes this cluster take writes instead of the followed one. The switch is given up if it takes longer than `maxFreezeMs`. */
   async switch(maxFreezeMs: number): Promise<FollowSwitchResponse> {
-    this.#assertMayEnd();
+    this.#assertMayTakeOver();
     const connection = await this.#connected();
     const { switchOver } = await import("./switch.ts");
-    this.#assertMayEnd();
+    // Check again, because another switch may have started, or the following may have ended, during the waits.
+    this.#assertMayTakeOver();
     this.#switching = switchOver(this.#context, connection, this.equal, maxFreezeMs);
     try {
       return await this.#switching;
@@ -169,7 +171,7 @@ export class SourceReader {
 
   /** Makes this cluster take writes without asking the followed one. */
   async promote(): Promise<FollowPromoteResponse> {
-    this.#assertMayEnd();
+    this.#assertMayTakeOver();
     const { sourceRevision } = this;
     // Use the younger age, because the last answer of the source may have gone to an earlier leader.
     const ages = [this.lagMs, this.#context.freshness.ageMs].filter((ageMs) => ageMs !== null);
@@ -198,9 +200,11 @@ export class SourceReader {
    * frozen the source. It is also so if the source is a standby now, because a source follows only its own successor.
    */
   #isSourceReplaced(): boolean {
-    return this.#rivalFreeze !== null || this.#failure?.message === FOLLOW_ERRORS.logOfStandby.text;
+    const isStandbyNow = this.#failure?.message === FOLLOW_ERRORS.logOfStandby.text;
+    return this.#rivalFreeze !== null || isStandbyNow;
   }
 
+  /** The ID of another cluster's freeze of the source, as found by asking the source or in its log; null if none is known. */
   get #rivalFreeze(): bigint | null {
     return this.#frozenBy ?? this.#context.machine.following.rivalFreeze;
   }
@@ -224,7 +228,7 @@ export class SourceReader {
   }
 
   /** Throws unless a switch or a promotion may start: this cluster must follow another one, and no switch may be running. */
-  #assertMayEnd(): void {
+  #assertMayTakeOver(): void {
     if (!this.#context.machine.following.isActive) throw toError(FOLLOW_ERRORS.notFollowing);
     if (this.#switching !== null) throw toError(FOLLOW_ERRORS.switching);
   }
@@ -261,7 +265,8 @@ export class SourceReader {
       signal,
     );
     if (this.#context.machine.following.record.state === FollowState.diverged) {
-      connection.client.close(); // opening it has cleared the alarm
+      // The connection was needed only to clear an abandoned freeze, which `Connection.open` has done.
+      connection.client.close();
       if (!signal.aborted) this.stop();
       return;
     }
@@ -269,7 +274,7 @@ export class SourceReader {
     try {
       await connection.run(signal);
     } finally {
-      this.#sourceRevision = connection.source.revision;
+      this.#lastSourceRevision = connection.source.revision;
       this.#connection = null;
     }
   }

@@ -83,7 +83,7 @@ export class SuccessorWatch {
     while (!signal.aborted) {
       const doubt = await this.#ask(signal).catch((error: unknown) => this.#doubtOf(error));
       if (signal.aborted) return;
-      this.#note(doubt);
+      this.#setDoubt(doubt);
       await sleep(ASK_EVERY_MS, null, { signal }).catch(() => {});
     }
   }
@@ -115,8 +115,9 @@ export class SuccessorWatch {
 
   async #freeze(successor: FollowRoleResponse): Promise<Doubt | null> {
     const by = successor.clusterId.toString(16);
-    // Members of an older release do not know freezes.
-    const lacking = membersWithout(this.#context, ENTRY_RULES.follow, false);
+    // Members of an older release do not know freezes. A member whose release is unknown does not prevent the freeze.
+    const includesUnknown = false;
+    const lacking = membersWithout(this.#context, ENTRY_RULES.follow, includesUnknown);
     if (lacking.length > 0) {
       const text = `the cluster ${by} has taken over from this one, whose members ${lacking.join(", ")} cannot be frozen: stop this cluster`;
       return { kind: "writes", text };
@@ -137,13 +138,13 @@ export class SuccessorWatch {
     const { code, message } = error instanceof ClientError ? error : QuorateError.from(error);
     const text = `cannot tell whether the cluster at --follow-endpoints takes writes, too: ${message}`;
     const { source, freezeId: id } = this.#context.machine.following.record;
-    // A freeze ID other than 0 means that this cluster took over in a switch. After a switch from etcd, --follow-endpoints may
-    // still be set although etcd is gone. That is no reason for doubt.
-    if (source === FollowSource.etcd && id !== 0n) return null;
+    const tookOverInSwitch = id !== 0n;
+    // After a switch from etcd, --follow-endpoints may still be set although etcd is gone. That is no reason for doubt.
+    if (source === FollowSource.etcd && tookOverInSwitch) return null;
     return { kind: isStreamRetryable(code) ? "unreachable" : "refused", text };
   }
 
-  #note(doubt: Doubt | null): void {
+  #setDoubt(doubt: Doubt | null): void {
     const { logger } = this.#context;
     if (doubt !== null && doubt.kind !== this.doubt?.kind) {
       const level = doubt.kind === "unreachable" ? "warn" : "error";

@@ -59,16 +59,16 @@ export async function switchOver(
   await assertUpToDate(connection);
   const comparingAtMs = performance.now();
   await assertEqual(connection, equal);
-  // Whether to compare the hashes again during the freeze.
-  const hashes = performance.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
+  const comparesWhileFrozen = performance.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
   await assertUpToDate(connection); // again, because the comparison may have taken minutes
   const id = freezeId(randomInt(2 ** 32));
   await proposeChange(context, { action: FollowAction.freeze, freezeId: id });
   const frozenAtMs = performance.now();
   const limit = AbortSignal.timeout(maxFreezeMs);
   try {
-    await unlessAborted(limit, takeOver(context, connection, { id, hashes }, limit));
+    await unlessAborted(limit, takeOver(context, connection, { id, comparesWhileFrozen }, limit));
   } catch (thrown) {
+    // This rejects, unless the switch has completed after all.
     await giveUp(context, connection, id, reasonOf(thrown, limit, maxFreezeMs));
   }
   const refusedMs = Math.ceil(performance.now() - frozenAtMs);
@@ -83,7 +83,7 @@ export async function switchOver(
 async function takeOver(
   context: Replica,
   connection: Connection,
-  { id, hashes }: { readonly id: bigint; readonly hashes: boolean },
+  { id, comparesWhileFrozen }: { readonly id: bigint; readonly comparesWhileFrozen: boolean },
   limit: AbortSignal,
 ): Promise<void> {
   const { client, log, source } = connection;
@@ -93,12 +93,14 @@ async function takeOver(
     assertSourceIsOrigin(context, connection, limit),
     connection.reach(limit),
   ]);
+  // Add the changes that the source's stream does not report: the last changes to etcd's leases.
   await log.add(await source.remainder(limit));
   await log.drain();
   const { revision } = context.machine.store;
-  if (revision !== source.revision) throw differ(differentRevisions(revision, source.revision));
-  const comparison = hashes ? await connection.compare(limit) : null;
-  if (comparison?.kind === "different") throw differ(comparison);
+  if (revision !== source.revision)
+    throw dataDiffersError(differentRevisions(revision, source.revision));
+  const comparison = comparesWhileFrozen ? await connection.compare(limit) : null;
+  if (comparison?.kind === "different") throw dataDiffersError(comparison);
   limit.throwIfAborted();
   await proposeChange(context, { action: FollowAction.end, freezeId: id });
 }
@@ -138,7 +140,7 @@ async function assertSourceIsOrigin(
     throw new QuorateError("aborted", "the followed cluster follows another one itself");
 }
 
-function differ({ reason }: { readonly reason: string }): QuorateError {
+function dataDiffersError({ reason }: { readonly reason: string }): QuorateError {
   return new QuorateError("aborted", `the data differs: ${reason}`);
 }
 

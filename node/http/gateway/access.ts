@@ -40,8 +40,8 @@ export class Access {
     if (!head.secure && !this.#isAllowedHost(host)) {
       return { status: 421, headers: TEXT, body: misdirected(host) };
     }
-    const name = head.certificate?.subject.CN ?? "";
-    if (name.length > 0 && isGatewayPath(head.target) && this.#usesCertificates())
+    const commonName = head.certificate?.subject.CN ?? "";
+    if (commonName.length > 0 && isGatewayPath(head.target) && this.#usesCertificates())
       return CERTIFICATE_IGNORED;
     if (head.method === "OPTIONS") return { status: 200, headers: this.headers(head), body: "" };
     const location = cleanTarget(head.target);

@@ -14,12 +14,12 @@ import { respondWith, type Failure } from "./reply.ts";
 import { StreamRequest } from "./stream-request.ts";
 import { UnaryRequest } from "./unary-request.ts";
 
-const NOT_FOUND: Failure = { code: 5, text: "Not Found" };
+const NOT_FOUND: Failure = { code: GRPC_STATUS.notFound, text: "Not Found" };
 const TOO_LATE: Failure = {
   code: GRPC_STATUS[API_ERRORS.deadlineExceeded.code],
   text: API_ERRORS.deadlineExceeded.text,
 };
-const NOT_POST: Failure = { code: 12, text: "Method Not Allowed" };
+const NOT_POST: Failure = { code: GRPC_STATUS.unimplemented, text: "Method Not Allowed" };
 
 export class Gateway {
   readonly #options: GatewayOptions;
@@ -43,7 +43,10 @@ export class Gateway {
     const timeout = head.headers.get("grpc-timeout");
     const timeoutMs = timeout === undefined ? null : parseTimeout(timeout);
     if (Number.isNaN(timeoutMs)) {
-      const failure = { code: 3, text: `invalid grpc-timeout: ${timeout}` };
+      const failure = {
+        code: GRPC_STATUS.invalidArgument,
+        text: `invalid grpc-timeout: ${timeout}`,
+      };
       return reject(stream, failure, headers);
     }
     // Less than a millisecond is too short for any call.

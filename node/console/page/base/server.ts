@@ -80,8 +80,8 @@ export function useAnswer<Name extends keyof Routes>(
   { everyMs, isCheap = false, backMs, version, freshMs }: PollOptions,
 ): Asked<Answer<Name>> {
   const id = JSON.stringify([name, query, backMs]);
-  const waiting = { id, data: undefined, error: null, unixMs: 0, version };
-  const [state, setState] = useState<Received<Answer<Name>>>(waiting);
+  const unanswered = { id, data: undefined, error: null, unixMs: 0, version };
+  const [state, setState] = useState<Received<Answer<Name>>>(unanswered);
   // Sends one request. Returns the milliseconds until the next request, or undefined for no further request.
   const ask = async (signal: AbortSignal): Promise<number | undefined> => {
     const startedMs = performance.now();
@@ -94,14 +94,14 @@ export function useAnswer<Name extends keyof Routes>(
       setState({ id, data, error: null, unixMs: Date.now(), version });
     } catch (thrown) {
       const error = toServerError(thrown);
-      if (!signal.aborted) setState((old) => ({ ...(old.id === id ? old : waiting), error }));
+      if (!signal.aborted) setState((old) => ({ ...(old.id === id ? old : unanswered), error }));
       if (error.isPassing) waitMs = RETRY_MS;
     }
     const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (performance.now() - startedMs));
     return waitMs === undefined || isCheap ? waitMs : Math.max(waitMs, restMs);
   };
   useRepeated(ask, [id, everyMs, version]);
-  const known = state.id === id ? state : waiting;
+  const known = state.id === id ? state : unanswered;
   const isOld = useIsPast(freshMs === undefined ? null : known.unixMs + freshMs);
   return { data: known.data, error: known.error, isStale: isOld || known.version !== version };
 }
@@ -131,7 +131,8 @@ export function useRepeated(
     let timer = 0;
     const run = async (): Promise<void> => {
       // Each step gets a new signal. One signal that lasted for days would accumulate the listeners of every request.
-      const { signal } = (current = new AbortController());
+      current = new AbortController();
+      const { signal } = current;
       const waitMs = await step(signal);
       if (waitMs !== undefined && !signal.aborted)
         timer = window.setTimeout(() => void run(), waitMs);

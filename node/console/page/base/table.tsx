@@ -37,9 +37,9 @@ export function Table<Row>(props: {
 }): VNode {
   const [sortedBy, setSortedBy] = useState<string | null>(null);
   const columns = props.columns.filter(({ cell }) => props.rows.some((row) => cell(row) !== null));
-  const number = columns.find(({ title }) => title === sortedBy)?.number;
+  const sortValueOf = columns.find(({ title }) => title === sortedBy)?.number;
   // Rows without a number go last. With -Infinity, the difference between two such rows would be NaN.
-  const rank = (row: Row): number => number?.(row) ?? -Number.MAX_VALUE;
+  const rank = (row: Row): number => sortValueOf?.(row) ?? -Number.MAX_VALUE;
   const rows = props.rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, ROWS_MAX);
 
   return (
@@ -111,5 +111,6 @@ function Cells<Row>(props: {
 }
 
 function classOf<Row>({ number, isWide = false }: Column<Row>): string {
-  return number === undefined ? (isWide ? "wide" : "") : "number";
+  if (number !== undefined) return "number";
+  return isWide ? "wide" : "";
 }

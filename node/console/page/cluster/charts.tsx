@@ -68,9 +68,9 @@ const VITAL_FIGURES: readonly Figure<Report>[] = [
     title: "CPU",
     unit: SHARE,
     point: (now, before) =>
-      pairsOf(now, before).map(([a, b]) => [
-        a.member,
-        (a.process.cpuMicros - b.process.cpuMicros) / (a.unixMs - b.unixMs) / 1000,
+      pairsOf(now, before).map(([newer, older]) => [
+        newer.member,
+        (newer.process.cpuMicros - older.process.cpuMicros) / (newer.unixMs - older.unixMs) / 1000,
       ]),
   },
   {
@@ -129,15 +129,16 @@ function FigureChart<Data>(props: {
       const isJoined = before !== undefined && unixMs - before.unixMs < HOLE_MS;
       const values = new Map(figure.point(data, isJoined ? before.data : undefined));
       // After a hole, an extra point without values breaks the lines.
-      return [...(isJoined ? [] : [{ unixMs: unixMs - 1, values: null }]), { unixMs, values }];
+      const lineBreak = isJoined ? [] : [{ unixMs: unixMs - 1, values: null }];
+      return [...lineBreak, { unixMs, values }];
     });
     const names = new Set(points.flatMap(({ values }) => [...(values?.keys() ?? [])]));
     return {
       times: points.map(({ unixMs }) => unixMs),
       lines: [...names].map((name, at) => {
         // A member's line has the same color in every chart, and in the table of members.
-        const place = members.findIndex((member) => member.name === name);
-        const color = name === "Failed" ? "#e5484d" : colorAt(place < 0 ? at : place);
+        const memberIndex = members.findIndex((member) => member.name === name);
+        const color = name === "Failed" ? "#e5484d" : colorAt(memberIndex < 0 ? at : memberIndex);
         return { name, color, values: points.map(({ values }) => values?.get(name) ?? null) };
       }),
     };
@@ -155,16 +156,19 @@ function statusFigure(title: string, unit: Unit, field: "lag" | "storeBytes"): F
 
 /** Pairs each member's vitals with its previous ones. Leaves out a member that has restarted, since that resets its counters. */
 function pairsOf(now: Report, before: Report | undefined): (readonly [Vitals, Vitals])[] {
-  return now.vitals.flatMap((a) => {
-    const b = before?.vitals.find(({ memberId }) => memberId === a.memberId);
-    return b?.startedUnixMs === a.startedUnixMs && b.unixMs < a.unixMs ? [[a, b] as const] : [];
+  return now.vitals.flatMap((newer) => {
+    const older = before?.vitals.find(({ memberId }) => memberId === newer.memberId);
+    return older?.startedUnixMs === newer.startedUnixMs && older.unixMs < newer.unixMs
+      ? [[newer, older] as const]
+      : [];
   });
 }
 
 /** Returns the counter's increase per second, summed over all members, or null if no member has two samples. */
 function rateOf(counter: keyof Traffic, now: Report, before: Report | undefined): number | null {
   const rates = pairsOf(now, before).map(
-    ([a, b]) => ((a.traffic[counter] - b.traffic[counter]) * 1000) / (a.unixMs - b.unixMs),
+    ([newer, older]) =>
+      ((newer.traffic[counter] - older.traffic[counter]) * 1000) / (newer.unixMs - older.unixMs),
   );
   return rates.length === 0 ? null : sum(rates);
 }

@@ -82,13 +82,13 @@ function useChanges(prefix: string, isPaused: boolean): Polled<Seen> {
       for await (const text of linesOf(await request("changes", { prefix }, signal))) {
         const line = JSON.parse(text) as ChangeLine;
         if ("error" in line) throw new ServerError(502, line.error);
-        const begun = Number(isFirst);
+        const newWatches = isFirst ? 1 : 0;
         isFirst = false;
         setState(({ data = { changes: [], total: 0, watches: 0 } }) => ({
           data: {
             changes: [...line.changes.toReversed(), ...data.changes].slice(0, CHANGES_MAX),
             total: data.total + line.changes.length + line.skipped,
-            watches: data.watches + begun,
+            watches: data.watches + newWatches,
           },
           error: null,
         }));

@@ -98,17 +98,17 @@ function Versions({
   before,
   newest,
 }: DetailProps & { readonly newest: number | undefined }): VNode {
-  const [isHeld, setIsHeld] = useState(false);
+  const [wasClicked, setWasClicked] = useState(false);
   // The list stops following new versions once the user clicks in it or pages back. Otherwise a busy key's list would keep
   // moving.
-  const isFollowing = before === undefined && !isHeld;
+  const isFollowing = before === undefined && !wasClicked;
   // The value of `newest` for which the list was loaded. Changing it loads the list again.
-  const [followed, setFollowed] = useState(newest);
-  const history = useAnswer("history", { key: name, before }, { version: followed });
-  if (isFollowing && history.data !== undefined && followed !== newest) setFollowed(newest);
-  const hasNewer = before !== undefined || followed !== newest;
+  const [loadedFor, setLoadedFor] = useState(newest);
+  const history = useAnswer("history", { key: name, before }, { version: loadedFor });
+  if (isFollowing && history.data !== undefined && loadedFor !== newest) setLoadedFor(newest);
+  const hasNewer = before !== undefined || loadedFor !== newest;
   const tools = hasNewer && !isFollowing && (
-    <a class="button" href={linkWith({ before: undefined })} onClick={() => setIsHeld(false)}>
+    <a class="button" href={linkWith({ before: undefined })} onClick={() => setWasClicked(false)}>
       Show the newest
     </a>
   );
@@ -118,7 +118,7 @@ function Versions({
         {({ versions, nextBeforeRevision }) => (
           <>
             {versions.length === 0 && <Empty icon="clock" title="No versions found" />}
-            <ol class="versions" onClick={() => setIsHeld(true)}>
+            <ol class="versions" onClick={() => setWasClicked(true)}>
               {versions.map((version, at) => (
                 <VersionRow
                   key={version.revision}

@@ -38,6 +38,7 @@ export function Tree(props: {
 }): VNode {
   const { prefix, from, selected, linkOf } = props;
   const level = useAnswer("keys", { prefix, from }, { everyMs: EVERY_MS });
+  const mayBeKeyName = /[^/]$/.test(prefix);
   return (
     <section class="card tree" aria-label="Tree">
       <header>
@@ -59,7 +60,7 @@ export function Tree(props: {
               <div role="tree" aria-label="Keys" tabIndex={0} onKeyDown={onTreeKey}>
                 <Entries level={data} prefix={prefix} selected={selected} depth={1} />
               </div>
-              {/[^/]$/.test(prefix) && from === undefined && data.entries[0]?.text !== prefix && (
+              {mayBeKeyName && from === undefined && data.entries[0]?.text !== prefix && (
                 <p class="more">
                   No current key has exactly this name. <DeletedLink name={prefix} />
                 </p>

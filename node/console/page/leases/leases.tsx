@@ -233,17 +233,18 @@ function Locks({ query: { prefix = "" } }: ViewProps): VNode {
   );
 }
 
+/** Links to the watched key or prefix on the keys page. For any other range, `text` is its first key. */
+function linkToWatched(kind: ShownWatcher["kind"], text: string): string {
+  if (kind === "key") return linkTo("keys", { key: text });
+  if (kind === "prefix") return linkTo("keys", { prefix: text });
+  return linkTo("keys", { from: text });
+}
+
 const WATCHER_COLUMNS: readonly Column<ShownWatcher>[] = [
   {
     title: "Watches",
     cell: ({ key: { text }, kind, rangeText }) => (
-      <a
-        class="key"
-        href={linkTo(
-          "keys",
-          kind === "key" ? { key: text } : kind === "prefix" ? { prefix: text } : { from: text },
-        )}
-      >
+      <a class="key" href={linkToWatched(kind, text)}>
         {rangeText}
       </a>
     ),

@@ -64,22 +64,22 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
   const grouping = by === "auto" ? undefined : by;
   const writers = useAnswer("writers", { prefix }, { everyMs: WRITERS_EVERY_MS, isCheap: true });
   const scan = useScan(prefix, grouping);
-  const asked = useAnswer(
+  const countedByMember = useAnswer(
     "usage",
     { prefix, by: grouping },
     { everyMs: EVERY_MS, backMs: PERIOD_MS[growth] },
   );
-  const usage = scan.data === undefined ? asked : scan;
+  const usage = scan.data === undefined ? countedByMember : scan;
   const data = usage.data ?? undefined;
-  const origin = useMemo(
-    () => (data === undefined ? "What fills the store" : originOf(data)),
+  const subtitle = useMemo(
+    () => (data === undefined ? "What fills the store" : asOfText(data)),
     [data],
   );
   const rows = data === undefined ? [] : rowsOf(data);
   const limits = data === undefined ? [] : limitsWithoutRow(data);
   return (
     <>
-      <PageHead title="Usage" note={origin} />
+      <PageHead title="Usage" note={subtitle} />
       {writers.data !== undefined && <NearlyFull {...writers.data} />}
       {data !== undefined && <Summary {...data} />}
       <Writers from={writers} />
@@ -106,12 +106,12 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
       )}
       {limits.length > 0 && (
         <Card title="Limited prefixes">
-          <Table columns={LIMITS} rows={limits} idOf={(limit) => limit.prefix.text} />
+          <Table columns={LIMIT_COLUMNS} rows={limits} idOf={(limit) => limit.prefix.text} />
         </Card>
       )}
       {data !== undefined && data.largest.length > 0 && (
         <Card title="Largest values">
-          <Table columns={LARGEST} rows={data.largest} idOf={({ key }) => key.text} />
+          <Table columns={LARGEST_COLUMNS} rows={data.largest} idOf={({ key }) => key.text} />
         </Card>
       )}
     </>
@@ -134,7 +134,7 @@ function Sizes(report: UsageReport): VNode {
   );
 }
 
-function originOf({ revision, ageMs }: UsageReport): string {
+function asOfText({ revision, ageMs }: UsageReport): string {
   return `As of ${moment(Date.now() - (ageMs ?? 0))}, revision ${count(revision)}`;
 }
 
@@ -179,11 +179,12 @@ function Summary({ total, space, sinceUnixMs }: UsageReport): VNode {
 }
 
 /** Returns the rows with their colors and links. A prefix links to its own usage, and a single key links to the keys page. */
-function rowsOf({ rows, other, prefix: { text: above } }: UsageReport): Row[] {
+function rowsOf({ rows, other, prefix: { text: reportPrefix } }: UsageReport): Row[] {
   const named = rows.map((row, at): Row => {
     const { prefix, key } = row;
-    const below = prefix === null ? undefined : linkWith({ prefix: prefix.text, by: undefined });
-    const href = key === null ? below : linkTo("keys", { prefix: above, key: key.text });
+    const usageLink =
+      prefix === null ? undefined : linkWith({ prefix: prefix.text, by: undefined });
+    const href = key === null ? usageLink : linkTo("keys", { prefix: reportPrefix, key: key.text });
     return { ...row, color: colorAt(at), href };
   });
   const rest = {
@@ -273,7 +274,7 @@ function limitColumn<Of>(limitOf: (row: Of) => ShownLimit | null): Column<Of> {
   };
 }
 
-const LIMITS: readonly Column<ShownLimit>[] = [
+const LIMIT_COLUMNS: readonly Column<ShownLimit>[] = [
   {
     title: "Prefix",
     cell: ({ prefix: { text } }) => (
@@ -286,7 +287,7 @@ const LIMITS: readonly Column<ShownLimit>[] = [
   limitColumn((limit) => limit),
 ];
 
-const LARGEST: readonly Column<UsageReport["largest"][number]>[] = [
+const LARGEST_COLUMNS: readonly Column<UsageReport["largest"][number]>[] = [
   {
     title: "Key",
     cell: ({ key: { text } }) => (
