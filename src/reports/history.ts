@@ -50,12 +50,8 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
   const query = { key, before, count: wanted + 1, bytesMax, signal };
   const stored = await withPeers(client, await readStored(client, query), query);
   // If reading stopped early because of `bytesMax`, the last change that was read serves as that extra one.
-  const limit = isFull(
-    stored.changes.map(({ kv }) => kv),
-    query,
-  )
-    ? stored.changes.length - 1
-    : wanted;
+  const storedRows = stored.changes.map(({ kv }) => kv);
+  const limit = isFull(storedRows, query) ? storedRows.length - 1 : wanted;
   const archived = archive && (await withArchivedIfReadable(stored, archive, query));
   const { changes, completeFrom } = archived ?? stored;
   const versions = (await describeChanges(changes, options)).slice(0, limit);
@@ -66,8 +62,9 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
     gaps.push(
       `No member that answered knows who made ${unknown === 1 ? "one" : unknown} of these changes.`,
     );
-  // On the last page, say that the history does not reach back to the first write, unless a gap of the archive explains that.
-  if (!hasMore && completeFrom > FIRST_WRITE && (archived?.gaps.length ?? 0) === 0) {
+  const endsAtCompaction = !hasMore && completeFrom > FIRST_WRITE;
+  const isExplainedByArchive = (archived?.gaps.length ?? 0) > 0;
+  if (endsAtCompaction && !isExplainedByArchive) {
     const where = archive
       ? "The archive does not have them"
       : "Only an archive can still have them";
@@ -114,7 +111,8 @@ export async function describeChanges(
   return changes.map((change, at) => {
     const { kv, unixMs, earliestUnixMs, author, source } = change;
     const older = changes[at + 1]?.kv;
-    const follows = older?.createRevision === kv.createRevision && older.version === kv.version - 1;
+    const hasPreviousVersion =
+      older?.createRevision === kv.createRevision && older.version === kv.version - 1;
     const value = values[at] ?? null;
     return {
       revision: kv.modRevision,
@@ -127,7 +125,7 @@ export async function describeChanges(
       ...describeAuthor(author),
       source,
       value,
-      diff: follows ? diffValues(values[at + 1] ?? null, value) : null,
+      diff: hasPreviousVersion ? diffValues(values[at + 1] ?? null, value) : null,
     };
   });
 }

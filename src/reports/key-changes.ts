@@ -125,15 +125,8 @@ export async function readByHistory(
     const page = await client.call(History.list, request, "local", { signal, endpoint });
     for (const { kv, ...known } of page.changes)
       changes.push({ ...known, kv: assertDefined(kv, "a change has a row"), source: "store" });
-    if (
-      page.more &&
-      changes.length < count &&
-      !isFull(
-        changes.map(({ kv }) => kv),
-        query,
-      )
-    )
-      continue;
+    const rows = changes.map(({ kv }) => kv);
+    if (page.more && rows.length < count && !isFull(rows, query)) continue;
     const gaps = page.isStale
       ? [
           "The newest changes may be missing, because the member that answered cannot reach a majority of the members.",
@@ -160,15 +153,15 @@ async function readByRange(client: Client, query: ChangeQuery): Promise<Changes 
   const request = rangeRequest({ key, countOnly: true });
   const origin = originOf((await client.call(KV.range, request, "read", { signal })).header);
   const rows: KeyValue[] = [];
-  let last = Math.min(before - 1, origin.revision);
-  while (rows.length < count && last >= FIRST_WRITE && !isFull(rows, query)) {
-    const row = await rowAt(client, query, last);
+  let newestUnread = Math.min(before - 1, origin.revision);
+  while (rows.length < count && newestUnread >= FIRST_WRITE && !isFull(rows, query)) {
+    const row = await rowAt(client, query, newestUnread);
     if (row === null) break;
     rows.push(row);
-    last = row.modRevision - 1;
+    newestUnread = row.modRevision - 1;
   }
-  const isDone = rows.length === count || last < FIRST_WRITE || isFull(rows, query);
-  const rest = { ...query, before: last + 1, count: count - rows.length };
+  const isDone = rows.length === count || newestUnread < FIRST_WRITE || isFull(rows, query);
+  const rest = { ...query, before: newestUnread + 1, count: count - rows.length };
   const older = isDone ? { rows: [], compactRevision: 0 } : await readByWatch(client, rest, 0);
   const changes = [...rows, ...older.rows].map((kv) => bareChange(kv, "store"));
   return { ...withExtent(changes, count, older.compactRevision), ...origin };

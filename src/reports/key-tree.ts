@@ -152,9 +152,7 @@ class Level {
 
   /** Reads the next keys of one span, adds their entries, and moves `#from` past those entries. */
   async #readBatch(): Promise<void> {
-    const rest = (): Span[] =>
-      this.#from === null ? [] : within(this.#spans, { from: this.#from, end: null });
-    const [span] = rest();
+    const [span] = this.#unreadSpans();
     if (span !== undefined) {
       const limit = Math.min(BATCH_KEYS, ENTRIES_MAX - this.#entries.length);
       const options = { limit, keysOnly: true, serializable: true, signal: this.#signal };
@@ -163,12 +161,17 @@ class Level {
       for (const [at, [name, group]] of groups.entries()) {
         if (!this.#hasRoom()) return;
         // The limit of the read may have cut off the last group.
-        await this.#add(name, group, at < groups.length - 1);
+        const isWhole = at < groups.length - 1;
+        await this.#add(name, group, isWhole);
       }
       // The span is done. `#from` may be past its end already, because adding a folder skips all keys of the folder.
       if (!more && !endsBefore(span.end, this.#from)) this.#from = span.end;
     }
-    if (rest().length === 0) this.#from = null;
+    if (this.#unreadSpans().length === 0) this.#from = null;
+  }
+
+  #unreadSpans(): Span[] {
+    return this.#from === null ? [] : within(this.#spans, { from: this.#from, end: null });
   }
 
   /** The key itself, or the folder of this level in which it lies. */
@@ -212,7 +215,9 @@ async function readableSpans(client: Client, user: string, signal: AbortSignal):
     .filter(({ permType }) => permType !== PermissionType.write)
     .map(({ key, rangeEnd }): Span => {
       const [from, end] = [toKey(key), toKey(rangeEnd)];
-      return { from, end: end === "" ? successor(from) : end === "\0" ? null : end };
+      // In etcd's API, an empty end means a single key, and a zero byte means no upper bound.
+      if (end === "") return { from, end: successor(from) };
+      return { from, end: end === "\0" ? null : end };
     })
     .toSorted((a, b) => Number(a.from > b.from) - Number(a.from < b.from));
   const merged: Span[] = [];

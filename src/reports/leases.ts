@@ -162,12 +162,7 @@ export async function readEndedLeases(
     isPrefix ? ask({ ...request, key: EMPTY, limit: 0 }) : null,
   ]);
   const merged = mergeEnds(named);
-  let unsearched = 0;
-  for (const [name, end] of all === null ? [] : mergeEnds(all)) {
-    const { keys = [], keyCount = 0 } = end.lease ?? {};
-    if (keys.some((one) => toKey(one).startsWith(toKey(key)))) merged.set(name, end);
-    else if (keys.length < keyCount && !merged.has(name)) unsearched++;
-  }
+  const unsearched = all === null ? 0 : addEndsWithPrefix(merged, mergeEnds(all), key);
   const ended = [...merged.values()].toSorted(
     (a, b) => b.unixMs - a.unixMs || b.revision - a.revision,
   );
@@ -176,9 +171,9 @@ export async function readEndedLeases(
   const more = ended.length > limit || responses.some((response) => response.more);
   // Members drop their records of old leases. If the limit has cut the list anyway, that matters only if a dropped lease ended
   // after the oldest listed one.
-  const oldestUnixMs = more ? (ended.at(Math.min(limit, ended.length) - 1)?.unixMs ?? 0) : 0;
+  const listedFromUnixMs = more ? (ended.at(Math.min(limit, ended.length) - 1)?.unixMs ?? 0) : 0;
   const gaps = new Set([...named.gaps, ...(all?.gaps ?? [])]);
-  if (droppedUnixMs > oldestUnixMs)
+  if (droppedUnixMs > listedFromUnixMs)
     gaps.add(
       `Some leases that ended at or before ${timeText(droppedUnixMs)} may be missing, because members keep only the newest ones for each reason.`,
     );
@@ -187,6 +182,24 @@ export async function readEndedLeases(
       `Could not compare all keys of ${unsearched === 1 ? "one ended lease" : `${unsearched} ended leases`} with the prefix. Members keep only the first ${KEYS_MAX} keys of a lease, and after a restart they find it only by a whole key or lock name.`,
     );
   return { ended: ended.slice(0, limit).map((end) => showEnd(end, survey)), more, gaps: [...gaps] };
+}
+
+/**
+ * Adds the candidates that had a key with the prefix to `found`. Returns the number of leases that were left out although they
+ * may have had such a key, because not all of their keys are known.
+ */
+function addEndsWithPrefix(
+  found: Map<string, LeaseEnd>,
+  candidates: ReadonlyMap<string, LeaseEnd>,
+  prefix: Uint8Array,
+): number {
+  let unsearched = 0;
+  for (const [name, end] of candidates) {
+    const { keys = [], keyCount = 0 } = end.lease ?? {};
+    if (keys.some((one) => toKey(one).startsWith(toKey(prefix)))) found.set(name, end);
+    else if (keys.length < keyCount && !found.has(name)) unsearched++;
+  }
+  return unsearched;
 }
 
 /**

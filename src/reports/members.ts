@@ -68,6 +68,7 @@ export async function surveyMembers(client: Client): Promise<Survey> {
 }
 
 async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey> {
+  // Each address is asked only once. Further calls of `probe` return the same result.
   const probes = new Map<string, Promise<Probe>>();
   const probe = (endpoint: string): Promise<Probe> =>
     probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint, timeoutMs));
@@ -84,13 +85,15 @@ async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey>
   const all = (await Promise.allSettled(lists)).flatMap((one) =>
     one.status === "fulfilled" ? one.value : [],
   );
-  const leads = ({ source }: MemberList): number =>
+  const leaderRank = ({ source }: MemberList): number =>
     Number(typeof source !== "string" && source.status.leader !== 0n);
-  const [main] = all.toSorted((a, b) => leads(b) - leads(a) || b.members.length - a.members.length);
+  const [main] = all.toSorted(
+    (a, b) => leaderRank(b) - leaderRank(a) || b.members.length - a.members.length,
+  );
   return main === undefined ? survey : await surveyOf(client, main, probe);
 }
 
-/** Finds an address at which each member of the list answers, or the reason why there is none. */
+/** Finds an address at which each member of the list answers, or the reason why there is none. `probe` caches its results. */
 async function surveyOf(
   client: Client,
   { members: listed, source }: MemberList,
@@ -98,26 +101,24 @@ async function surveyOf(
 ): Promise<Survey> {
   const isForeign = (other: Probe): boolean =>
     clusterOf(source) !== 0n && clusterOf(other) !== 0n && clusterOf(other) !== clusterOf(source);
-  const advertisedBy = ({ clientUrls }: Member) => client.usableUrls(clientUrls).map(probe);
+  const probeAdvertised = ({ clientUrls }: Member) => client.usableUrls(clientUrls).map(probe);
   const reached: ReachedMember[] = [];
   const unreached: Survey["unreached"][number][] = [];
   const found = await Promise.all(
     listed.map(async (member) => {
       // After --force-new-cluster, a member has its old ID in another cluster.
-      const isIt = (answer: Answer): boolean =>
+      const isThisMember = (answer: Answer): boolean =>
         answer.status.header?.memberId === member.id && !isForeign(answer);
       // The advertised URLs may work only inside the cluster's network, and a given endpoint may be a load balancer.
-      const advertised = await firstOf(isIt, advertisedBy(member));
+      const advertised = await firstOf(isThisMember, probeAdvertised(member));
       if (advertised !== null) return advertised;
-      const given = await firstOf(isIt, client.endpoints.map(probe));
-      const failures = await Promise.all(advertisedBy(member));
+      const fallback = await firstOf(isThisMember, client.endpoints.map(probe));
+      const failures = await Promise.all(probeAdvertised(member));
       const refusingUrls = client
         .usableUrls(member.clientUrls)
-        .filter(
-          (_, at) => typeof failures[at] === "string" && failures[at].includes("ECONNREFUSED"),
-        )
+        .filter((_, at) => isRefused(failures[at]))
         .map((url) => printable(url));
-      return given && { ...given, refusingUrls };
+      return fallback && { ...fallback, refusingUrls };
     }),
   );
   // The servers that answer at the address of an unreached member. Its `reason` reports them, so `foreignEndpoints` does not.
@@ -127,9 +128,9 @@ async function surveyOf(
     const answer = found[at];
     if (answer) reached.push({ ...member, label, ...answer });
     else {
-      const first = await advertisedBy(member)[0];
-      if (first !== undefined) namedInReasons.add(identityOf(first));
-      unreached.push({ ...member, label, reason: reasonOf(member, first, isForeign) });
+      const atFirstUrl = await probeAdvertised(member)[0];
+      if (atFirstUrl !== undefined) namedInReasons.add(identityOf(atFirstUrl));
+      unreached.push({ ...member, label, reason: reasonOf(member, atFirstUrl, isForeign) });
     }
   }
   const given = await Promise.all(client.endpoints.map(probe));
@@ -220,6 +221,10 @@ async function firstOf(
     throw new Error("not this member");
   });
   return await Promise.any(matches).catch(() => null);
+}
+
+function isRefused(probe: Probe | undefined): boolean {
+  return typeof probe === "string" && probe.includes("ECONNREFUSED");
 }
 
 /** Returns the cluster ID in a probe, or 0 if it is unknown. */

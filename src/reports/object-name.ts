@@ -8,6 +8,7 @@ import { readStored } from "./key-changes.ts";
 import { printable } from "./report.ts";
 import { resourcePrefix } from "./resource-key.ts";
 
+/** Matches `PLURAL[.GROUP]/[NAMESPACE/]NAME`. */
 const OBJECT_NAME = /^([a-z][\da-z-]*)(?:\.([\da-z.-]+))?\/([^/]+(?:\/[^/]+)?)$/;
 /** The built-in resources that are stored under their group, like custom ones. */
 const GROUPS: ReadonlyMap<string, string> = new Map([
@@ -26,7 +27,8 @@ export async function resolveKey(client: Client, text: string): Promise<string> 
   const [key, ...others] = await keysOf(client, plural, group ?? GROUPS.get(plural), path);
   if (key === undefined) return text;
   const query = { key: Buffer.from(text), before: Number.POSITIVE_INFINITY, count: 1 };
-  if ((await readStored(client, query).catch(nullIfDenied))?.changes.length) return text;
+  const asLiteralKey = await readStored(client, query).catch(nullIfDenied);
+  if (asLiteralKey !== null && asLiteralKey.changes.length > 0) return text;
   if (others.length === 0) return key;
   const all = [key, ...others].map((each) => printable(each)).join(", ");
   throw new QuorateError("invalidArgument", `${printable(text)} is ambiguous: name one of ${all}`);
@@ -55,19 +57,19 @@ async function keysOf(
   const definitions = await client.kv
     .range({ prefix: `${DEFINITIONS}${plural}.` }, { keysOnly: true, serializable: true })
     .catch(nullIfDenied);
-  const custom = (group === undefined ? (definitions?.rows ?? []) : []).map(
+  const candidateDefinitions = group === undefined ? (definitions?.rows ?? []) : [];
+  const customKeys = candidateDefinitions.map(
     ({ keyText }) => resourcePrefix(keyText.slice(DEFINITIONS.length)) + path,
   );
   const prefix = resourcePrefix(resource);
-  const isResource =
-    (await exists(prefix + path)) ||
-    (await exists({ prefix })) ||
-    // A resource may have no keys, because its last object and its definition were deleted. It still counts if its name is built
-    // in or has a group, and if the store belongs to Kubernetes, which the keys of namespaces show.
-    (custom.length === 0 &&
-      (isBuiltIn || group !== undefined) &&
-      (await exists({ prefix: resourcePrefix("namespaces") })));
-  return isResource ? [prefix + path, ...custom] : custom;
+  const hasKeys = (await exists(prefix + path)) || (await exists({ prefix }));
+  if (hasKeys) return [prefix + path, ...customKeys];
+  if (customKeys.length > 0) return customKeys;
+  // A resource may have no keys, because its last object and its definition were deleted. It still counts if its name is built
+  // in or has a group, and if the store belongs to Kubernetes.
+  if (!isBuiltIn && group === undefined) return [];
+  const isKubernetesStore = await exists({ prefix: resourcePrefix("namespaces") });
+  return isKubernetesStore ? [prefix + path] : [];
 }
 
 /**
@@ -80,9 +82,14 @@ function isBuiltInResource(plural: string, group: string | undefined): boolean {
     return (
       fields.startsWith("1 metadata meta.ObjectMeta") &&
       (group === undefined || type.startsWith(`${group}/`)) &&
-      plural === `${kind.replace(/y$/, "ie").replace(/ss$/, "sse").replace(/s$/, "")}s`
+      plural === pluralOf(kind)
     );
   });
+}
+
+/** Such as `networkpolicies` for `networkpolicy`, `ingresses` for `ingress`, and `endpoints` for `endpoints`. */
+function pluralOf(kind: string): string {
+  return `${kind.replace(/y$/, "ie").replace(/ss$/, "sse").replace(/s$/, "")}s`;
 }
 
 function nullIfDenied(thrown: unknown): null {

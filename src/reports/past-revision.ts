@@ -69,13 +69,15 @@ export async function readRevision(
 
 /** Finds the recent deletions in the range. Returns null if the store has none that can be undone. */
 export async function findDeletions(scope: Scope): Promise<Deletions | null> {
-  for (let [span, oldest] = [SEARCH_REVISIONS, 1]; ;) {
-    const from = Math.max(oldest, scope.revision - span);
+  let revisionsBack = SEARCH_REVISIONS;
+  let oldest = 1;
+  for (;;) {
+    const from = Math.max(oldest, scope.revision - revisionsBack);
     try {
       const found = await deletionsFrom(scope, from);
       if (from === oldest) return found;
       if (found !== null) return { ...found, searchedFrom: from };
-      span *= SEARCH_GROWTH;
+      revisionsBack *= SEARCH_GROWTH;
     } catch (thrown) {
       if (!(thrown instanceof CompactedError) || thrown.compactRevision <= from) throw thrown;
       // A deletion at the compaction's own revision cannot be undone, because its keys are gone.
@@ -87,10 +89,13 @@ export async function findDeletions(scope: Scope): Promise<Deletions | null> {
 async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | null> {
   let found = null as Deletions | null;
   for await (const { key, modRevision: revision } of rowsFrom(scope, from, "deletes")) {
+    // Each row is one deleted key. A further key of the same revision enlarges the latest deletion, which is then replaced
+    // wherever `found` has it.
     const latest: Deletion =
       found?.latest.revision === revision
         ? { ...found.latest, count: found.latest.count + 1 }
         : { revision, count: 1, firstKey: key };
+    const isNewDeletion = latest.count === 1;
     found = {
       first: found === null || found.first.revision === revision ? latest : found.first,
       largest: found === null || latest.count >= found.largest.count ? latest : found.largest,
@@ -98,7 +103,7 @@ async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | nu
       recent: [...(found?.recent ?? []).filter((each) => each.revision < revision), latest].slice(
         -RECENT_MAX,
       ),
-      count: (found?.count ?? 0) + (latest.count === 1 ? 1 : 0),
+      count: (found?.count ?? 0) + (isNewDeletion ? 1 : 0),
       keys: (found?.keys ?? 0) + 1,
       searchedFrom: null,
     };
@@ -129,7 +134,7 @@ export async function readableRevision(scope: Scope, revision: number): Promise<
 export async function revisionAt(scope: Scope, unixMs: number): Promise<number> {
   // This request only tests whether the member has the History service, so any key and revision will do.
   const probe = { key: toWireRange(scope.range).key, modRevision: 1 };
-  if ((await dated(scope, probe)) === "unsupported")
+  if ((await askHistory(scope, probe)) === "unsupported")
     throw notFound("the member does not record the times of changes. Use --revision");
   const oldest = await oldestFrom(scope, 1);
   const { before, after } = await bisect(scope, oldest, unixMs);
@@ -137,13 +142,17 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
   const revision = (after?.kv.modRevision ?? scope.revision + 1) - 1;
   if (after !== null) {
     const advice = `Use --revision=${revision} to undo that change, or a later revision to keep it`;
-    if (!isTimed(after) && after.earliestUnixMs <= unixMs)
+    // A change without an exact time was made at some point from `earliestUnixMs` on.
+    const mayBeEarlier = !isTimed(after) && after.earliestUnixMs <= unixMs;
+    if (mayBeEarlier)
       throw notFound(
         `the member does not know whether revision ${revision + 1} was written before ${timeText(unixMs)}. ${advice}`,
       );
-    if (after.unixMs > Date.now() + SKEW_MS_MAX) throw notFound(wrongClock(after));
+    const isInFuture = after.unixMs > Date.now() + SKEW_MS_MAX;
+    if (isInFuture) throw notFound(wrongClock(after));
   }
-  if (before === null && oldest > 1 && !(await reachesBack(scope, oldest, unixMs)))
+  const wasCompacted = oldest > 1;
+  if (before === null && wasCompacted && !(await reachesBack(scope, oldest, unixMs)))
     throw notFound(
       `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
     );
@@ -174,8 +183,8 @@ async function bisect(
       high = middle - 1;
       continue;
     }
-    if (before !== null && before.unixMs > change.unixMs + SKEW_MS_MAX)
-      throw notFound(wrongClock(change));
+    const clockWentBack: boolean = before !== null && before.unixMs > change.unixMs + SKEW_MS_MAX;
+    if (clockWentBack) throw notFound(wrongClock(change));
     before = change;
     low = change.kv.modRevision + 1;
   }
@@ -200,7 +209,7 @@ type Place = Pick<KeyValue, "key" | "modRevision">;
 
 /** The change of this key at this revision, with its time and user if the member knows them. */
 export async function changeOf(scope: Scope, place: Place): Promise<Change> {
-  const found = await dated(scope, place);
+  const found = await askHistory(scope, place);
   const isIt = typeof found === "object" && found.kv.modRevision === place.modRevision;
   return isIt
     ? found
@@ -208,7 +217,7 @@ export async function changeOf(scope: Scope, place: Place): Promise<Change> {
 }
 
 /** Asks the History service for the key's last change up to `modRevision`, with its time and user. */
-async function dated(
+async function askHistory(
   { client, signal }: Scope,
   { key, modRevision }: Place,
 ): Promise<Change | "none" | "unsupported"> {

@@ -47,22 +47,27 @@ export function rootOf(prefix: Key): string {
  * Returns the prefix that all keys in this key's row share; null if the key is a row of its own. Do not call this for a grouping
  * by namespace, whose rows have no common prefix.
  */
-export function rowPrefix({ prefix, by, depth }: Grouping, key: string): string | null {
-  const limit = prefix.length + NAME_BYTES_MAX;
-  let end = prefix.length;
+export function rowPrefix(grouping: Grouping, key: string): string | null {
+  const lengthMax = grouping.prefix.length + NAME_BYTES_MAX;
+  const length = groupPrefixLength(grouping, key);
+  if (length > 0 && length <= lengthMax) return key.slice(0, length);
+  return key.length < lengthMax ? null : key.slice(0, lengthMax);
+}
+
+/** Returns the length of the prefix that names the key's group; 0 if the key has too few segments to be in a group. */
+function groupPrefixLength({ prefix, by, depth }: Grouping, key: string): number {
   if (by === UsageGrouping.resource && key.startsWith(rootOf(prefix))) {
     const resource = parseResourceKey(key, rootOf(prefix));
-    end = resource === null ? 0 : Math.max(end, resource.prefix.length);
-  } else {
-    // A segment has at least one byte, so the leading slash of `/app/` does not end a segment.
-    for (let left = by === UsageGrouping.prefix ? depth : 1; left > 0; left--) {
-      end = key.indexOf("/", end + 1) + 1;
-      if (end === 0) break;
-    }
+    return resource === null ? 0 : Math.max(prefix.length, resource.prefix.length);
   }
-  // An `end` of 0 means that the key has too few segments to be in a group.
-  if (end > 0 && end <= limit) return key.slice(0, end);
-  return key.length < limit ? null : key.slice(0, limit);
+  let end = prefix.length;
+  for (let segments = by === UsageGrouping.prefix ? depth : 1; segments > 0; segments--) {
+    // A segment has at least one byte, so the leading slash of `/app/` does not end a segment.
+    const slash = key.indexOf("/", end + 1);
+    if (slash < 0) return 0;
+    end = slash + 1;
+  }
+  return end;
 }
 
 /** Whether the grouping can produce this row. A namespace's row fits only a grouping that covers all of /registry/. */
@@ -107,6 +112,7 @@ export class Tally {
   /** Returns the result. Call this only once. */
   finish(): UsageCount {
     const all = this.#rows.flatMap((rows) => rows.finish().take());
+    // Several groupings may produce the same row, which is listed only once.
     const rows = [...new Map(all.map((row) => [idOf(row), row])).values()].toSorted(bySize);
     return usageCount({ total: this.#total, rows, largest: this.#largest.take() });
   }

@@ -37,12 +37,13 @@ export function diffValues(before: ShownValue | null, after: ShownValue | null):
 export function diffTexts(before: string, after: string, areCut = false): ValueDiff {
   const edits = editsOf(before.split("\n"), after.split("\n"));
   const hunks = hunksOf(edits);
-  if (areCut && hunks.length > 1 && !edits.at(-1)?.startsWith(" ")) hunks.pop();
+  const endsDiffer = !edits.at(-1)?.startsWith(" ");
+  if (areCut && hunks.length > 1 && endsDiffer) hunks.pop();
   const all = hunks.flat();
   const kept = all.length > LINES_MAX ? withShortRuns(all) : all;
   const lines = kept.map((line) => narrowed(line, kept));
-  const isNarrowed = kept.some((line, at) => line !== lines[at] && !line.startsWith(" "));
-  return { lines, isCut: all.length > LINES_MAX || isNarrowed };
+  const isChangedLineCut = kept.some((line, at) => line !== lines[at] && !line.startsWith(" "));
+  return { lines, isCut: all.length > LINES_MAX || isChangedLineCut };
 }
 
 /** All lines of both texts, each after "-", "+", or a space. */
@@ -65,23 +66,23 @@ function quickEditsOf(before: readonly string[], after: readonly string[]): stri
   for (const line of before) count(line, 1);
   for (const line of after) count(line, -1);
   const edits: string[] = [];
-  for (let from = 0, to = 0; from < before.length || to < after.length;) {
-    const [old, now] = [before[from], after[to]];
-    if (old === now) {
-      edits.push(` ${old}`);
-      from++;
-      to++;
+  for (let oldAt = 0, newAt = 0; oldAt < before.length || newAt < after.length;) {
+    const [oldLine, newLine] = [before[oldAt], after[newAt]];
+    if (oldLine === newLine) {
+      edits.push(` ${oldLine}`);
+      oldAt++;
+      newAt++;
     } else if (
-      now !== undefined &&
-      (old === undefined || (surplusOf(old) <= 0 && surplusOf(now) < 0))
+      newLine !== undefined &&
+      (oldLine === undefined || (surplusOf(oldLine) <= 0 && surplusOf(newLine) < 0))
     ) {
-      edits.push(`+${now}`);
-      count(now, 1);
-      to++;
-    } else if (old !== undefined) {
-      edits.push(`-${old}`);
-      count(old, -1);
-      from++;
+      edits.push(`+${newLine}`);
+      count(newLine, 1);
+      newAt++;
+    } else if (oldLine !== undefined) {
+      edits.push(`-${oldLine}`);
+      count(oldLine, -1);
+      oldAt++;
     }
   }
   return edits;
@@ -89,6 +90,7 @@ function quickEditsOf(before: readonly string[], after: readonly string[]): stri
 
 /** Groups the edits into hunks with their context. Each hunk begins with an "@@" line that gives its position. */
 function hunksOf(edits: readonly string[]): string[][] {
+  // Has a 1 for each changed line and its context. Each run of ones becomes a hunk.
   const isShown = new Uint8Array(edits.length);
   for (const [at, edit] of edits.entries())
     if (!edit.startsWith(" "))
@@ -96,20 +98,20 @@ function hunksOf(edits: readonly string[]): string[][] {
   const hunks: string[][] = [];
   // The number of lines that the hunks so far have added, minus those that they have removed.
   let grown = 0;
-  for (
-    let from = isShown.indexOf(1), oldLine = 1, done = 0;
-    from >= 0;
-    from = isShown.indexOf(1, done)
-  ) {
-    oldLine += from - done;
-    const end = isShown.indexOf(0, from);
-    done = end < 0 ? edits.length : end;
-    const lines = edits.slice(from, done);
-    const oldLines = lines.filter((line) => !line.startsWith("+")).length;
-    const newLines = lines.filter((line) => !line.startsWith("-")).length;
-    hunks.push([`@@ -${oldLine},${oldLines} +${oldLine + grown},${newLines} @@`].concat(lines));
-    oldLine += oldLines;
-    grown += newLines - oldLines;
+  let oldLineNumber = 1;
+  let hunkEnd = 0;
+  for (let start = isShown.indexOf(1); start >= 0; start = isShown.indexOf(1, hunkEnd)) {
+    const skippedLines = start - hunkEnd;
+    oldLineNumber += skippedLines;
+    const nextHidden = isShown.indexOf(0, start);
+    hunkEnd = nextHidden < 0 ? edits.length : nextHidden;
+    const lines = edits.slice(start, hunkEnd);
+    const oldCount = lines.filter((line) => !line.startsWith("+")).length;
+    const newCount = lines.filter((line) => !line.startsWith("-")).length;
+    const position = `@@ -${oldLineNumber},${oldCount} +${oldLineNumber + grown},${newCount} @@`;
+    hunks.push([position].concat(lines));
+    oldLineNumber += oldCount;
+    grown += newCount - oldCount;
   }
   return hunks;
 }
@@ -142,6 +144,7 @@ function narrowed(line: string, all: readonly string[]): string {
   const others = all.filter((other) => other.charAt(0) === opposite);
   const change = Math.max(1, ...others.map((other) => firstChange(line, other)));
   const from = Math.max(1, change - LEAD_CHARACTERS);
+  // Three characters are reserved for the sign and two ellipses. A character that the cut has split in half is removed.
   const end = from + LINE_CHARACTERS_MAX - 3;
   const part = line.slice(from, end).replaceAll(/\p{Surrogate}/gu, "");
   return `${sign}${from > 1 ? "…" : ""}${part}${end < line.length ? "…" : ""}`;

@@ -34,7 +34,8 @@ export async function showValue(
   value: Uint8Array,
   options: ValueOptions = {},
 ): Promise<ShownValue> {
-  const { format, text, isHidden, manager, gaps } = await decode(key, value, options, false);
+  const isManifest = false;
+  const { format, text, isHidden, manager, gaps } = await decode(key, value, options, isManifest);
   const isCut = Buffer.byteLength(text) > TEXT_BYTES_MAX;
   const shown = isCut ? beginningOf(text) : text;
   return { format, text: shown, bytes: value.length, isCut, isHidden, manager, gaps };
@@ -48,7 +49,8 @@ export async function applicable(
   value: Uint8Array,
   options: ValueOptions = {},
 ): Promise<Applicable> {
-  const { format, text, isHidden, gaps, notes } = await decode(key, value, options, true);
+  const isManifest = true;
+  const { format, text, isHidden, gaps, notes } = await decode(key, value, options, isManifest);
   if (isHidden) return { kind: "unavailable", reason: SECRET_HIDDEN };
   if (format === "encrypted") return { kind: "unavailable", reason: text };
   if (notes !== null) return { kind: "manifest", text: `${text}\n`, notes: [...gaps, ...notes] };

@@ -83,19 +83,17 @@ async function findByTime(
   first: StoredChanges,
   unixMs: number,
 ): Promise<Answer> {
+  // The oldest change so far that was made after `unixMs`.
   let later: Change | undefined;
-  for (
-    let page = first;
-    ;
-    page = await readStored(client, { ...query, before: page.completeFrom })
-  ) {
+  let page = first;
+  for (;;) {
     for (const [at, change] of page.changes.entries()) {
       if (change.unixMs > 0 && change.unixMs <= unixMs) {
         // If an older change has a clearly later time, the clock was wrong for one of the two.
         const isMisdated = page.changes
           .slice(at)
           .some((older) => older.unixMs > change.unixMs + SKEW_MS_MAX);
-        return isMisdated ? wrongClock(change) : (doubtAbout(later) ?? change);
+        return isMisdated ? wrongClock(change) : (futureDateError(later) ?? change);
       }
       // The time of this change is known only as a wide interval, and `unixMs` lies within it.
       if (!isTimed(change) && change.earliestUnixMs <= unixMs)
@@ -103,14 +101,15 @@ async function findByTime(
       later = change;
     }
     // The whole history was seen, and all changes are later. So the key did not exist (null), unless a clock was wrong.
-    if (page.completeFrom <= FIRST_WRITE) return doubtAbout(later);
+    if (page.completeFrom <= FIRST_WRITE) return futureDateError(later);
     if (page.changes.length < query.count)
       return `the key did not exist, or that version was compacted. ${ARCHIVE_HINT}`;
+    page = await readStored(client, { ...query, before: page.completeFrom });
   }
 }
 
 /** Returns an explanation if the change is dated in the future, since it may then have been made at any time; otherwise null. */
-function doubtAbout(change: Change | undefined): string | null {
+function futureDateError(change: Change | undefined): string | null {
   const isAhead = change !== undefined && change.unixMs > Date.now() + SKEW_MS_MAX;
   return isAhead ? wrongClock(change) : null;
 }

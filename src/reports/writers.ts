@@ -102,15 +102,19 @@ function overlaps({ prefix }: { readonly prefix: Uint8Array }, wanted: string): 
   return own.startsWith(wanted) || wanted.startsWith(own);
 }
 
-/** Returns a client's rows: one for each of its busiest prefixes, and one with an empty prefix for the rest. */
+/**
+ * Returns a client's rows: one for each of its busiest prefixes, and one with an empty prefix for the rest. Prefixes are ranked
+ * by weight, which is their bytes plus a fixed amount for each write.
+ */
 function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
-  const floor = loadOf(counts).weight * PREFIX_SHARE_MIN;
+  const weightMin = loadOf(counts).weight * PREFIX_SHARE_MIN;
   const kept = heaviestFirst(
     counts.filter(({ prefix }) => prefix.length > 0),
     ({ prefix }) => toKey(prefix),
-  ).filter((group, at) => at < PREFIXES_MAX && loadOf(group).weight >= floor);
+  ).filter((group, at) => at < PREFIXES_MAX && loadOf(group).weight >= weightMin);
   const inRows = new Set(kept.flat());
-  // A `lead` of 0 keeps the row for the rest from naming a prefix in `mostlyUnder`.
+  // A count's `lead` is the least weight that is known to lie under one longer prefix, `inner`. Setting it to 0 keeps the row for
+  // the rest from naming such a prefix in `mostlyUnder`.
   const rest = counts
     .filter((count) => !inRows.has(count))
     .map((count) => ({ ...count, prefix: new Uint8Array(0), lead: 0 }));
@@ -125,12 +129,12 @@ function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
       writesPerSecond: writes,
       bytesPerSecond: bytes,
       rejectedPerSecond: rejected,
-      members: [...new Set(group.map(({ member }) => member))].toSorted(byNumber),
+      members: [...new Set(group.map(({ member }) => member))].toSorted(byMemberName),
     };
   });
 }
 
-/** Groups the counts by `idOf`, and sorts the groups by weight: their bytes, plus a fixed amount for each write. */
+/** Groups the counts by `idOf`, and sorts the groups by weight. */
 function heaviestFirst(
   counts: readonly MemberCount[],
   idOf: (count: MemberCount) => string,
@@ -165,6 +169,6 @@ function clientText(counts: readonly MemberCount[]): string {
   return printable(program === "" ? who : `${who} (${program})`);
 }
 
-function byNumber(a: string, b: string): number {
+function byMemberName(a: string, b: string): number {
   return byName({ name: a }, { name: b });
 }

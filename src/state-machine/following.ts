@@ -46,6 +46,8 @@ export const FOLLOW_KEY: Uint8Array = Buffer.from("follow");
  */
 const PROMOTION_KEY = Buffer.from("promotionIndex");
 
+const NO_FREEZE = 0n;
+
 export class Following {
   readonly #buffer: BucketReader & BucketWriter;
   #record: StoredFollow;
@@ -78,7 +80,7 @@ export class Following {
 
   /** Whether a switch has begun that was neither completed nor given up. */
   get isSwitching(): boolean {
-    return this.isActive && this.#record.freezeId !== 0n && !this.#record.thaws;
+    return this.isActive && this.#record.freezeId !== NO_FREEZE && !this.#record.thaws;
   }
 
   get followsEtcd(): boolean {
@@ -115,16 +117,15 @@ export class Following {
     return alarms.length === 0 ? null : errorOfAlarms(kind, alarms);
   }
 
-  /**
-   * Applies a change. Returns the error if it is rejected. Here and below, `own` is this cluster's own alarms, not the source's.
-   */
-  change(change: FollowChange, at: ChangePoint, own: Alarms): ApiError | null {
-    if (change.action === FollowAction.begin) return this.#begin(change, own);
+  /** Applies a change. Returns the error if it is rejected. `localAlarms` are this cluster's alarms, not the source's. */
+  change(change: FollowChange, at: ChangePoint, localAlarms: Alarms): ApiError | null {
+    if (change.action === FollowAction.begin) return this.#begin(change, localAlarms);
     if (!this.isActive) return FOLLOW_ERRORS.notFollowing;
     switch (change.action) {
       case FollowAction.end:
-        return this.#end(change.freezeId, at, own);
+        return this.#end(change.freezeId, at, localAlarms);
       case FollowAction.identify:
+        // Records the source's cluster ID, unless it is known already.
         if (this.#record.clusterId === 0n)
           this.#store({ ...this.#record, clusterId: change.begin?.clusterId ?? 0n });
         return null;
@@ -143,10 +144,10 @@ export class Following {
   }
 
   /** Applies the command `promotion`, except for its effect on the store. Returns the error if it is rejected. */
-  promote(at: ChangePoint, own: Alarms): ApiError | null {
+  promote(at: ChangePoint, localAlarms: Alarms): ApiError | null {
     this.#promotionIndex = at.index;
     this.#buffer.put(Bucket.meta, PROMOTION_KEY, Buffer.from(String(at.index)));
-    return this.isActive ? this.#end(0n, at, own) : FOLLOW_ERRORS.notFollowing;
+    return this.isActive ? this.#end(NO_FREEZE, at, localAlarms) : FOLLOW_ERRORS.notFollowing;
   }
 
   /** Marks the data as diverged, so that nothing of the source is applied any more. */
@@ -184,29 +185,35 @@ export class Following {
    * Begins to follow. After a switch, the former source may follow the cluster that took over. `freezeId` then names the alarm
    * that has frozen this cluster. That alarm is cleared, because a cluster that follows rejects the writes of clients anyway.
    */
-  #begin({ begin, freezeId }: FollowChange, own: Alarms): ApiError | null {
+  #begin({ begin, freezeId }: FollowChange, localAlarms: Alarms): ApiError | null {
     if (this.isActive) return FOLLOW_ERRORS.alreadyFollowing;
-    if (freezeId !== 0n && !own.isCorrupt(freezeId)) return FOLLOW_ERRORS.notFrozen;
-    if (freezeId !== 0n)
-      own.apply({ action: AlarmAction.deactivate, memberId: freezeId, alarm: AlarmType.corrupt });
+    if (freezeId !== NO_FREEZE) {
+      // A freeze is a CORRUPT alarm that has `freezeId` in place of a member's ID.
+      if (!localAlarms.isCorrupt(freezeId)) return FOLLOW_ERRORS.notFrozen;
+      localAlarms.apply({
+        action: AlarmAction.deactivate,
+        memberId: freezeId,
+        alarm: AlarmType.corrupt,
+      });
+    }
     this.#store({ ...storedFollow(begin), state: FollowState.following });
     return null;
   }
 
   /**
-   * Ends the following, by the switch with this `freezeId`, or by a promotion if that is 0. A switch that was given up must not
-   * end it, because the source takes writes again. If the log has both an entry that ends a switch and one that gives it up, the
-   * first one decides.
+   * Ends the following, by the switch with this `freezeId`, or by a promotion if that is `NO_FREEZE`. A switch that was given up
+   * must not end it, because the source takes writes again. If the log has both an entry that ends a switch and one that gives it
+   * up, the first one decides.
    *
    * The record then holds this cluster's own position, alarms, and version. The former source needs those to follow this cluster.
    */
-  #end(freezeId: bigint, at: ChangePoint, own: Alarms): ApiError | null {
-    if (freezeId !== 0n && (!this.isSwitching || this.#record.freezeId !== freezeId))
-      return FOLLOW_ERRORS.switchEnded;
+  #end(freezeId: bigint, at: ChangePoint, localAlarms: Alarms): ApiError | null {
+    const isCurrentSwitch = this.isSwitching && this.#record.freezeId === freezeId;
+    if (freezeId !== NO_FREEZE && !isCurrentSwitch) return FOLLOW_ERRORS.switchEnded;
     this.#store({
       ...this.#record,
       state: FollowState.off,
-      alarms: [...own.list()],
+      alarms: [...localAlarms.list()],
       sourceVersion: at.clusterVersion,
       endedIndex: at.index,
       endedTerm: at.term,

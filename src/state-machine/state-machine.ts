@@ -1,8 +1,8 @@
 /**
  * The replicated state machine applies log entries. The result depends only on the state and the entry, never on a clock or on
  * waiting clients, so that all members come to the same state. An error that only this member sees, such as one of its disk, ends
- * the process. An entry that changes many keys or reads from the disk is applied in slices, between which the event loop runs.
- * `buffer.seal` marks the end of an entry, and only then may its changes go to the store.
+ * the process. A command returns its `Reply` at once, or `Work`: a generator for changes that may be large or need the disk. The
+ * event loop runs between its slices. `buffer.seal` marks the end of an entry, and only then may its changes go to the store.
  *
  * This cluster may follow another one, the source. The `followed…` commands in its log then wrap what the source has done.
  */
@@ -373,7 +373,7 @@ export class StateMachine {
     const { record } = this.following;
     if (record.state !== FollowState.following || this.following.followsEtcd)
       return this.#error(this.#notFollowing());
-    if (index <= record.index) return this.#done();
+    if (index <= record.index) return this.#done(); // already applied
     if (index !== record.index + 1) return this.#error(FOLLOW_ERRORS.gap);
     this.#wantsRows = false;
     const outcome = data.length === 0 ? null : this.#runOfSource(decodeCommand(data));
@@ -410,7 +410,7 @@ export class StateMachine {
         return null;
       default:
     }
-    if (this.following.note(kind)) return null;
+    if (this.following.note(kind)) return null; // the source's alarms and version are only recorded
     this.#command = command;
     const error =
       this.#permissionError(this.#sourceAuthorizer, command, kind) ??
@@ -426,7 +426,7 @@ export class StateMachine {
       return this.#error(this.#notFollowing());
     const { revision } = followed;
     if (revision > this.store.revision + 1) return this.#error(FOLLOW_ERRORS.gap);
-    if (revision !== 0 && revision <= this.store.revision) return this.#done();
+    if (revision !== 0 && revision <= this.store.revision) return this.#done(); // already applied
     for (const { id, ttl } of followed.leases) this.#leaseGrant(id, ttl);
     if (missingLeaseOf(followed, this.lessor) !== null)
       return this.#error(API_ERRORS.leaseNotFound);
@@ -453,10 +453,10 @@ export class StateMachine {
   #followedUsers({ auth, users, roles }: FollowedUsers): Reply {
     if (this.following.record.state !== FollowState.following || !this.following.followsEtcd)
       return this.#error(this.#notFollowing());
-    const [settings = [], all = [], granted = []] = [auth, users, roles].map((records) =>
+    const [authPairs = [], userPairs = [], rolePairs = []] = [auth, users, roles].map((records) =>
       records.map(({ key, value }) => [key, value] as const),
     );
-    this.auth.replace({ auth: settings, users: all, roles: granted });
+    this.auth.replace({ auth: authPairs, users: userPairs, roles: rolePairs });
     this.#events?.onAuth();
     return this.#done();
   }
@@ -482,7 +482,7 @@ export class StateMachine {
     const op = this.#executor.put(txn, request, this.#wantsRows);
     this.#end(txn);
     if (op.previous === null) return { kind: "op", op, revision: this.store.revision, pin: null };
-    return this.#opReply(op, true);
+    return this.#opReply(op, /* wrote */ true);
   }
 
   #txn(request: TxnRequest, rules: Rules): Reply | Work<Reply> {

@@ -140,8 +140,8 @@ export class Executor {
     if (request.revision > revision) return API_ERRORS.futureRevision;
     // In etcd 3.7, a negative revision inside a transaction is compared with the compact revision, so it can fail as compacted.
     // By the rules of 3.6, as in a single Range, it means the latest revision.
-    const isOld = request.revision > 0 || (request.revision < 0 && rules.uses37Rules);
-    if (isOld && request.revision < compactRevision) return API_ERRORS.compacted;
+    const canBeCompacted = request.revision > 0 || (request.revision < 0 && rules.uses37Rules);
+    if (canBeCompacted && request.revision < compactRevision) return API_ERRORS.compacted;
     return null;
   }
 
@@ -165,10 +165,11 @@ export class Executor {
   #takeKept(txn: WriteTxn, key: Key, request: PutRequest): Content {
     const kept = assertDefined(this.#kept.get(request), "what a put keeps was loaded");
     this.#kept.delete(request);
-    const now = txn.current(key);
-    if (now === null) return request;
+    const current = txn.current(key);
+    if (current === null) return request;
+    const isRewritten = current.main === txn.main;
     // A record that this transaction has written is still in memory.
-    return now.main === txn.main ? contentOf(request, this.#store.recordSync(now)) : kept;
+    return isRewritten ? contentOf(request, this.#store.recordSync(current)) : kept;
   }
 
   /** Deletes a range. Yields after each slice of keys, so that the event loop gets a turn. */
@@ -289,29 +290,35 @@ export class Executor {
   }
 
   /**
-   * Like `#holds`, for a compare of values or leases. Records in memory are compared at once. The others are collected in
-   * `missing`, loaded `RECORDS_PER_LOAD` at a time, and then compared.
+   * Like `#holds`, for a compare of values or leases. Records in memory are compared at once. The others are loaded
+   * `RECORDS_PER_LOAD` at a time, and then compared.
    */
   *#holdsForRecords(compare: Compare, at: Position): Loading<boolean> {
     let from = toKey(compare.key);
     const end = toRangeEnd(compare.rangeEnd) ?? successor(from);
-    let found = false;
+    let hasKeys = false;
     for (;;) {
-      const missing: Version[] = [];
+      const toLoad: Version[] = [];
       let holds = true;
+      // The scan stops when the callback returns false: if the compare fails, or if `toLoad` is full.
       this.#store.forEachAt(from, end, at, (version) => {
-        found = true;
+        hasKeys = true;
         const record = this.#store.recordNow(version);
-        if (record === undefined) return missing.push(version) < RECORDS_PER_LOAD;
+        if (record === undefined) {
+          toLoad.push(version);
+          return toLoad.length < RECORDS_PER_LOAD;
+        }
         holds = this.#holdsFor(compare, version, record);
         return holds;
       });
-      if (!found) return this.#holdsFor(compare, null);
-      const last = missing.at(-1);
-      if (!holds || last === undefined) return holds;
-      if (!(yield missing).every((record) => this.#holdsFor(compare, null, record))) return false;
-      if (missing.length < RECORDS_PER_LOAD) return true;
-      from = successor(last.key);
+      if (!hasKeys) return this.#holdsFor(compare, null);
+      const lastToLoad = toLoad.at(-1);
+      if (!holds || lastToLoad === undefined) return holds;
+      const loaded: readonly Uint8Array[] = yield toLoad;
+      if (!loaded.every((record) => this.#holdsFor(compare, null, record))) return false;
+      const hasScannedAll = toLoad.length < RECORDS_PER_LOAD;
+      if (hasScannedAll) return true;
+      from = successor(lastToLoad.key);
     }
   }
 

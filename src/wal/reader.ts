@@ -206,6 +206,7 @@ export async function loadRange(
   };
   const { segment, offset } = first;
   const room = segment.size - offset;
+  // The size of the last batch is not known before it is read, so `READ_WINDOW_BYTES` are allowed for it.
   const wanted = last.segment === segment ? last.offset - offset + READ_WINDOW_BYTES : room;
   let window: Uint8Array = EMPTY;
   try {
@@ -219,6 +220,7 @@ export async function loadRange(
     if (isIntact()) throw error;
   }
   if (!isIntact()) return [];
+  // This source has only the window, so `readRange` stops at the window's end.
   const loaded: Source = {
     read: (name, at) => (name === segment.name ? window.subarray(at - offset) : EMPTY),
     // The device may be closed by now.

@@ -103,12 +103,14 @@ function scanLog(
   });
   const scanOf = (some: readonly SegmentReader[]): Scan => new Scan(metadata, salt).run(some);
   const followsGap = (reader: SegmentReader, at: number): boolean => {
-    const [before, opening] = [readers[at - 1], reader.batch(0, salt)];
-    if (before === undefined || opening === null) return false;
-    if (before.generation + 1 < reader.generation) return true;
+    const previous = readers[at - 1];
+    const firstBatch = reader.batch(0, salt);
+    if (previous === undefined || firstBatch === null) return false;
+    const isFileMissing = previous.generation + 1 < reader.generation;
+    if (isFileMissing) return true;
     // A segment that was copied before it was full ends early, but has no damaged batch.
-    const { sequence, tornBytes } = scanOf([before]);
-    return tornBytes === 0 && sequence < opening.head.sequence;
+    const { sequence: nextSequence, tornBytes } = scanOf([previous]);
+    return tornBytes === 0 && nextSequence < firstBatch.head.sequence;
   };
   try {
     return { scan: scanOf(readers), gap: null };
@@ -139,14 +141,15 @@ function readVote(device: LogDevice): VoteRecord | null {
 }
 
 /** The newer of the two copies of term and vote. The vote file is written before the batch with the same change. */
-function reconcile(logged: HardState, vote: VoteRecord | null): HardState {
-  if (vote === null || vote.term < logged.term) return logged;
+function reconcile(logged: HardState, file: VoteRecord | null): HardState {
+  if (file === null || file.term < logged.term) return logged;
   const { term, commit } = logged;
-  if (vote.term > term) return { term: vote.term, vote: vote.vote, commit };
-  if (vote.vote === logged.vote || vote.vote === 0n) return logged;
-  if (logged.vote === 0n) return { term, vote: vote.vote, commit };
-  const what = `votes for ${vote.vote} in term ${term}, the log for ${logged.vote}`;
-  throw corruptionAt(VOTE_FILE, voteOffset(vote.counter), what);
+  if (file.term > term) return { term: file.term, vote: file.vote, commit };
+  // Within one term, a copy with a vote is newer than a copy without one (0).
+  if (file.vote === logged.vote || file.vote === 0n) return logged;
+  if (logged.vote === 0n) return { term, vote: file.vote, commit };
+  const what = `votes for ${file.vote} in term ${term}, the log for ${logged.vote}`;
+  throw corruptionAt(VOTE_FILE, voteOffset(file.counter), what);
 }
 
 /** One pass over the segments, which checks that each batch follows from the one before. The public fields are its result. */
@@ -178,7 +181,7 @@ class Scan {
     }
     const rest = readers.slice(at);
     this.empty = rest.map(({ name, generation, size }) => ({ name, generation, size }));
-    this.#assertEnd(readers[at - 1] ?? null, rest);
+    this.#checkEnd(readers[at - 1] ?? null, rest);
     return this;
   }
 
@@ -204,7 +207,9 @@ class Scan {
         throw corruptionAt(reader.name, offset, "does not follow from the batch before it");
       }
     }
-    if (((head.flags & FLAG_OPENS) !== 0) !== (offset === 0)) {
+    const opensSegment = (head.flags & FLAG_OPENS) !== 0;
+    const isAtStart = offset === 0;
+    if (opensSegment !== isAtStart) {
       throw corruptionAt(reader.name, offset, "a batch that opens a segment is not at its start");
     }
     const found = readMetadata(bytes, head);
@@ -230,30 +235,31 @@ class Scan {
   }
 
   /**
-   * Checks that no valid batch follows the end of the log. `tail` is the last segment with a batch, null if there is none; `rest`
-   * are the segments after it.
+   * Checks that no valid batch follows the end of the log, and counts `tornBytes`. A torn batch lies either after the last batch
+   * of `tail`, or at the start of the next segment. `tail` is the last segment with a batch, null if there is none; `rest` are
+   * the segments after it.
    */
-  #assertEnd(tail: SegmentReader | null, rest: readonly SegmentReader[]): void {
+  #checkEnd(tail: SegmentReader | null, rest: readonly SegmentReader[]): void {
     const { name, offset } = this.endPlace();
     if (tail !== null) {
-      const later = this.#later(tail, offset + BLOCK);
+      const later = this.#findLaterBatch(tail, offset + BLOCK);
       if (later !== null)
         throw corruptionAt(name, offset, `bad batch, good ones follow at ${later}`);
-      this.tornBytes += this.#tornAt(tail, offset);
+      this.tornBytes += this.#tornBytesAt(tail, offset);
     }
     const [next, ...further] = rest;
     if (next === undefined) return;
-    const later = this.#later(next, BLOCK);
+    const later = this.#findLaterBatch(next, BLOCK);
     if (later !== null) throw corruptionAt(next.name, 0, `bad batch, good ones follow at ${later}`);
-    this.tornBytes += this.#tornAt(next, 0);
+    this.tornBytes += this.#tornBytesAt(next, 0);
     for (const reader of further) {
       if (reader.batch(0, this.salt) === null) continue;
       throw corruptionAt(next.name, 0, `bad batch, good ones follow in ${reader.name}`);
     }
   }
 
-  /** Offset of the first valid batch from `offset` on; null if there is none. */
-  #later(reader: SegmentReader, offset: number): number | null {
+  /** Offset of the first valid batch from `offset` on that is newer than the log's last one; null if there is none. */
+  #findLaterBatch(reader: SegmentReader, offset: number): number | null {
     for (let at = offset; at + BLOCK <= reader.size; at += BLOCK) {
       const batch = reader.batch(at, this.salt);
       if (batch !== null && batch.head.sequence >= this.sequence) return at;
@@ -261,7 +267,7 @@ class Scan {
     return null;
   }
 
-  #tornAt(reader: SegmentReader, offset: number): number {
+  #tornBytesAt(reader: SegmentReader, offset: number): number {
     if (offset + BLOCK > reader.size) return 0;
     const bytes = reader.bytes(offset, HEADER_SIZE);
     return tornSize(bytes, reader.placeOf(offset, this.salt), this.sequence);

@@ -37,16 +37,16 @@ export async function* verifyLog(extent: LogExtent, read: ReadPart): AsyncGenera
   /** Where the valid batches end so far. */
   let end: { readonly name: string; readonly offset: number } | null = null;
   for (const segment of extent.segments) {
-    // The oldest segment has no valid batch, so the damage is at its start.
+    // If the oldest segment had no valid batch, the damage is at its start.
     if (end !== null && expected === null) break;
     const walk = new SegmentWalk(segment, extent.salt, read);
     for (;;) {
       const head = await walk.next();
       if (head === null) break;
-      const follows = expected === null || head.sequence === expected;
-      // No batch is missing before this one, which was written after `extent` was taken.
-      if (follows && head.sequence >= extent.sequence) return;
-      if (!follows || (expected !== null && head.previousCrc !== previousCrc)) break;
+      if (expected !== null && head.sequence !== expected) break;
+      // This batch was written after `extent` was taken, and none is missing before it, so the log is intact.
+      if (head.sequence >= extent.sequence) return;
+      if (expected !== null && head.previousCrc !== previousCrc) break;
       expected = head.sequence + 1;
       previousCrc = head.crc;
       walk.skip(head);
@@ -56,6 +56,7 @@ export async function* verifyLog(extent: LogExtent, read: ReadPart): AsyncGenera
     if (walk.offset === 0 && end !== null) break;
     end = { name: segment.name, offset: walk.offset };
   }
+  // Each `break` above only ends the valid batches. That is damage if they end before the extent does.
   if (end !== null && expected !== extent.sequence) throw broken(end, expected);
 }
 
@@ -66,6 +67,7 @@ function broken(
   return corruptionAt(end.name, end.offset, `bad batch${expected === null ? "" : ` ${expected}`}`);
 }
 
+/** Steps through the batches of one segment, and reads the file a window at a time. */
 class SegmentWalk {
   readonly #segment: LogExtent["segments"][number];
   readonly #salt: number;

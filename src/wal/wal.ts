@@ -367,7 +367,7 @@ export class Wal {
   async close(): Promise<void> {
     assert(!this.#closing, "a log is closed once");
     this.#closing = true;
-    this.#queue.push([], null, () => {});
+    this.#queue.push([], null, () => {}); // the empty batch
     const idle = deferred<void>();
     this.#idle = idle;
     this.#writeNext();
@@ -380,28 +380,29 @@ export class Wal {
   #writeNext(): void {
     if (this.#inFlight !== null || this.#queue.length === 0) return;
     if (this.#failed || this.#gaveUp) return;
-    const { count, size } = this.#queue.group();
+    const { count, size: entryBytes } = this.#queue.group();
     // The batch that opens a segment also holds the metadata, after a 4-byte length.
     const metadataBytes = 4 + this.#options.metadata.length;
-    const openingBatchBytes = toBlocks(HEADER_SIZE + size + metadataBytes);
+    const openingBatchBytes = toBlocks(HEADER_SIZE + entryBytes + metadataBytes);
     if (openingBatchBytes > this.#segmentBytes) {
-      this.#segmentBytes = 2 ** Math.ceil(Math.log2(openingBatchBytes));
+      this.#segmentBytes = roundUpToPowerOfTwo(openingBatchBytes);
       this.#allocator.growTo(this.#segmentBytes);
     }
     const room = this.#tail === null ? 0 : this.#tail.size - this.#tail.offset;
-    if (toBlocks(HEADER_SIZE + size) > room) {
+    const ordinaryBatchBytes = toBlocks(HEADER_SIZE + entryBytes);
+    if (ordinaryBatchBytes > room) {
       const next = this.#allocator.take(openingBatchBytes);
       if (next === null) return this.#awaitSegment();
       this.#tail = { ...next, offset: 0 };
     }
     const tail = assertDefined(this.#tail, "a segment is open");
-    const needed = toBlocks(HEADER_SIZE + size + (tail.offset === 0 ? metadataBytes : 0));
+    const batchBytes = tail.offset === 0 ? openingBatchBytes : ordinaryBatchBytes;
     // Segments start small and grow, so even an unused one may be too small for the group. Such a segment gets an empty batch,
     // because recovery allows no unused segment within the log, and the group goes to the next one.
-    const fits = needed <= tail.size - tail.offset;
+    const fits = batchBytes <= tail.size - tail.offset;
     assert(fits || tail.size < this.#segmentBytes, "an entry fits a whole segment");
     const group = fits ? this.#queue.take(count) : [];
-    this.#reserve(fits ? needed : toBlocks(HEADER_SIZE + metadataBytes));
+    this.#reserve(fits ? batchBytes : toBlocks(HEADER_SIZE + metadataBytes));
     this.#send(tail, group);
   }
 
@@ -418,9 +419,10 @@ export class Wal {
   /** Makes the encoder's buffer hold at least `size` bytes. Shrinks the buffer again after an unusually large batch. */
   #reserve(size: number): void {
     const { capacity } = this.#encoder;
-    const wanted = Math.max(BUFFER_BYTES, 2 ** Math.ceil(Math.log2(size)));
-    const excess = capacity > 2 * GROUP_BYTES_MAX && wanted <= 2 * GROUP_BYTES_MAX;
-    if (size > capacity || excess) this.#encoder.use(this.#device.buffer(wanted));
+    const wanted = Math.max(BUFFER_BYTES, roundUpToPowerOfTwo(size));
+    const usualBytesMax = 2 * GROUP_BYTES_MAX;
+    const shouldShrink = capacity > usualBytesMax && wanted <= usualBytesMax;
+    if (size > capacity || shouldShrink) this.#encoder.use(this.#device.buffer(wanted));
   }
 
   /** Encodes the group as one batch, and starts to write it at `tail`. */
@@ -457,9 +459,9 @@ export class Wal {
 
   #write(tail: Tail, batch: EncodedBatch): Promise<void> {
     const { term, vote } = this.#hardState;
-    const voted = term !== this.#votedTerm || vote !== this.#votedFor || this.#voteDue;
+    const needsVoteWrite = term !== this.#votedTerm || vote !== this.#votedFor || this.#voteDue;
     this.#voteDue = false;
-    if (!voted) return this.#device.write(tail.name, tail.offset, batch.bytes);
+    if (!needsVoteWrite) return this.#device.write(tail.name, tail.offset, batch.bytes);
     this.#votedTerm = term;
     this.#votedFor = vote;
     return this.#writeVote().then(() => this.#device.write(tail.name, tail.offset, batch.bytes));
@@ -511,4 +513,8 @@ export class Wal {
     this.#idle?.resolve();
     this.#options.onFailure(error);
   }
+}
+
+function roundUpToPowerOfTwo(bytes: number): number {
+  return 2 ** Math.ceil(Math.log2(bytes));
 }

@@ -34,6 +34,15 @@ const EXTENDED_USE: Readonly<Record<Exclude<KeyUse, "authority">, string>> = {
   server: "1.3.6.1.5.5.7.3.1",
   client: "1.3.6.1.5.5.7.3.2",
 };
+/** The object identifiers of extensions. */
+const BASIC_CONSTRAINTS = "2.5.29.19";
+const KEY_USAGE = "2.5.29.15";
+const SUBJECT_KEY_ID = "2.5.29.14";
+const AUTHORITY_KEY_ID = "2.5.29.35";
+const EXTENDED_KEY_USAGE = "2.5.29.37";
+const SUBJECT_ALT_NAME = "2.5.29.17";
+const CRITICAL = true;
+const NOT_CRITICAL = false;
 /** Bits of KeyUsage, counted from the left. */
 const DIGITAL_SIGNATURE = 0x80;
 const KEY_ENCIPHERMENT = 0x20;
@@ -67,16 +76,17 @@ function extensions(
   const isAuthority = uses.includes("authority");
   const extended = uses.flatMap((use) => (use === "authority" ? [] : [oid(EXTENDED_USE[use])]));
   const list = [
-    // In order: basicConstraints, keyUsage, subjectKeyIdentifier, and authorityKeyIdentifier.
-    extension("2.5.29.19", true, sequence(...(isAuthority ? [boolean(true)] : []))),
-    extension("2.5.29.15", true, keyUsage(isAuthority, extended.length > 0, publicKey)),
-    extension("2.5.29.14", false, octetString(keyIdentifier(publicKey))),
-    extension("2.5.29.35", false, authorityKeyIdentifier(issuerKey)),
+    extension(BASIC_CONSTRAINTS, CRITICAL, sequence(...(isAuthority ? [boolean(true)] : []))),
+    extension(KEY_USAGE, CRITICAL, keyUsage(isAuthority, extended.length > 0, publicKey)),
+    extension(SUBJECT_KEY_ID, NOT_CRITICAL, octetString(keyIdentifier(publicKey))),
+    extension(AUTHORITY_KEY_ID, NOT_CRITICAL, authorityKeyIdentifier(issuerKey)),
   ];
-  if (extended.length > 0) list.push(extension("2.5.29.37", false, sequence(...extended)));
+  if (extended.length > 0)
+    list.push(extension(EXTENDED_KEY_USAGE, NOT_CRITICAL, sequence(...extended)));
   // The extension subjectAltName must be critical if the subject is empty (RFC 5280 section 4.2.1.6).
   const nameless = subject.length === sequence().length;
-  if (names.length > 0) list.push(extension("2.5.29.17", nameless, encodeAlternativeNames(names)));
+  if (names.length > 0)
+    list.push(extension(SUBJECT_ALT_NAME, nameless, encodeAlternativeNames(names)));
   return list;
 }
 

@@ -45,7 +45,7 @@ let leakedBytes = 0;
  * The intermediate CAs of accepted chains, by fingerprint. Once `LEAK_BYTES_MAX` is reached, these are used instead of the
  * intermediate CAs that the other end shows.
  */
-const intermediates = new Map<string, X509Certificate>();
+const knownIntermediates = new Map<string, X509Certificate>();
 /** A name in an error message is cut to this length. */
 const NAME_LENGTH_MAX = 200;
 
@@ -97,26 +97,26 @@ function verifyShown(
   role: Role,
 ): Rejection | null {
   const mayLeak = leakedBytes < LEAK_BYTES_MAX;
-  const [leaf = null, ...shown] = mayLeak
+  const [leaf = null, ...shownCas] = mayLeak
     ? takeShown(socket)
     : [leafOf(socket)].filter((each) => each !== null);
   if (leaf === null) return { reason: "no certificate was shown", isUnknownIssuer: false };
-  const bytes = shown.reduce((sum, { raw }) => sum + 3 * raw.length + 4096, 0);
-  leakedBytes += bytes;
-  const others = mayLeak ? shown.slice(0, CHAIN_MAX) : [...intermediates.values()];
-  let first: Rejection | null = null;
-  for (const path of pathsOf(leaf, others, trusted)) {
+  const chainLeakBytes = shownCas.reduce((sum, { raw }) => sum + 3 * raw.length + 4096, 0);
+  leakedBytes += chainLeakBytes;
+  const intermediates = mayLeak ? shownCas.slice(0, CHAIN_MAX) : [...knownIntermediates.values()];
+  let firstRejection: Rejection | null = null;
+  for (const path of pathsOf(leaf, intermediates, trusted)) {
     const rejection = findPathError(path, role, Date.now());
-    first ??= rejection;
+    firstRejection ??= rejection;
     if (rejection !== null) continue;
-    // An accepted chain leaks too, but only rejected chains count toward the limit.
-    leakedBytes -= bytes;
-    for (const each of path.slice(1, -1)) intermediates.set(each.fingerprint256, each);
-    keepChain(socket, leaf, [...path.slice(1), ...shown]);
+    // This path is valid. An accepted chain leaks too, but only rejected chains count toward the limit.
+    leakedBytes -= chainLeakBytes;
+    for (const each of path.slice(1, -1)) knownIntermediates.set(each.fingerprint256, each);
+    keepChain(socket, leaf, [...path.slice(1), ...shownCas]);
     return null;
   }
-  if (first !== null) return first;
-  // A wrong usage is reported first, because trusting another CA would not fix it.
+  if (firstRejection !== null) return firstRejection;
+  // No path leads to a trusted certificate. A wrong usage is reported first, because trusting another CA would not fix it.
   const usage = findUsageError(leaf, role);
   const named = `the certificate ${quoted(leaf.subject)}`;
   if (usage !== null) return { reason: `${named} ${usage}`, isUnknownIssuer: false };
@@ -124,7 +124,7 @@ function verifyShown(
     ? ", or append the intermediate CAs to the certificate"
     : "; after too many rejected chains, this process no longer reads their intermediate CAs";
   return {
-    reason: `${named} is from ${quoted((shown.at(-1) ?? leaf).issuer)}, which is not a trusted CA: trust that CA${advice}`,
+    reason: `${named} is from ${quoted((shownCas.at(-1) ?? leaf).issuer)}, which is not a trusted CA: trust that CA${advice}`,
     isUnknownIssuer: true,
   };
 }
@@ -171,7 +171,7 @@ function hasUnknownCurve(certificate: X509Certificate): boolean {
 /** All sequences from the leaf to a trusted certificate in which each is signed by the next. */
 function pathsOf(
   leaf: X509Certificate,
-  others: readonly X509Certificate[],
+  intermediates: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
 ): X509Certificate[][] {
   if (trusted.some((each) => each.raw.equals(leaf.raw))) return [[leaf]];
@@ -185,7 +185,7 @@ function pathsOf(
       !path.some((below) => isSameHolder(below, each)) &&
       last.verify(each.publicKey);
     for (const each of trusted.filter(hasSigned)) paths.push([...path, each]);
-    for (const each of others.filter(hasSigned)) extend([...path, each], each);
+    for (const each of intermediates.filter(hasSigned)) extend([...path, each], each);
   };
   extend([leaf], leaf);
   return paths;
@@ -207,25 +207,26 @@ function findPathError(
 ): Rejection | null {
   const named = (depth: number): string =>
     `the ${depth === 0 ? "certificate" : "CA"} ${quoted(path[depth]?.subject)}`;
-  const at = (depth: number, error: string): Rejection => ({
+  const rejectAt = (depth: number, error: string): Rejection => ({
     reason: `${named(depth)} ${error}`,
     isUnknownIssuer: false,
   });
   for (const [depth, certificate] of path.entries()) {
     const above = path[depth + 1];
-    const late = findTimeError(certificate, nowMs);
-    if (late !== null)
-      return { ...at(depth, late), datesOf: above === undefined ? "trusted" : "shown" };
+    const timeError = findTimeError(certificate, nowMs);
+    if (timeError !== null)
+      return { ...rejectAt(depth, timeError), datesOf: above === undefined ? "trusted" : "shown" };
     const error =
       findKeyError(certificate) ??
       findUsageError(certificate, role) ??
       findPlaceError(certificate, depth, above);
-    if (error !== null) return at(depth, error);
+    if (error !== null) return rejectAt(depth, error);
   }
-  const constrained = path.findIndex(({ raw }) => readRestrictions(raw).hasOthers);
-  if (constrained < 0) return null;
-  return at(
-    constrained,
+  // `hasOthers` means constraints or critical extensions that this file does not check.
+  const constrainedDepth = path.findIndex(({ raw }) => readRestrictions(raw).hasOthers);
+  if (constrainedDepth < 0) return null;
+  return rejectAt(
+    constrainedDepth,
     `has constraints or critical extensions, with which only OpenSSL's rules apply: reissue ${named(0)} within them, with a subject of its own, keyUsage digitalSignature, extendedKeyUsage ${role}Auth and no nsCertType`,
   );
 }
@@ -255,9 +256,11 @@ function findUsageError(certificate: X509Certificate, role: Role): string | null
   const usages = certificate.keyUsage as readonly string[] | undefined;
   if (usages === undefined && readRestrictions(certificate.raw).hasExtendedUsage)
     return "has a malformed extension: reissue it";
-  return usages === undefined ||
+  const allowsRole =
+    usages === undefined ||
     usages.includes(EXTENDED_USAGE[role]) ||
-    usages.includes(ANY_EXTENDED_USAGE)
+    usages.includes(ANY_EXTENDED_USAGE);
+  return allowsRole
     ? null
     : `is not for ${role}s: reissue it with ${role}Auth in its extendedKeyUsage`;
 }
@@ -285,7 +288,8 @@ function findPlaceError(
   const isOldRoot = isTrusted && isVersion1 && certificate.subject === certificate.issuer;
   if (!certificate.ca && !isOldRoot)
     return "may not issue certificates: reissue it with basicConstraints CA:TRUE and keyUsage keyCertSign";
-  return depth - 1 <= pathLengthMax
+  const casBelow = depth - 1;
+  return casBelow <= pathLengthMax
     ? null
     : `allows only ${pathLengthMax} CAs below it: reissue it with a larger pathlen`;
 }

@@ -63,11 +63,13 @@ export function hideSecrets(tree: Tree, isInSecretList = false): boolean {
   const { kind } = fieldsAt(tree);
   // The items of a list from kube-apiserver have no kind.
   const isSecret = isFields(tree) && (kind === "Secret" || isInSecretList);
-  const holdsItems = isFields(tree) ? kind === "SecretList" : isInSecretList;
-  const found = Object.values(tree).map((child) => hideSecrets(child, holdsItems));
-  if (isSecret) found.push(hide(tree, "data"), hide(tree, "stringData"));
-  if (isSecret || found.includes(true)) found.push(hide(fieldsAt(tree, "metadata"), "annotations"));
-  return found.includes(true);
+  // A SecretList passes the flag to its array of items, and that array passes it to each item.
+  const areChildrenInList = isFields(tree) ? kind === "SecretList" : isInSecretList;
+  const didHide = Object.values(tree).map((child) => hideSecrets(child, areChildrenInList));
+  if (isSecret) didHide.push(hide(tree, "data"), hide(tree, "stringData"));
+  if (isSecret || didHide.includes(true))
+    didHide.push(hide(fieldsAt(tree, "metadata"), "annotations"));
+  return didHide.includes(true);
 }
 
 /** Hides a field's content, but keeps the keys if it is a map. Returns whether there was such a field. */

@@ -3,7 +3,8 @@
  *
  * The table `MESSAGES` has a row for each message, which lists its fields as `NUMBER NAME TYPE`. NAME is the name in JSON. It is
  * empty if the field's own fields are inlined, and followed by `?` if a zero value is omitted. `[]` before a type is a list, `{}`
- * a map, and a leading dot stands for the message's own API version.
+ * a map, and a leading dot stands for the message's own API version. For example, `1 name? string,2 ports []int32` is a row with
+ * two fields.
  */
 import { DecodeError, Reader } from "../../api/reader.ts";
 import { EMPTY } from "../../base/bytes.ts";
@@ -43,6 +44,7 @@ export const LEAF_TYPES: readonly string[] = Object.keys(LEAVES);
 
 /**
  * The row for the envelope, Kubernetes' runtime.Unknown, which wraps each object. It follows the four bytes that mark the format.
+ * Its first field has an empty name, so `apiVersion` and `kind` are inlined.
  */
 const ENVELOPE = "1  TypeMeta,3 contentEncoding? string,4 contentType? string";
 /** The tag of the envelope's field with the encoded object. `ENVELOPE` omits it, so that it is decoded once its kind is known. */
@@ -93,9 +95,13 @@ class Decoder {
   /** Decodes a message of this type, up to the reader's end. */
   message(type: string, path: string): Tree {
     const leaf = LEAVES[type];
-    if (leaf !== undefined) return leaf[1](this.fields(leaf[0], "", path));
+    if (leaf !== undefined) {
+      const [leafRow, toJson] = leaf;
+      return toJson(this.fields(leafRow, "", path));
+    }
     const row = MESSAGES[type] ?? OWN_MESSAGES[type] ?? "";
-    return this.fields(row, type.slice(0, type.lastIndexOf(".")), path);
+    const version = type.slice(0, type.lastIndexOf("."));
+    return this.fields(row, version, path);
   }
 
   /**
@@ -125,6 +131,7 @@ class Decoder {
 
   #readInto(fields: Fields, { name, omitsZero, shape, type }: Field, path: string): void {
     if (shape === "{}") {
+      // Protobuf encodes each entry of a map as a message with a key and a value.
       const outer = this.#reader.enter();
       const { key, value } = this.fields(`1 key string,2 value ${type}`, "", path);
       this.#reader.leave(outer);
