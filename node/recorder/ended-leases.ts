@@ -57,9 +57,10 @@ export class EndedLeases {
   readonly counts: Map<EndReason, number> = new Map(END_REASONS.map((reason) => [reason, 0]));
   readonly #context: EndsContext;
   readonly #rings = new Map<EndReason, Ring>();
-  #secondMs = Number.NEGATIVE_INFINITY;
-  #lines = 0;
-  #stored = 0;
+  #secondBeganMs = Number.NEGATIVE_INFINITY;
+  /** The ends in this second that count toward `LINES_PER_SECOND` and `STORED_PER_SECOND`, including those beyond the limits. */
+  #linesThisSecond = 0;
+  #storedThisSecond = 0;
 
   constructor(context: EndsContext) {
     this.#context = context;
@@ -67,20 +68,20 @@ export class EndedLeases {
 
   /**
    * Records an end that this member has explained, and returns whether the peers should get a copy. They get none of routine
-   * expiries, which are too many and of no interest later.
+   * expiries, where no client is known or none tried to renew the lease. Those are too many, and of no interest later.
    */
   record(end: ExplainedEnd): boolean {
     const { reason, lease } = end;
     this.counts.set(reason, (this.counts.get(reason) ?? 0) + 1);
     this.#keep(end);
     if (reason === "revoked") {
-      if (lease.keyCount > 0 && this.#stored++ < STORED_PER_SECOND) this.#store(end);
+      if (lease.keyCount > 0 && this.#storedThisSecond++ < STORED_PER_SECOND) this.#store(end);
       return true;
     }
-    // These are the routine expiries: no client tried to renew the lease, or no client is known.
-    if (reason === "neverRenewed" || lease.holder === null) return false;
+    const isRoutineExpiry = reason === "neverRenewed" || lease.holder === null;
+    if (isRoutineExpiry) return false;
     this.#store(end);
-    if (this.#lines++ < LINES_PER_SECOND) this.#log(end);
+    if (this.#linesThisSecond++ < LINES_PER_SECOND) this.#log(end);
     return true;
   }
 
@@ -93,27 +94,30 @@ export class EndedLeases {
 
   /** Resets the limits on log lines and stored events once a second. */
   tick(nowMs: number): void {
-    if (nowMs - this.#secondMs < SECOND_MS) return;
-    if (this.#lines > LINES_PER_SECOND)
-      this.#context.logger.warn({ leases: this.#lines - LINES_PER_SECOND }, "more leases ended");
-    this.#secondMs = nowMs;
-    this.#lines = 0;
-    this.#stored = 0;
+    if (nowMs - this.#secondBeganMs < SECOND_MS) return;
+    if (this.#linesThisSecond > LINES_PER_SECOND)
+      this.#context.logger.warn(
+        { leases: this.#linesThisSecond - LINES_PER_SECOND },
+        "more leases ended",
+      );
+    this.#secondBeganMs = nowMs;
+    this.#linesThisSecond = 0;
+    this.#storedThisSecond = 0;
   }
 
   /** Yields the ends since the given time, in no order. Ends from before a restart appear once the events are loaded. */
   *since(sinceUnixMs: number): Generator<KeptEnd, void, undefined> {
-    const recent = new Set<string>();
+    const idsInMemory = new Set<string>();
     for (const end of [...this.#rings.values()].flatMap(({ ends }) => ends)) {
       if (end.unixMs < sinceUnixMs) continue;
-      recent.add(idOf(end));
+      idsInMemory.add(idOf(end));
       yield { end, digests: null };
     }
     for (const { detail } of this.#context.events.list({ sinceUnixMs, kinds: ["leaseEnded"] })) {
       const { lease, ...stored } = decodeLeaseEnd(detail);
       if (lease === null) continue; // an event that only counts ends that were left out
       const end = { ...stored, reason: toEndReason(stored.reason), lease: { ...lease, keys: [] } };
-      if (!recent.has(idOf(end))) yield { end, digests: lease.keys };
+      if (!idsInMemory.has(idOf(end))) yield { end, digests: lease.keys };
     }
   }
 

@@ -96,7 +96,7 @@ export class EventRecord {
 
   /** Records something that has happened now, unless `unixMs` says otherwise. */
   add(fields: NewEvent): void {
-    if (this.#spend(fields)) this.#keep(this.#build(fields));
+    if (this.#trySpendBudget(fields)) this.#keep(this.#build(fields));
   }
 
   /**
@@ -113,7 +113,7 @@ export class EventRecord {
       this.#end(key);
       const unixMs = this.#clock.unixMs() - (nowMs - beganMs);
       const event = this.#build({ ...fields, unixMs, isOngoing: true });
-      const isKept = fields.isSummary === true || this.#spend(fields);
+      const isKept = fields.isSummary === true || this.#trySpendBudget(fields);
       open = { event, isKept, beganMs, openedMs: nowMs, lastMs: nowMs };
       this.#open.set(key, open);
       if (isKept) this.#keep(event);
@@ -172,24 +172,28 @@ export class EventRecord {
   async #load(): Promise<void> {
     const earlier: Episode[] = await this.#file.read();
     for (const event of earlier) event.isOngoing = false;
-    let last = earlier.at(-1)?.sequence ?? 0;
-    // If stored events end in the future, the clock was set back. Events before the last recorded jump are left out of this
-    // check, because their times come from yet another setting of the clock.
-    const lastJump = earlier.findLastIndex(({ kind }) => kind === "clockJump");
-    const worstMs =
-      Math.max(...earlier.slice(Math.max(0, lastJump)).map(endOf)) - this.#clock.unixMs();
-    if (worstMs >= JUMP_MS_MIN) {
-      const jump = this.#build({ kind: "clockJump", cause: "backward", worstMs });
-      jump.sequence = ++last;
-      earlier.push(jump);
-      this.#unsaved.add(jump);
-    }
+    this.#maybeAppendClockJump(earlier);
     // The events that were added while the file was read are renumbered to follow the stored ones.
-    for (const event of this.#events) event.sequence += last;
-    this.#sequence += last;
+    const lastSequence = earlier.at(-1)?.sequence ?? 0;
+    for (const event of this.#events) event.sequence += lastSequence;
+    this.#sequence += lastSequence;
     this.#events = [...earlier, ...this.#events];
     this.#trim();
     this.#savesFromMs = -Infinity;
+  }
+
+  /** Appends a jump to the events of earlier runs if they end in the future, which shows that the clock was set back. */
+  #maybeAppendClockJump(earlier: Episode[]): void {
+    // Events before the last recorded jump do not count, because their times come from yet another setting of the clock.
+    const lastJump = earlier.findLastIndex(({ kind }) => kind === "clockJump");
+    const latestEndUnixMs = Math.max(...earlier.slice(Math.max(0, lastJump)).map(endOf));
+    const aheadMs = latestEndUnixMs - this.#clock.unixMs();
+    if (aheadMs >= JUMP_MS_MIN) {
+      const jump = this.#build({ kind: "clockJump", cause: "backward", worstMs: aheadMs });
+      jump.sequence = (earlier.at(-1)?.sequence ?? 0) + 1;
+      earlier.push(jump);
+      this.#unsaved.add(jump);
+    }
   }
 
   #build(fields: NewEvent): Episode {
@@ -198,7 +202,7 @@ export class EventRecord {
   }
 
   /** Takes one event from the budget. If the budget is used up, counts the event in a summary instead, and returns false. */
-  #spend({ kind, cause }: NewEvent): boolean {
+  #trySpendBudget({ kind, cause }: NewEvent): boolean {
     const key = `${kind} ${cause}`;
     const nowMs = this.#clock.now();
     // Each event delays the time at which the budget is full again by `REFILL_MS`. The budget is used up when that time is more
@@ -275,6 +279,7 @@ function storable(value: unknown): unknown {
 
 /** Chooses `count` events to drop. Each choice is the oldest event of the most frequent cause within the most frequent kind. */
 function chooseDropped(events: readonly MemberEvent[], count: number): Set<MemberEvent> {
+  // Each cause's events are listed newest first, so that `pop` takes the oldest.
   const kinds = [...Map.groupBy(events.toReversed(), ({ kind }) => kind).values()].map((all) => ({
     length: all.length,
     causes: [...Map.groupBy(all, ({ cause }) => cause).values()],

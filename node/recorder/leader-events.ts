@@ -93,6 +93,7 @@ export class LeaderEvents {
     return cause === "leaderSilent" ? performance.now() - this.#heardMs : 0;
   }
 
+  /** Ends the time without a leader. Records an election, or else that this member has found a leader that was already there. */
   #onLeader({ leader: peer, term }: SoftState, loss: Loss): void {
     const { events, loop } = this.#context;
     const fields = { peer, term, formerLeader: loss.formerLeader, totalMs: this.leaderlessMs };
@@ -105,8 +106,9 @@ export class LeaderEvents {
       events.add({ kind: "leaderFound", cause: "start", ...fields });
     else if (term === loss.term) events.add({ kind: "leaderFound", cause: "contact", ...fields });
     else {
-      const cause =
-        loop.transferTerm === term && loss.cause !== "impaired" ? "transfer" : loss.cause;
+      // An impaired leader also transfers its leadership, but the impairment is the cause to report.
+      const isPlainTransfer = loop.transferTerm === term && loss.cause !== "impaired";
+      const cause = isPlainTransfer ? "transfer" : loss.cause;
       events.add({ kind: "election", cause, ...fields });
     }
   }

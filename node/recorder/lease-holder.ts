@@ -43,7 +43,8 @@ export class ClientConnection {
     const isNear =
       last !== null && Math.abs(nowMs - last.lastMs) < Math.min(SHARED_MS_MAX, ttlMs / 100);
     if (isNear && last.user === user) return last;
-    this.#lastGrant = new Holder(this, user, nowMs, false);
+    const isKept = false;
+    this.#lastGrant = new Holder(this, user, nowMs, isKept);
     return this.#lastGrant;
   }
 }
@@ -114,11 +115,12 @@ export function holderOf({ holder }: LeaseView): Holder | null {
 export function keptHolderOf(lease: LeaseView, connection: ClientConnection, user: string): Holder {
   const known = holderOf(lease);
   if (known?.isKept === true) return known;
+  const isKept = true;
   const holder = new Holder(
     known?.connection ?? connection,
     known?.user ?? user,
     known?.grantedMs ?? null,
-    true,
+    isKept,
   );
   lease.holder = holder;
   return holder;

@@ -32,6 +32,8 @@ const REVOKERS_MAX = 10_000;
 const NO_ADDRESS = ":0";
 /** Stands for a client that is not known, such as a client of a peer with an older release, which does not report its clients. */
 const UNKNOWN_CLIENT = new ClientConnection(0n, "", "");
+/** The remaining seconds of a lease that has ended. */
+const NO_TIME_LEFT = -1;
 
 export interface HoldersContext extends Replica {
   readonly events: EventRecord;
@@ -129,18 +131,20 @@ export class LeaseHolders {
   onRevoking(id: bigint, origin: Origin, request: RequestId): void {
     const { machine, requestIds } = this.#context;
     if (!requestIds.hasIssued(request) || machine.following.isActive) return;
-    const asked = `${id} ${origin.user}`;
-    const revoker = this.#revokers.get(asked);
-    this.#revokers.delete(asked);
+    const revokerKey = `${id} ${origin.user}`;
+    const revoker = this.#revokers.get(revokerKey);
+    this.#revokers.delete(revokerKey);
     const lease = machine.lessor.find(id);
     if (lease === undefined) return;
-    const info = leaseInfoOf(lease, -1);
+    const info = leaseInfoOf(lease, NO_TIME_LEFT);
     const holder = holderOf(lease);
     const isQueued = info.keys.some((key) => lockNameOf(toKey(key), id) !== null);
+    // A member proposes a revocation as its own only when the lease has expired.
+    const isExpired = origin.own;
     const ending = {
       holder,
       ttlMs: lease.ttl * 1000,
-      isExpired: origin.own,
+      isExpired,
       isQueued,
       nowMs: performance.now(),
     };
@@ -151,13 +155,14 @@ export class LeaseHolders {
       reason,
       // The revision after the entry, which makes a new revision only if it deletes keys.
       revision: machine.store.revision + Math.min(1, lease.keyCount),
-      revoker: origin.own
+      revoker: isExpired
         ? null
         : clientInfoOf(revoker ?? UNKNOWN_CLIENT, origin.user || (revoker?.name ?? "")),
       faultyMember: blame?.member ?? 0n,
       outageMs: Math.round(blame?.outageMs ?? 0),
     };
-    if (this.ended.record(end)) this.#news.tellEnd(end);
+    const isForPeers = this.ended.record(end);
+    if (isForPeers) this.#news.tellEnd(end);
   }
 
   onNews(peer: MemberId, news: LeaseNews): void {
@@ -172,7 +177,8 @@ export class LeaseHolders {
       this.#context.config.heartbeatMs,
       this.#context.leader() !== NO_MEMBER,
     );
-    this.#news.tick(nowMs, this.#connections.size > 0);
+    const hasClients = this.#connections.size > 0;
+    this.#news.tick(nowMs, hasClients);
     this.ended.tick(nowMs);
   }
 }

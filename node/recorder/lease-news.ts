@@ -88,8 +88,8 @@ export class LeaseNewsExchange {
    */
   tick(nowMs: number, hasClients: boolean): void {
     const { config, links } = this.#context;
-    const isFull = this.#changed.length >= LEASES_MAX / 2;
-    if (!isFull && nowMs - this.#sentMs < config.electionMs / ROUNDS_PER_ELECTION) return;
+    const isHalfFull = this.#changed.length >= LEASES_MAX / 2;
+    if (!isHalfFull && nowMs - this.#sentMs < config.electionMs / ROUNDS_PER_ELECTION) return;
     this.#sentMs = nowMs;
     const isRecapping = this.#continueRecap();
     const count = this.#changed.length + this.#closed.length + this.#ends.length;
@@ -113,8 +113,8 @@ export class LeaseNewsExchange {
       .map(({ isLeaderless, fromAgeMs, toAgeMs }) => {
         return { isLeaderless, fromMs: nowMs - fromAgeMs, toMs: nowMs - toAgeMs };
       });
-    const endedMs = this.#outages.onHeard(peer, news.startedUnixMs, reported, nowMs);
-    if (endedMs !== null) this.#closeAll(peer, endedMs);
+    const heardBeforeRestartMs = this.#outages.onHeard(peer, news.startedUnixMs, reported, nowMs);
+    if (heardBeforeRestartMs !== null) this.#closeAll(peer, heardBeforeRestartMs);
     for (const told of news.connections) {
       const connection = this.#connectionOf(told, nowMs);
       // A recap also covers the clients of other members. Such news has been delayed twice, which makes a renewal look later than
@@ -124,6 +124,7 @@ export class LeaseNewsExchange {
     }
   }
 
+  /** Updates a lease's holder. A reported renewal counts only if it is more than `slackMs` later than the known one. */
   #hearHolder(
     connection: ClientConnection,
     told: HolderNews,
@@ -173,8 +174,9 @@ export class LeaseNewsExchange {
     const { links, machine } = this.#context;
     const leader = this.#context.leader();
     const isConnected = links.activeSinceMs(leader) !== null;
-    if (leader !== this.#leader) this.#owesRecap = machine.lessor.size > 0;
-    if (leader !== this.#leader || !isConnected) this.#recap = null;
+    const isNewLeader = leader !== this.#leader;
+    if (isNewLeader) this.#owesRecap = machine.lessor.size > 0;
+    if (isNewLeader || !isConnected) this.#recap = null;
     this.#leader = leader;
     if (!this.#owesRecap || !isConnected) return false;
     this.#recap ??= machine.lessor.all();
@@ -193,6 +195,7 @@ export class LeaseNewsExchange {
   #build(nowMs: number): LeaseNews {
     const ageOf = (atMs: number | null): number =>
       atMs === null ? NEVER : Math.max(1, Math.round(nowMs - atMs));
+    // The holders are grouped by connection. A closed connection is reported even if it has none.
     const groups = new Map<ClientConnection, HolderNews[]>(
       this.#closed.map((closed) => [closed, []]),
     );
@@ -223,6 +226,7 @@ export class LeaseNewsExchange {
   }
 }
 
+/** Adds the connection, and forgets the oldest one if there are more than `CONNECTIONS_MAX`. */
 export function setBounded(
   connections: Map<string, ClientConnection>,
   name: string,

@@ -11,6 +11,9 @@ const SPANS_MAX = 32;
  * a half of the TTL, so a shorter outage leaves them time to try again.
  */
 const BLAMED_SHARE = 1 / 3;
+/** The two values of `Outage.isLeaderless`. */
+const LEADERLESS = true;
+const TOO_SLOW = false;
 
 export interface Outage extends Span {
   /** True if the member had no leader, and false if it was too slow. */
@@ -67,10 +70,11 @@ export class LeaseOutages {
   tick(nowMs: number, heartbeatMs: number, hasLeader: boolean): void {
     const sinceMs = this.#tickedMs;
     this.#tickedMs = nowMs;
-    if (this.#isLong(nowMs - sinceMs - heartbeatMs)) this.#add(false, sinceMs, nowMs);
-    else if (!hasLeader) this.#add(true, sinceMs, nowMs);
+    const stoodStillMs = nowMs - sinceMs - heartbeatMs;
+    if (this.#isLong(stoodStillMs)) this.#add(TOO_SLOW, sinceMs, nowMs);
+    else if (!hasLeader) this.#add(LEADERLESS, sinceMs, nowMs);
     else if (this.#waiting > 0 && this.#isLong(nowMs - this.#advancedMs))
-      this.#add(false, this.#advancedMs, nowMs);
+      this.#add(TOO_SLOW, this.#advancedMs, nowMs);
   }
 
   /** Called when a renewal cannot be answered at once. `onAnswer` must follow, whatever the outcome. */
@@ -81,7 +85,7 @@ export class LeaseOutages {
   onAnswer(askedMs: number, nowMs: number): void {
     this.#waiting--;
     this.#advancedMs = nowMs;
-    if (this.#isLong(nowMs - askedMs)) this.#add(false, askedMs, nowMs);
+    if (this.#isLong(nowMs - askedMs)) this.#add(TOO_SLOW, askedMs, nowMs);
   }
 
   /**
@@ -110,17 +114,18 @@ export class LeaseOutages {
    */
   blame(chance: Chance, isLeader: boolean): Blame | null {
     const { member } = chance;
-    const isOwn = member === this.#self;
-    const own = isLeader || isOwn ? blameReported(this.#self, this.own, chance) : null;
-    if (own !== null || member === 0n) return own;
+    const isOwnClient = member === this.#self;
+    const ownBlame = isLeader || isOwnClient ? blameOutages(this.#self, this.own, chance) : null;
+    if (ownBlame !== null) return ownBlame;
+    if (member === 0n) return null; // the client's member is unknown
     const peer = this.#peers.get(member);
-    const reported = blameReported(member, peer?.reported ?? [], chance);
-    if (reported !== null) return reported;
+    const peerBlame = blameOutages(member, peer?.reported ?? [], chance);
+    if (peerBlame !== null) return peerBlame;
     // This member counts as silent before its own start. A peer has been silent since it was last heard.
-    const current = isOwn
+    const lastSilence = isOwnClient
       ? { fromMs: Number.NEGATIVE_INFINITY, toMs: this.#startedMs }
       : { fromMs: peer?.heardMs ?? Number.NEGATIVE_INFINITY, toMs: this.#tickedMs };
-    const outageMs = overlapMs([...(peer?.silences ?? []), current], chance);
+    const outageMs = overlapMs([...(peer?.silences ?? []), lastSilence], chance);
     return isBlamed(outageMs, chance) ? { fault: "memberLost", member, outageMs } : null;
   }
 
@@ -128,6 +133,7 @@ export class LeaseOutages {
     return waitedMs > this.#electionMs / 2;
   }
 
+  /** Adds an outage of this member, or extends the last one if that is of the same kind and reaches `fromMs`. */
   #add(isLeaderless: boolean, fromMs: number, toMs: number): void {
     const last = this.own.at(-1);
     if (last?.isLeaderless === isLeaderless && fromMs <= last.toMs) last.toMs = toMs;
@@ -140,7 +146,7 @@ export class LeaseOutages {
  * Returns the blame for `outages` if they were long enough, and otherwise null. If any of them was leaderless, the fault is
  * "leaderLost", because renewals first wait for some time before a member notices that its leader is gone.
  */
-function blameReported(member: bigint, outages: readonly Outage[], chance: Chance): Blame | null {
+function blameOutages(member: bigint, outages: readonly Outage[], chance: Chance): Blame | null {
   const outageMs = overlapMs(outages, chance);
   if (!isBlamed(outageMs, chance)) return null;
   const leaderless = outages.filter(({ isLeaderless }) => isLeaderless);
@@ -155,6 +161,7 @@ function isBlamed(outageMs: number, { fromMs, toMs }: Chance): boolean {
   return outageMs >= BLAMED_SHARE * (toMs - fromMs);
 }
 
+/** Returns how much of the chance the spans cover. Spans that began after the client had left do not count. */
 function overlapMs(spans: readonly Span[], chance: Chance): number {
   let sumMs = 0;
   for (const { fromMs, toMs } of spans) {

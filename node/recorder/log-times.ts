@@ -27,6 +27,11 @@ import type { DiskSpace } from "../storage/disk-space.ts";
 import { findKept, type Kept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
 const MARK_BYTES = 32;
+const REVISION_OFFSET = 8;
+const TIME_OFFSET = 16;
+const LATE_OFFSET = 24;
+const READERS_OFFSET = 25;
+const READERS_BYTES = 3;
 const CHECKED_BYTES = 28;
 /** How many marks are kept. An old mark is kept together with the previous mark, which tells where its revisions begin. */
 const KEPT: KeptLimits = { recentMin: 86_400, recentMax: 256 * 1024, oldMax: 128 * 1024 };
@@ -53,7 +58,7 @@ export class LogTimes {
   #notedUnixMs = 0;
   #dropAtCount = KEPT.recentMin + DROP_EVERY_MARKS;
   #isDropping = false;
-  /** How often all marks were discarded. */
+  /** How often all marks were discarded. `maybeThin` uses it to notice that its positions are no longer valid. */
   #resets = 0;
 
   /** Loads the marks. If the file is missing, damaged, or unreadable, the member only loses marks. */
@@ -81,7 +86,8 @@ export class LogTimes {
 
   /** Whether the log had named readers at the newest mark. Those are archives and standbys for which the log keeps entries. */
   get hadReaders(): boolean {
-    return this.#count > 0 && this.#bytes.readUIntBE((this.#count - 1) * MARK_BYTES + 25, 3) > 0;
+    const at = (this.#count - 1) * MARK_BYTES;
+    return this.#count > 0 && this.#bytes.readUIntBE(at + READERS_OFFSET, READERS_BYTES) > 0;
   }
 
   /** The oldest mark at this entry or a later one; null if there is none. */
@@ -112,9 +118,9 @@ export class LogTimes {
    */
   note(mark: LogMark, readers: number): boolean {
     this.#notedUnixMs = mark.unixMs;
-    const last = this.#count === 0 ? 0 : this.#indexOf(this.#count - 1);
-    if (mark.index === last) return false;
-    if (mark.index < last) {
+    const lastIndex = this.#count === 0 ? 0 : this.#indexOf(this.#count - 1);
+    if (mark.index === lastIndex) return false;
+    if (mark.index < lastIndex) {
       // The data directory was replaced by an older copy, whose log continues with other entries.
       this.#count = 0;
       this.#resets++;
@@ -131,6 +137,7 @@ export class LogTimes {
   async maybeThin(store: VersionIndex): Promise<void> {
     if (this.#isDropping || this.#count < this.#dropAtCount) return;
     const resets = this.#resets;
+    // Each mark ends a stretch of revisions. `findKept` looks for the stretches from which the store still has versions.
     const stretches = { count: this.#count, endOf: (at: number) => this.#revisionOf(at) };
     this.#isDropping = true;
     const kept = await findKept(store, stretches, KEPT);
@@ -154,10 +161,10 @@ export class LogTimes {
     }
     const bytes = this.#bytes;
     bytes.writeBigUInt64BE(BigInt(index), at);
-    bytes.writeBigUInt64BE(BigInt(revision), at + 8);
-    bytes.writeBigUInt64BE(BigInt(unixMs), at + 16);
-    bytes.writeUInt8(Number(isLate), at + 24);
-    bytes.writeUIntBE(readers, at + 25, 3);
+    bytes.writeBigUInt64BE(BigInt(revision), at + REVISION_OFFSET);
+    bytes.writeBigUInt64BE(BigInt(unixMs), at + TIME_OFFSET);
+    bytes.writeUInt8(Number(isLate), at + LATE_OFFSET);
+    bytes.writeUIntBE(readers, at + READERS_OFFSET, READERS_BYTES);
     seal(bytes, at);
     this.#count++;
   }
@@ -186,27 +193,29 @@ export class LogTimes {
     }
   }
 
-  /** Keeps only the given marks, and the mark before each of them. */
+  /** Keeps only the marks at the positions `old` and from `recentFrom` on, and the mark before each of them. */
   #keep({ recentFrom, old }: Kept): void {
     // A write in progress still reads the old bytes.
     const kept = Buffer.alloc((2 * old.length + 1 + this.#count - recentFrom) * MARK_BYTES);
-    let bytes = 0;
+    let keptBytes = 0;
     let copiedEnd = 0;
-    const copy = (position: number, end: number): void => {
+    // Copies the marks from `position` to `end`, and the previous mark unless that was copied already.
+    const copyWithPrevious = (position: number, end: number): void => {
       const from = Math.max(copiedEnd, position - 1);
-      const at = bytes;
-      bytes += this.#bytes.copy(kept, at, from * MARK_BYTES, end * MARK_BYTES);
-      // The marks before this one were dropped, so it now also covers much older entries. Flag it as late.
-      if (from > copiedEnd && kept.readUInt8(at + 24) !== 1) {
-        kept.writeUInt8(1, at + 24);
+      const at = keptBytes;
+      keptBytes += this.#bytes.copy(kept, at, from * MARK_BYTES, end * MARK_BYTES);
+      // A mark that follows dropped marks now also covers their much older entries, so it becomes late.
+      const followsDropped = from > copiedEnd;
+      if (followsDropped && kept.readUInt8(at + LATE_OFFSET) !== 1) {
+        kept.writeUInt8(1, at + LATE_OFFSET);
         seal(kept, at);
       }
       copiedEnd = end;
     };
-    for (const position of old) copy(position, position + 1);
-    copy(recentFrom, this.#count);
+    for (const position of old) copyWithPrevious(position, position + 1);
+    copyWithPrevious(recentFrom, this.#count);
     this.#bytes = kept;
-    this.#count = bytes / MARK_BYTES;
+    this.#count = keptBytes / MARK_BYTES;
     this.#needsRewrite = true;
   }
 
@@ -236,7 +245,7 @@ export class LogTimes {
   }
 
   #revisionOf(position: number): number {
-    const at = position * MARK_BYTES + 8;
+    const at = position * MARK_BYTES + REVISION_OFFSET;
     return this.#bytes.readUInt32BE(at) * 2 ** 32 + this.#bytes.readUInt32BE(at + 4);
   }
 
@@ -245,9 +254,9 @@ export class LogTimes {
     return {
       index: this.#indexOf(position),
       revision: this.#revisionOf(position),
-      unixMs: Number(this.#bytes.readBigUInt64BE(at + 16)),
+      unixMs: Number(this.#bytes.readBigUInt64BE(at + TIME_OFFSET)),
       // The marks before the oldest one were dropped or lost.
-      isLate: position === 0 || this.#bytes.readUInt8(at + 24) === 1,
+      isLate: position === 0 || this.#bytes.readUInt8(at + LATE_OFFSET) === 1,
     };
   }
 }

@@ -69,7 +69,7 @@ class Peer {
   readonly #link: Link;
   readonly #record: EventRecord;
   readonly #roundTrips = new Recent();
-  /** The totals of the link's round-trip histogram at the last tick. */
+  /** The totals of the link's round-trip histogram at the last tick. `sum` is in seconds. */
   #seen = { count: 0, sum: 0 };
   #answeredMs = performance.now();
   #missed = 0;
@@ -86,7 +86,8 @@ class Peer {
     const { count, sum } = this.#link.roundTrips;
     const seen = this.#seen;
     this.#seen = { count, sum };
-    if (count === seen.count || this.#link.activeSinceMs === null) this.#onMissed(peerUrls);
+    const isMissed = count === seen.count || this.#link.activeSinceMs === null;
+    if (isMissed) this.#onMissed(peerUrls);
     else this.#onAnswer((1000 * (sum - seen.sum)) / (count - seen.count));
   }
 
@@ -116,26 +117,34 @@ class Peer {
 
   #onMissed(peerUrls: readonly string[]): void {
     const { peer, isGone, refusal, protocolMax, connectError } = this.#link;
-    // `isGone` means that nothing listens at the peer's address, so one probe is proof enough. `protocolMax` is 0 if the peer has
-    // never been connected.
-    const needed = isGone ? 1 : PROBES_IN_A_ROW;
-    if (++this.#missed < (protocolMax === 0 ? FIRST_PROBES : needed)) return;
+    const wasEverConnected = protocolMax !== 0;
+    this.#missed++;
+    if (this.#missed < missesToRecord(wasEverConnected, isGone)) return;
     this.#roundTrips.clear();
     this.#slow = 0;
-    const unanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
-    const cause = refusal === "" ? unanswered : "rejecting";
+    const causeIfUnanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
+    const cause = refusal === "" ? causeIfUnanswered : "rejecting";
+    // The peer rejects this member with `refusal`, or a certificate was rejected while connecting.
     const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
     const fields = { kind: "peerUnreachable", cause, peer, reason } as const;
     let episode = this.unreachable.holds(fields, performance.now() - this.#answeredMs);
     // An episode has one reason for its whole duration. So a long time without a reason gets its own episode, which begins when
     // the reason has been missing for long enough, and ends when there is a reason again.
-    if (this.#missedWithoutReason >= REASON_PROBES && (reason === "") !== (episode.reason === "")) {
+    const hasReason = reason !== "";
+    const episodeHasReason = episode.reason !== "";
+    if (this.#missedWithoutReason >= REASON_PROBES && hasReason !== episodeHasReason) {
       this.unreachable.end();
       episode = this.unreachable.holds(fields);
     }
-    this.#missedWithoutReason = reason === "" ? this.#missedWithoutReason + 1 : 0;
-    if (reason !== "") episode.reason = reason.slice(0, REASON_LENGTH_MAX);
+    this.#missedWithoutReason = hasReason ? 0 : this.#missedWithoutReason + 1;
+    if (hasReason) episode.reason = reason.slice(0, REASON_LENGTH_MAX);
   }
+}
+
+/** Returns how many probes in a row must fail before a peer is recorded. `isGone` means that nothing listens at its address. */
+function missesToRecord(wasEverConnected: boolean, isGone: boolean): number {
+  if (!wasEverConnected) return FIRST_PROBES;
+  return isGone ? 1 : PROBES_IN_A_ROW;
 }
 
 /** Returns why the peer's host names do not resolve, or null if at least one of them does. */

@@ -7,7 +7,10 @@ import { Recent } from "./recent.ts";
 
 /** The least share that is recorded: of the scheduler's periods that were throttled, or of the time spent waiting for memory. */
 const PERCENT_MIN = 10;
+/** Resident memory above this share of the memory limit is recorded. */
 const MEMORY_SHARE_MIN = 0.9;
+/** The control group reports only total times, so the longest single wait is unknown. */
+const UNKNOWN_WORST_MS = 0;
 
 export class ProcessEvents {
   readonly #record: EventRecord;
@@ -39,7 +42,11 @@ export class ProcessEvents {
     if (looksAtGroup) {
       this.#lookAtCpu(elapsedMs);
       this.#lookAtMemory(elapsedMs);
-    } else for (const recent of [this.#periods, this.#throttledPeriods]) recent.push(0);
+    } else {
+      // Both lists have one figure for each second. The next reading will include the periods of this second.
+      this.#periods.push(0);
+      this.#throttledPeriods.push(0);
+    }
     this.#compareWithLimit();
   }
 
@@ -67,7 +74,7 @@ export class ProcessEvents {
     const percent = percentOf(throttled, periods);
     if (!isSame || percent < PERCENT_MIN) return;
     const episode = this.#record.episode({ kind: "cpuThrottled", cause: "" }, elapsedMs);
-    this.#record.tally(episode, throttled, now.throttledMs - before.throttledMs, 0);
+    this.#record.tally(episode, throttled, now.throttledMs - before.throttledMs, UNKNOWN_WORST_MS);
     episode.percent = Math.max(episode.percent, percent);
   }
 
@@ -89,7 +96,7 @@ export class ProcessEvents {
     const percent = percentOf(waitedMs, elapsedMs);
     if (percent < PERCENT_MIN) return;
     const episode = this.#record.episode({ kind: "memoryPressure", cause: "reclaim" }, elapsedMs);
-    this.#record.tally(episode, 1, waitedMs, 0);
+    this.#record.tally(episode, 1, waitedMs, UNKNOWN_WORST_MS);
     episode.percent = Math.max(episode.percent, percent);
   }
 }

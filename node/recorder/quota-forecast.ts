@@ -24,6 +24,11 @@ const ASSUMED_INTERVAL_MS = 300_000;
 /** Periodic compactions run at least this often, even if they keep a longer history. */
 const AUTOMATIC_INTERVAL_MS_MAX = 3_600_000;
 const COMPACTIONS_KEPT = 4;
+/**
+ * A compaction may be overdue by this many intervals before the interval itself is in doubt. One compaction can be skipped, as
+ * after a change of the leader or the start of kube-apiserver.
+ */
+const OVERDUE_INTERVALS_MAX = 1.5;
 
 export interface Forecast {
   readonly fullInMs: number;
@@ -76,21 +81,23 @@ export class QuotaForecast {
   #over(sliceSeconds: number, roomBytes: number): Forecast | null {
     const now = this.#samples.at(-1);
     if (now === undefined) return null;
-    // Two rates in bytes per millisecond: all growth, and the growth from new keys, which no compaction frees.
-    let all = Infinity;
-    let lasting = Infinity;
+    // The lowest rates of all slices, in bytes per millisecond. The growth from new keys lasts, because no compaction frees it.
+    let totalRate = Infinity;
+    let lastingRate = Infinity;
+    // The slices are visited from the newest to the oldest, so `to` ends up as the oldest sample that was used.
     let to = now;
     for (let slice = 1; slice <= SLICES; slice++) {
       const from = this.#samples.at(-1 - slice * sliceSeconds);
       if (from === undefined) return null;
       const ms = to.atMs - from.atMs;
-      all = Math.min(all, (to.usedBytes - from.usedBytes) / ms);
-      lasting = Math.min(lasting, addedKeyBytes(from, to) / ms);
+      totalRate = Math.min(totalRate, (to.usedBytes - from.usedBytes) / ms);
+      lastingRate = Math.min(lastingRate, addedKeyBytes(from, to) / ms);
       to = from;
     }
-    const timeAt = (rate: number): number => (rate > 0 ? Math.round(roomBytes / rate) : Infinity);
-    const isFullBeforeCompaction = timeAt(all) < this.#nextCompactionInMs(now.atMs);
-    const fullInMs = timeAt(isFullBeforeCompaction ? all : lasting);
+    const fullInMsAt = (rate: number): number =>
+      rate > 0 ? Math.round(roomBytes / rate) : Infinity;
+    const isFullBeforeCompaction = fullInMsAt(totalRate) < this.#nextCompactionInMs(now.atMs);
+    const fullInMs = fullInMsAt(isFullBeforeCompaction ? totalRate : lastingRate);
     const growthMs = Math.round(now.atMs - to.atMs);
     return fullInMs <= REACH * growthMs ? { fullInMs, growthMs } : null;
   }
@@ -108,10 +115,11 @@ export class QuotaForecast {
         : Math.max(ASSUMED_INTERVAL_MS, lastMs - beganMs);
     const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedMs;
     const dueInMs = lastMs + intervalMs - atMs;
-    // One compaction may be skipped, as after a change of the leader or the start of kube-apiserver. If the delay is longer, the
-    // interval may be wrong. Then assume that the next compaction is as far in the future as the last one is in the past.
-    if (dueInMs < -1.5 * intervalMs) return atMs - lastMs;
-    return Math.max(0, dueInMs) + intervalMs / 2;
+    const isIntervalInDoubt = -dueInMs > OVERDUE_INTERVALS_MAX * intervalMs;
+    // Without a reliable interval, assume that the next compaction is as far in the future as the last one is in the past.
+    if (isIntervalInDoubt) return atMs - lastMs;
+    const marginMs = intervalMs / 2;
+    return Math.max(0, dueInMs) + marginMs;
   }
 }
 

@@ -61,39 +61,40 @@ export class StandingEvents {
 
   #noteStuckClients({ clients, clientOfWatcher }: Serving): void {
     const { states, watch } = this.#context;
-    const stuck = (cause: EventCauses["stuckClient"], client: StuckClient | null): void => {
+    const noteStuck = (cause: EventCauses["stuckClient"], client: StuckClient | null): void => {
       const fields = client && { ...client, address: withoutPort(client.address) };
       this.#note(cause, fields && { kind: "stuckClient", cause, ...fields });
     };
     // A connection that has as many streams as it may have, so that its further calls wait.
     const full = clients.fullConnection();
-    stuck("streams", full && { address: full.remoteAddress, user: "", count: full.streams });
+    noteStuck("streams", full && { address: full.remoteAddress, user: "", count: full.streams });
     // A watcher that starts at a future revision gets nothing until then. That counts only if this member is up to date, because
     // its clients may otherwise know the revision from other members.
     const ahead = states.own === "serving" ? watch.furthestAhead() : null;
     const count = Math.min(ahead?.revisions ?? 0, Number.MAX_SAFE_INTEGER);
-    stuck("futureRevision", ahead && { ...clientOfWatcher(ahead.watcher), count });
+    noteStuck("futureRevision", ahead && { ...clientOfWatcher(ahead.watcher), count });
   }
 
   #noteBacklogs(): void {
     const { config, loop, machine, responses, watch } = this.#context;
     const { buffer } = machine;
-    const budget = (cause: EventCauses["backlog"], bytes: number, limitBytes: number): void => {
+    const noteBudget = (cause: EventCauses["backlog"], bytes: number, limitBytes: number): void => {
       const isFull = bytes > limitBytes * BUDGET_SHARE;
       this.#note(cause, isFull ? { kind: "backlog", cause, bytes, limitBytes } : null);
     };
-    budget("proposals", loop.proposals.bytes, config.proposalBudgetBytes);
-    budget("storeBuffer", buffer.pendingBytes, config.storeBufferBytes);
-    budget("responses", responses.bytes, config.responseBudgetBytes);
+    noteBudget("proposals", loop.proposals.bytes, config.proposalBudgetBytes);
+    noteBudget("storeBuffer", buffer.pendingBytes, config.storeBufferBytes);
+    noteBudget("responses", responses.bytes, config.responseBudgetBytes);
 
-    const queue = (cause: EventCauses["backlog"], count: number, most: number): void =>
-      this.#note(cause, count > most ? { kind: "backlog", cause, count } : null);
-    queue("unapplied", loop.applyBacklog, UNAPPLIED_ENTRIES);
-    queue("unstored", buffer.appliedIndex - buffer.durableIndex, UNSTORED_ENTRIES);
-    const before = this.#watcherRevisions;
+    const noteQueue = (cause: EventCauses["backlog"], count: number, countMax: number): void =>
+      this.#note(cause, count > countMax ? { kind: "backlog", cause, count } : null);
+    noteQueue("unapplied", loop.applyBacklog, UNAPPLIED_ENTRIES);
+    noteQueue("unstored", buffer.appliedIndex - buffer.durableIndex, UNSTORED_ENTRIES);
+    const lagBefore = this.#watcherRevisions;
     this.#watcherRevisions = watch.slowWatcherCount === 0 ? 0 : watch.backlog().revisions;
-    // With `before - 1` as the limit, a watcher is recorded only if its lag has not shrunk since the last second.
-    queue("watcher", this.#watcherRevisions, Math.max(WATCHER_REVISIONS, before - 1));
+    // A watcher is catching up if its lag has shrunk by at least one revision since the last second.
+    const catchingUpLagMax = lagBefore - 1;
+    noteQueue("watcher", this.#watcherRevisions, Math.max(WATCHER_REVISIONS, catchingUpLagMax));
   }
 
   /** Notes whether the state `name` holds now. `state` is null if it does not. The state's episode keeps the highest figures. */

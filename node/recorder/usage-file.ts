@@ -83,17 +83,17 @@ export class UsageFile {
     stored.last = count;
     // After a step, the new time may be wrong. So for a day, the samples from before the step are neither thinned nor dropped.
     const isInDoubt = unixMs - this.#stepUnixMs < DAY_MS;
-    const fromUnixMs = isInDoubt ? this.#stepUnixMs : 0;
-    const current = stored.samples
-      .filter((sample) => isCurrent(sample, unixMs) && sample.unixMs >= fromUnixMs)
+    const trustedFromUnixMs = isInDoubt ? this.#stepUnixMs : 0;
+    const trusted = stored.samples
+      .filter((sample) => isCurrent(sample, unixMs) && sample.unixMs >= trustedFromUnixMs)
       .toSorted((a, b) => a.unixMs - b.unixMs);
-    if (unixMs - (current.at(-1)?.unixMs ?? -Infinity) < SAMPLE_GAP_MS_MIN) return false;
-    const others = isInDoubt ? stored.samples.filter((sample) => !current.includes(sample)) : [];
+    if (unixMs - (trusted.at(-1)?.unixMs ?? -Infinity) < SAMPLE_GAP_MS_MIN) return false;
+    const doubted = isInDoubt ? stored.samples.filter((sample) => !trusted.includes(sample)) : [];
     const sizes = usageCount({ unixMs, total: total && sizeOf(total), rows: rows.map(sizeOf) });
     const sample = { unixMs, count: copyBytes(encodeUsageCount(sizes)) };
     stored.samples = [
-      ...others.slice(-DOUBTED_SAMPLES_MAX),
-      ...thinned([...current, sample], unixMs),
+      ...doubted.slice(-DOUBTED_SAMPLES_MAX),
+      ...thinned([...trusted, sample], unixMs),
     ];
     return true;
   }
@@ -114,6 +114,7 @@ function decodeFile(bytes: Buffer): StoredUsage | null {
   return decodeStoredUsage(bytes, 1, end);
 }
 
+/** Reduces a group to what a sample keeps: its name and its whole size. */
 function sizeOf(group: UsageGroup): UsageGroup {
   return usageGroup({ kind: group.kind, name: group.name, liveBytes: bytesOf(group) });
 }
@@ -126,13 +127,18 @@ function isCurrent({ unixMs }: StoredUsageSample, nowUnixMs: number): boolean {
   return unixMs <= nowUnixMs && nowUnixMs - unixMs < 2 * KEPT_MS;
 }
 
-/** Returns fewer samples. A sample is dropped if the gap between its two neighbors is less than half the age of the newer one. */
+/**
+ * Returns fewer samples. A sample is dropped if its newer neighbor is already `KEPT_MS` old, or if the gap between its two
+ * neighbors is less than half the age of the newer one.
+ */
 function thinned(samples: readonly StoredUsageSample[], nowUnixMs: number): StoredUsageSample[] {
   const kept: StoredUsageSample[] = [];
   for (const [at, sample] of samples.entries()) {
-    const newer = samples[at + 1]?.unixMs ?? nowUnixMs;
-    const gapMs = newer - (kept.at(-1)?.unixMs ?? -Infinity);
-    if (nowUnixMs - newer < KEPT_MS && gapMs >= (nowUnixMs - newer) / 2) kept.push(sample);
+    const olderUnixMs = kept.at(-1)?.unixMs ?? -Infinity;
+    const newerUnixMs = samples[at + 1]?.unixMs ?? nowUnixMs;
+    const gapMs = newerUnixMs - olderUnixMs;
+    const newerAgeMs = nowUnixMs - newerUnixMs;
+    if (newerAgeMs < KEPT_MS && gapMs >= newerAgeMs / 2) kept.push(sample);
   }
   return kept;
 }

@@ -63,6 +63,14 @@ const CHANGED_BYTES_MIN = 1024 * 1024;
  * After each slice of work, a periodic count sleeps for this multiple of the slice's time, unless a client wants the count soon.
  */
 const SLEEP_FACTOR = 3;
+/** The `earlierBytes` of a group whose earlier size is not known. */
+const UNKNOWN_BYTES = -1;
+
+/** The most that a group of `grouping` can have had if a periodic count has no row for it. */
+interface Floor {
+  readonly grouping: Rows;
+  readonly floorBytes: number;
+}
 
 interface UsageContext extends Replica {
   readonly dataDir: DataDir;
@@ -84,7 +92,7 @@ export class Usage {
    */
   #counted = { atMs: performance.now(), workMs: 0, recordBytes: 0, createdBytes: 0 };
   #isCounting = false;
-  #isWanted = false;
+  #isWantedSoon = false;
   #saving: Promise<void> = Promise.resolve();
   #isUnsaved = false;
   #isStopped = false;
@@ -135,22 +143,27 @@ export class Usage {
     const reads = this.#context.stats.readActivity;
     if (this.#revisions.push({ atMs: nowMs, revision: store.revision, reads }) > WRITE_SECONDS)
       this.#revisions.shift();
-    if (this.#isCounting) return;
+    if (!this.#isCounting) this.#maybeCountAll(store, nowMs, reads);
+  }
+
+  /** Starts the periodic count if the pause since the last one is over. `reads` is the number of reads so far. */
+  #maybeCountAll(store: Store, nowMs: number, reads: number): void {
+    const { machine, config } = this.#context;
     const { atMs, workMs, recordBytes, createdBytes } = this.#counted;
     const costMs = Math.max(workMs, store.keyCount * KEY_MS);
-    const changed = Math.max(
+    const changedBytes = Math.max(
       Math.abs(machine.buffer.totals(Bucket.keys).bytes - recordBytes),
       // New keys may have taken the place of deleted ones.
       store.counts.createdBytes - createdBytes,
     );
-    const isMisleading = changed >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
+    const isMisleading = changedBytes >= Math.max(CHANGED_BYTES_MIN, recordBytes * CHANGED_SHARE);
     const before = this.#revisions.at(-1 - IDLE_SECONDS);
     const isIdle = before?.revision === store.revision && reads - before.reads < IDLE_READS_MAX;
-    const isFull = this.#context.dbSize() >= config.quotaBytes * NEARLY_FULL;
-    const isHurried = this.#isWanted || (isMisleading && (isIdle || isFull));
-    const pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs * PAUSE_FACTOR));
-    if (nowMs - atMs >= (isHurried ? Math.min(pauseMs, workMs * HURRIED_FACTOR) : pauseMs))
-      void this.#countAll(isMisleading);
+    const isNearlyFull = this.#context.dbSize() >= config.quotaBytes * NEARLY_FULL;
+    const isHurried = this.#isWantedSoon || (isMisleading && (isIdle || isNearlyFull));
+    const usualPauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS_MIN, costMs * PAUSE_FACTOR));
+    const pauseMs = isHurried ? Math.min(usualPauseMs, workMs * HURRIED_FACTOR) : usualPauseMs;
+    if (nowMs - atMs >= pauseMs) void this.#countAll(isMisleading);
   }
 
   async stop(): Promise<void> {
@@ -161,7 +174,7 @@ export class Usage {
 
   /** A client has got the last periodic count in place of its own, so the next one should come soon. */
   hurry(): void {
-    this.#isWanted = true;
+    this.#isWantedSoon = true;
   }
 
   /** Counts the keys in `ranges`, which must ascend. `pause` is awaited after each slice. */
@@ -200,32 +213,28 @@ export class Usage {
 
   /** Returns `count`, a count under `prefix`, with each group's size in the `earlier` count as `earlierBytes`; -1 if unknown. */
   compare(count: UsageCount, prefix: Key, earlier: UsageCount | null): UsageCount {
-    const sizes = new Map(earlier?.rows.map((row) => [idOf(row), bytesOf(row)]));
-    // A group that the earlier count lacks either did not exist, or was no larger than the smallest row that was kept: the floor.
-    const floors = PERIODIC.map((kept) => {
-      const smallest = earlier?.rows.filter((row) => isRowOf(kept, row))[kept.limit - 1];
-      return { kept, floorBytes: smallest === undefined ? 0 : bytesOf(smallest) };
-    });
+    const earlierSizes = new Map(earlier?.rows.map((row) => [idOf(row), bytesOf(row)]));
+    const floors = floorsOf(earlier);
     const withEarlier = (row: UsageGroup): UsageGroup => {
-      if (earlier === null) return { ...row, earlierBytes: -1 };
-      // Such a group counts as new, with an earlier size of 0, if the floor is at most a tenth of its present size.
+      if (earlier === null) return { ...row, earlierBytes: UNKNOWN_BYTES };
+      // A group that the earlier count lacks counts as new if it had at most a tenth of its present size then.
       const isNew = floors.some(
-        ({ kept, floorBytes }) => floorBytes <= bytesOf(row) / 10 && isRowOf(kept, row),
+        ({ grouping, floorBytes }) => floorBytes <= bytesOf(row) / 10 && isRowOf(grouping, row),
       );
-      return { ...row, earlierBytes: sizes.get(idOf(row)) ?? (isNew ? 0 : -1) };
+      return { ...row, earlierBytes: earlierSizes.get(idOf(row)) ?? (isNew ? 0 : UNKNOWN_BYTES) };
     };
     // The periodic count sums up a namespace over all resources, so it cannot be compared with a namespace of only some
     // resources.
     const isComparable = (row: UsageGroup): boolean =>
       row.kind !== UsageKind.keysOfNamespace ||
       isRowOf({ prefix, by: UsageGrouping.namespace, depth: 1 }, row);
-    const before = earlier && this.#totalIn(earlier, prefix);
+    const earlierTotal = earlier && this.#totalIn(earlier, prefix);
     const total = count.total && withEarlier({ ...count.total, name: fromKey(prefix) });
     return {
       ...count,
-      total: total && before ? { ...total, earlierBytes: bytesOf(before) } : total,
+      total: total && earlierTotal ? { ...total, earlierBytes: bytesOf(earlierTotal) } : total,
       rows: count.rows.map((row) =>
-        isComparable(row) ? withEarlier(row) : { ...row, earlierBytes: -1 },
+        isComparable(row) ? withEarlier(row) : { ...row, earlierBytes: UNKNOWN_BYTES },
       ),
     };
   }
@@ -258,7 +267,7 @@ export class Usage {
     const pause = async (): Promise<void> => {
       const sliceMs = performance.now() - beganMs;
       workMs += sliceMs;
-      await systemScheduler.sleep(this.#isWanted ? 0 : sliceMs * SLEEP_FACTOR);
+      await systemScheduler.sleep(this.#isWantedSoon ? 0 : sliceMs * SLEEP_FACTOR);
       beganMs = performance.now();
     };
     this.#isCounting = true;
@@ -274,7 +283,7 @@ export class Usage {
         logger.warn({ reason }, "cannot count what fills the store");
     } finally {
       this.#counted = { atMs: performance.now(), workMs, recordBytes, createdBytes };
-      this.#isCounting = this.#isWanted = false;
+      this.#isCounting = this.#isWantedSoon = false;
     }
   }
 
@@ -288,4 +297,12 @@ export class Usage {
         logger.warn({ reason: String(error) }, "cannot save what fills the store"),
       );
   }
+}
+
+/** Returns the floor of each grouping: the size of its smallest row, or 0 if it is below its limit and so lacks no group. */
+function floorsOf(count: UsageCount | null): Floor[] {
+  return PERIODIC.map((grouping) => {
+    const smallest = count?.rows.filter((row) => isRowOf(grouping, row))[grouping.limit - 1];
+    return { grouping, floorBytes: smallest === undefined ? 0 : bytesOf(smallest) };
+  });
 }

@@ -40,6 +40,7 @@ export class Intent {
   readonly caller: Caller;
   /** Null for a transaction. */
   readonly place: Place | null;
+  /** 0 for a deletion and for a transaction. */
   readonly bytes: number;
   success: Intent | null = null;
   failure: Intent | null = null;
@@ -54,6 +55,7 @@ export class Intent {
   }
 }
 
+/** The writes of one client, by prefix. `Heaviest` keeps the prefixes with the most writes, and the others go into `rest`. */
 class ClientWrites {
   caller = OTHERS;
   readonly rest = new WriteLoad();
@@ -117,12 +119,12 @@ export class Writers {
     user: string,
     write: Write,
   ): Intent | null {
-    const word = programOf(call.header("user-agent") ?? "");
+    const programSlice = programOf(call.header("user-agent") ?? "");
     let caller = this.#callers.get(call.remoteAddress);
-    if (caller?.user !== user || caller.program !== word) {
+    if (caller?.user !== user || caller.program !== programSlice) {
       const host = withoutPort(call.remoteAddress);
       // Copy the name, because a slice of a string would keep the whole header in memory.
-      const program = Buffer.from(word).toString();
+      const program = Buffer.from(programSlice).toString();
       caller = { id: `${host} ${program} ${user}`, host, user, program };
       if (this.#callers.size >= CALLERS_MAX) this.#callers.clear();
       this.#callers.set(call.remoteAddress, caller);
@@ -143,7 +145,10 @@ export class Writers {
    * Counts the puts of a write that was rejected for lack of space, so that a flood stays visible after it has used up its space.
    */
   onNoSpace(intent: Intent): void {
-    if (intent.bytes > 0) this.#count(intent, 1, 1);
+    const isPut = intent.bytes > 0;
+    const rejected = 1;
+    if (isPut) this.#count(intent, 1, rejected);
+    // No branch was chosen, so count the first one that may write.
     for (let op = intent.success ?? intent.failure; op !== null; op = op.next) this.onNoSpace(op);
   }
 
@@ -212,6 +217,7 @@ export class Writers {
     const client = this.#current.clients.add(caller.id, weight);
     client.caller = caller;
     const load = client.prefixes.add(place.prefix, weight);
+    // The write also votes, with its weight, for its own subfolder (`inner`) as the one with most of the prefix's writes.
     load.add({ writes, bytes, rejected, inner: place.inner, lead: weight });
   }
 }

@@ -98,6 +98,10 @@ interface GivenPassword {
   readonly current?: string | null;
 }
 
+/**
+ * Calls `propose` with the hash to store, in base64: the client's own hash, a new hash of the password, or an empty string for no
+ * password. Fails the call instead if the client's hash is invalid, or if hashing fails.
+ */
 function hashThen(
   context: CallContext,
   call: UnaryCall,

@@ -39,6 +39,7 @@ export class Guard<Request> {
   readonly #context: RpcContext;
   readonly #check: Access<Request>["check"];
   readonly #decode: (message: Uint8Array) => Request;
+  /** May have `validate`, which finds invalid requests, and `needsNoUser`, which finds those that need no user. */
   readonly #admission: Admission<Request>;
 
   constructor(
@@ -131,10 +132,10 @@ export class Guard<Request> {
     // A public call may lack a user. It is still denied if it has an invalid token.
     const isPublic =
       this.#check === "token" || needsNoUser?.((request ??= this.#decode(message))) === true;
-    if (found.kind === "denied")
-      return isPublic && found.error === API_ERRORS.userEmpty
-        ? { kind: "allowed", principal: null }
-        : found;
+    if (found.kind === "denied") {
+      const isAnonymous = found.error === API_ERRORS.userEmpty;
+      return isPublic && isAnonymous ? { kind: "allowed", principal: null } : found;
+    }
     if (typeof this.#check === "function") request ??= this.#decode(message);
     const error = isPublic ? null : this.permissionError(found.principal, request);
     return error === null
@@ -202,12 +203,11 @@ class GuardedStream implements StreamReceiver, RecheckedStream {
     if (!this.#context.machine.auth.enabled) return;
     // A stream that was opened while authentication was off has no principal yet.
     this.#principal ??= identityOf(this.#context, this.#call);
-    // Check the identity, and then the permission. `renewed` gives the principal the current revision of users and roles.
-    const lost = lostIdentity(this.#context, this.#principal);
-    const error =
-      lost !== null || this.#principal === null
-        ? lost
-        : this.#guard.permissionError(renewed(this.#context, this.#principal), null);
+    let error = lostIdentity(this.#context, this.#principal);
+    if (error === null && this.#principal !== null) {
+      const atCurrentRevision = renewed(this.#context, this.#principal);
+      error = this.#guard.permissionError(atCurrentRevision, null);
+    }
     if (error !== null) fail(this.#call, error);
   }
 }

@@ -24,6 +24,8 @@ const GOAWAYS_PER_SECOND = 200;
 const SETTLING_HEARTBEATS = 1.5;
 /** After this many election timeouts without service, a watch is ended even if its client may lose its place, as at a restart. */
 const HOPELESS_ELECTIONS = 10;
+/** With this minimum age, even a new connection gets a GOAWAY. */
+const ANY_AGE_MS = 0;
 
 /**
  * The member asks while `states.calls` is one of these:
@@ -86,12 +88,16 @@ export class Departures {
     return Math.max(this.#context.config.electionMs, STAY_SHARE * (nowMs - sinceMs));
   }
 
-  /** Sends a GOAWAY, unless the member is short of CPU time. The new TLS handshakes would take what little time it has. */
+  /**
+   * Sends a GOAWAY if the connection is at least `ageMsLeast` old. A member that is short of CPU time sends none, because the new
+   * TLS handshakes would take what little time it has.
+   */
   #askToReconnect(call: ServerCall, ageMsLeast: number): void {
     if (this.#context.health.impairment === "process") return;
     if (call.reconnect?.(ageMsLeast) === true) this.#goawaysLeft--;
   }
 
+  /** Ends the streams that have stayed long enough, oldest first, until this heartbeat's GOAWAYs are used up. */
   #endStreams(nowMs: number, sinceMs: number): void {
     const dueMs = nowMs - this.#stayMs(nowMs, sinceMs);
     const { config, states } = this.#context;
@@ -102,15 +108,17 @@ export class Departures {
       const { call } = stream;
       this.#streams.delete(stream);
       if (call.ended) continue;
-      // A stream that must stay moves to the end of the queue, and is tried again later. `prepareToResume` returns false if the
-      // client could lose its place in the stream.
-      if (!this.#mayEnd(call, openedMs < sinceMs) || !(stream.prepareToResume() || isHopeless)) {
+      const isFirstTime = openedMs < sinceMs;
+      // `prepareToResume` sends what the client needs to resume, and returns false if the client could still lose its place.
+      const endsNow = this.#mayEnd(call, isFirstTime) && (stream.prepareToResume() || isHopeless);
+      if (!endsNow) {
+        // Move the stream to the end of the queue, to try again later.
         this.#streams.set(stream, nowMs);
         continue;
       }
       this.endedCount++;
       // The GOAWAY comes first, so that the client opens the next stream on a new connection.
-      this.#askToReconnect(call, 0);
+      this.#askToReconnect(call, ANY_AGE_MS);
       // Quorate's client library gets the status OK, and opens the stream again. It uses grpc-js, which after an error would drop
       // the messages that it has not delivered yet, such as the progress notification that tells a watch where to resume.
       if (consentOf(call) !== null) call.end(Status.ok, "");

@@ -88,6 +88,7 @@ export class Detours {
     openMoving: ((call: StreamCall) => StreamReceiver) | null,
   ): Method {
     const { forwarder, states } = this.#context;
+    // A call first waits at this barrier, if it has to. Then `#choose` decides where it goes.
     const barrier = (call: ServerCall, request: Uint8Array | null): (() => boolean) | null => {
       if (call instanceof ForwardedCall) return this.#holdOfForwarded(call);
       return states.calls === "hold" ? this.#holdOf(rpc, call, request) : null;
@@ -172,10 +173,10 @@ export class Detours {
     if (standIn === null) this.#departures.onCall(call);
     const isLocal = !needsQuorum(rpc, request);
     const isRejected = calls === "withhold" || (calls === "reject" && !isLocal);
-    // With the consent "now", Quorate's client library says that it is connected to another member. So it is redirected, unless
-    // the call is a unary one that this member can answer by itself.
-    if (consentOf(call) === "now" && (isRejected || !isLocal || request === null))
-      return this.#redirect(call);
+    const isLocalUnary = isLocal && request !== null;
+    // Quorate's client library says in a header whether it is also connected to another member.
+    const isConnectedElsewhere = consentOf(call) === "now";
+    if (isConnectedElsewhere && (isRejected || !isLocalUnary)) return this.#redirect(call);
     if (isRejected) return this.#reject(call, request);
     // Until the restart gate opens, the member does not know what it applied before its restart. So it cannot tell the stand-in
     // how much to apply first, and keeps the call.
@@ -198,13 +199,13 @@ export class Detours {
    * endpoint. Returns null if this member serves the call. `Repeats` lets a call through if it comes back.
    */
   #steer(call: ServerCall, request: Uint8Array | null, isLocal: boolean): "ended" | null {
-    // A member without CPU time does not reject a unary call, because the call has already waited by the time that it could be
-    // rejected.
-    const isWorthIt =
+    // The impairment "process" is a lack of CPU time. A unary call has then already waited by the time that it could be rejected.
+    const isSoonerElsewhere =
       request === null
         ? this.#departures.areStreamsStuck
         : !isLocal && this.#context.health.impairment !== "process";
-    if (!isWorthIt || !isGoClient(call) || !this.#repeats.maybeReject(call, request)) return null;
+    if (!isSoonerElsewhere || !isGoClient(call)) return null;
+    if (!this.#repeats.maybeReject(call, request)) return null;
     if (request !== null) return this.#redirect(call);
     // grpc-go repeats a refused stream at once.
     this.#rejectedCount++;
@@ -250,6 +251,7 @@ function mayDetour(call: ServerCall, request: Uint8Array | null): boolean {
   });
 }
 
+/** Each method declares `withoutQuorum`: true if it never needs a quorum, or a function that tells for a given request. */
 function needsQuorum({ spec, row: { withoutQuorum } }: Rpc, request: Uint8Array | null): boolean {
   if (typeof withoutQuorum !== "function") return withoutQuorum !== true;
   return request === null || unlessUndecodable(() => !withoutQuorum(spec.decodeRequest(request)));

@@ -57,6 +57,7 @@ async function runForLeader(
   const lease = await leaseOrGrant(session, given, signal);
   const prefix = queuePrefix(name);
   const key = queueKey(prefix, lease);
+  // Create the candidate's key, or read it if it exists.
   const txn = txnRequest({
     compare: [createdAt(key, 0)],
     success: [putOp(key, value, lease)],
@@ -67,14 +68,15 @@ async function runForLeader(
   const rev = existing?.createRevision ?? header?.revision ?? 0;
   const leader: LeaderKey = { name, key, rev, lease };
   // The key already exists if the client has campaigned with this lease before. It may then still need the new value.
-  let hasValue = existing === undefined || equalBytes(existing.value, value);
+  let isValueStored = existing === undefined || equalBytes(existing.value, value);
   try {
-    if (!hasValue) await putValue(session, leader, value, lease);
-    hasValue = true;
+    if (!isValueStored) await putValue(session, leader, value, lease);
+    isValueStored = true;
     await awaitPredecessors(session, prefix, rev - 1, signal);
   } catch (error) {
     // If only the wait has failed, the key stays, as in etcd: the client can campaign again with the same lease.
-    if (signal.aborted || !hasValue) await deleteKey(session, leader).catch(() => {});
+    const hasOnlyWaitFailed = !signal.aborted && isValueStored;
+    if (!hasOnlyWaitFailed) await deleteKey(session, leader).catch(() => {});
     throw error;
   }
   return { header, leader };

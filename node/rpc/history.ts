@@ -25,6 +25,7 @@ const CHANGES_MAX = 100;
 const VALUE_BYTES_MAX = 2 * 1024 * 1024;
 /** How long the member waits for a quorum before it answers with what it has. */
 const QUORUM_WAIT_MS = 1_000;
+const UNKNOWN_TIME = 0;
 
 /**
  * The last call at each member. Calls run one after the other, so that many calls need no more memory, and no more time in a turn
@@ -34,13 +35,15 @@ const lastCalls = new WeakMap<LogContext, Promise<void>>();
 
 export const list: Unary = (context, call, message, principal) => {
   const request = decodeHistoryRequest(copyBytes(message));
-  const answer = async ([isCurrent]: readonly [boolean, unknown]): Promise<void> => {
+  const answer = async ([hasCaughtUp]: readonly [boolean, unknown]): Promise<void> => {
     if (call.ended) return;
-    const response = await respond(context, request, !isCurrent);
+    const isStale = !hasCaughtUp;
+    const response = await respond(context, request, isStale);
     const error = corruptError(context) ?? outdated(context, principal);
     if (error === null) call.reply(encodeHistoryResponse(response));
     else fail(call, error);
   };
+  // The member catches up while it waits for the previous call.
   const ready = Promise.all([catchUp(context), lastCalls.get(context)]);
   lastCalls.set(
     context,
@@ -81,6 +84,7 @@ async function readRows(
 ): Promise<{ readonly rows: readonly KeyValue[]; readonly more: boolean }> {
   const count = limit > 0 ? Math.min(limit, CHANGES_MAX) : CHANGES_MAX;
   const before = beforeRevision > 0 ? beforeRevision : Number.POSITIVE_INFINITY;
+  // One extra change shows whether there are more.
   const changes = store.pastChanges(toKey(key), before, count + 1);
   // Keep all versions readable, even if a compaction runs while they are read from the disk.
   const pin = store.pin({ main: store.compactRevision, sub: SUB_MAX });
@@ -110,10 +114,12 @@ function explain({ machine, logTimes, authors }: LogContext, kv: KeyValue): KeyC
   const now = { index, revision: store.revision, unixMs: Date.now() };
   const { previous, next } = logTimes.around(kv.modRevision, now);
   const { unixMs } = next;
-  // The earliest time is unknown (0) for a change from a followed cluster, which may have been written there at any earlier time.
-  if (following.isActive || kv.modRevision <= following.record.endedRevision || previous === null)
-    return { kv, unixMs, earliestUnixMs: 0, author };
+  // A change from a followed cluster may have been written there at any earlier time.
+  const isFromFollowed = following.isActive || kv.modRevision <= following.record.endedRevision;
+  if (isFromFollowed || previous === null)
+    return { kv, unixMs, earliestUnixMs: UNKNOWN_TIME, author };
+  if (!next.isLate) return { kv, unixMs, earliestUnixMs: unixMs - MARK_DELAY_MS_MAX, author };
   // If the clock was set back between the marks, the previous mark is no lower bound.
-  const sinceMs = previous.unixMs < unixMs ? previous.unixMs : 0;
-  return { kv, unixMs, earliestUnixMs: next.isLate ? sinceMs : unixMs - MARK_DELAY_MS_MAX, author };
+  const earliestUnixMs = previous.unixMs < unixMs ? previous.unixMs : UNKNOWN_TIME;
+  return { kv, unixMs, earliestUnixMs, author };
 }

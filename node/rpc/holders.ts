@@ -89,12 +89,12 @@ class Listing {
     return { ...lease, holder: this.client(lease.holder) };
   }
 
-  /** Counts one visit, and returns true at the end of a slice. The caller must then `await rest()`. */
-  isTired(): boolean {
+  /** Counts one visit, and returns true at the end of a slice. The caller must then `await pause()`. */
+  visitEndsSlice(): boolean {
     return ++this.#visits % VISITS_PER_SLICE === 0;
   }
 
-  async rest(): Promise<void> {
+  async pause(): Promise<void> {
     await systemScheduler.turn();
     if (this.#call.ended) throw new Error("the call has ended");
   }
@@ -122,7 +122,8 @@ class Shortlist<Item> {
   }
 }
 
-function listing<Request extends { readonly limit: number }, Response>(
+/** Returns the handler of a method. The call fails if users or roles have changed during the search. */
+function handlerOf<Request extends { readonly limit: number }, Response>(
   { decodeRequest, encodeResponse }: MethodSpec<Request, Response>,
   list: (listing: Listing, request: Request) => Promise<Response>,
 ): Unary {
@@ -138,34 +139,36 @@ function listing<Request extends { readonly limit: number }, Response>(
   };
 }
 
-export const listLeases: Unary = listing(Holders.listLeases, findLeases);
-export const listEndedLeases: Unary = listing(Holders.listEndedLeases, findEnds);
-export const listLocks: Unary = listing(Holders.listLocks, findLocks);
-export const listWatchers: Unary = listing(Holders.listWatchers, findWatchers);
+export const listLeases: Unary = handlerOf(Holders.listLeases, findLeases);
+export const listEndedLeases: Unary = handlerOf(Holders.listEndedLeases, findEnds);
+export const listLocks: Unary = handlerOf(Holders.listLocks, findLocks);
+export const listWatchers: Unary = handlerOf(Holders.listWatchers, findWatchers);
 
 async function findLeases(
-  asked: Listing,
+  listing: Listing,
   { ids, revisions }: HeldLeasesRequest,
 ): Promise<HeldLeasesResponse> {
-  const { lessor } = asked.context.machine;
-  const named = ids.slice(0, LISTED_MAX).flatMap((id) => lessor.find(id) ?? []);
-  const found = new Shortlist<LeaseView>(asked.limit);
-  for (const lease of ids.length === 0 ? lessor.all() : named) {
-    if (asked.isTired()) await asked.rest();
+  const { lessor } = listing.context.machine;
+  const requested = ids.slice(0, LISTED_MAX).flatMap((id) => lessor.find(id) ?? []);
+  const found = new Shortlist<LeaseView>(listing.limit);
+  for (const lease of ids.length === 0 ? lessor.all() : requested) {
+    if (listing.visitEndsSlice()) await listing.pause();
     // Leases that a client keeps alive (`isKept`) are listed first.
-    if (asked.grants === null || (await maySeeLease(asked, lease)))
+    if (listing.grants === null || (await maySeeLease(listing, lease)))
       found.add(lease, holderOf(lease)?.isKept === true);
   }
   const nowMs = performance.now();
   const leases = found.items().flatMap((lease) => {
-    const info = leaseInfoOf(lease, lessor.isPrimary ? lessor.secondsLeft(lease.id, nowMs) : -1);
+    // Only the leader knows the remaining time.
+    const secondsLeft = lessor.isPrimary ? lessor.secondsLeft(lease.id, nowMs) : -1;
+    const info = leaseInfoOf(lease, secondsLeft);
     // Its keys may have changed since the lease was checked.
-    if (info.keyCount === 0 && !asked.mayKnowKeyless(info.holder)) return [];
-    return info.keys.every((key) => asked.mayRead(toKey(key))) ? [asked.lease(info)] : [];
+    if (info.keyCount === 0 && !listing.mayKnowKeyless(info.holder)) return [];
+    return info.keys.every((key) => listing.mayRead(toKey(key))) ? [listing.lease(info)] : [];
   });
   const revisionUnixMs = revisions
     .slice(0, LISTED_MAX)
-    .map((revision) => timeOfRevision(asked.context, revision));
+    .map((revision) => timeOfRevision(listing.context, revision));
   return { leases, total: found.total, revisionUnixMs };
 }
 
@@ -176,36 +179,39 @@ function timeOfRevision({ logTimes, machine }: ReportContext, revision: number):
   return previous === null || next.isLate || revision > now.revision ? 0 : next.unixMs;
 }
 
-async function maySeeLease(asked: Listing, lease: LeaseView): Promise<boolean> {
-  if (lease.keyCount === 0) return asked.mayKnowKeyless(holderOf(lease));
+async function maySeeLease(listing: Listing, lease: LeaseView): Promise<boolean> {
+  if (lease.keyCount === 0) return listing.mayKnowKeyless(holderOf(lease));
   for (const key of lease.keys()) {
-    if (asked.isTired()) await asked.rest();
-    if (!asked.mayRead(key)) return false;
+    if (listing.visitEndsSlice()) await listing.pause();
+    if (!listing.mayRead(key)) return false;
   }
   return true;
 }
 
-async function findEnds(asked: Listing, request: EndedLeasesRequest): Promise<EndedLeasesResponse> {
-  const { ended } = asked.context.holders;
+async function findEnds(
+  listing: Listing,
+  request: EndedLeasesRequest,
+): Promise<EndedLeasesResponse> {
+  const { ended } = listing.context.holders;
   const { key, id, sinceUnixMs } = request;
   const reasons = END_REASONS.filter(
     (reason) => request.reasons.length === 0 || request.reasons.includes(reason),
   );
   const matches = key.length === 0 ? null : matcherOf(key);
   const ends: LeaseEnd[] = [];
-  await asked.context.events.load();
+  await listing.context.events.load();
   for (const kept of ended.since(sinceUnixMs)) {
-    if (asked.isTired()) await asked.rest();
+    if (listing.visitEndsSlice()) await listing.pause();
     const { end } = kept;
     if (!reasons.includes(end.reason) || (id !== 0n && end.lease.id !== id)) continue;
-    if (matches?.(kept) === false || !maySeeEnd(asked, kept, key)) continue;
-    ends.push({ ...end, lease: asked.lease(end.lease), revoker: asked.client(end.revoker) });
+    if (matches?.(kept) === false || !maySeeEnd(listing, kept, key)) continue;
+    ends.push({ ...end, lease: listing.lease(end.lease), revoker: listing.client(end.revoker) });
   }
   ends.sort((a, b) => b.unixMs - a.unixMs || b.revision - a.revision);
   const droppedUnixMs = Math.max(0, ...reasons.map((reason) => ended.droppedUnixMs(reason)));
   return {
-    ends: ends.slice(0, asked.limit),
-    more: ends.length > asked.limit,
+    ends: ends.slice(0, listing.limit),
+    more: ends.length > listing.limit,
     droppedUnixMs: droppedUnixMs >= sinceUnixMs ? droppedUnixMs : 0,
   };
 }
@@ -215,51 +221,55 @@ async function findEnds(asked: Listing, request: EndedLeasesRequest): Promise<En
  * could be any keys, so the answer is no. An end that was read from a stored event has only digests of its keys. But if it had a
  * single key, and `key` has matched the digest, then that key is known.
  */
-function maySeeEnd(asked: Listing, { end, digests }: KeptEnd, key: Uint8Array): boolean {
-  if (asked.grants === null) return true;
+function maySeeEnd(listing: Listing, { end, digests }: KeptEnd, key: Uint8Array): boolean {
+  if (listing.grants === null) return true;
   const { id, keys, keyCount, holder } = end.lease;
-  if (keyCount === 0) return asked.mayKnowKeyless(holder, end.revoker);
-  if (digests === null || keyCount !== 1 || key.length === 0)
-    return keys.length === keyCount && keys.every((one) => asked.mayRead(toKey(one)));
+  if (keyCount === 0) return listing.mayKnowKeyless(holder, end.revoker);
+  const isKnownByDigest = digests !== null && keyCount === 1 && key.length > 0;
+  if (!isKnownByDigest)
+    return keys.length === keyCount && keys.every((one) => listing.mayRead(toKey(one)));
   const name = toKey(key);
   // A single key has a second digest if it is in the queue of a lock: the digest of the lock's name. If `key` is that name, the
   // lease's key is only known to be under `name/`, so the caller must be allowed to read that whole prefix.
   const isLockName = digests.length > 1 && lockNameOf(name, id) === null;
   return isLockName
-    ? asked.grants.read.covers({ from: `${name}/` as Key, end: `${name}0` as Key })
-    : asked.mayRead(name);
+    ? listing.grants.read.covers({ from: `${name}/` as Key, end: `${name}0` as Key })
+    : listing.mayRead(name);
 }
 
-async function findLocks(asked: Listing, request: LockNamesRequest): Promise<LockNamesResponse> {
+async function findLocks(listing: Listing, request: LockNamesRequest): Promise<LockNamesResponse> {
   const prefix = toKey(request.prefix);
   let names = new Set<Key>();
   let more = false;
+  // Returns the names that fit into the response, in sort order. Sets `more` if others are left out.
   const firstNames = (): Key[] => {
-    const first = withinBytes([...names].toSorted().slice(0, asked.limit), (name) => name.length);
+    const first = withinBytes([...names].toSorted().slice(0, listing.limit), (name) => name.length);
     more ||= first.length < names.size;
     return first;
   };
-  for (const lease of asked.context.machine.lessor.all()) {
-    if (asked.isTired()) await asked.rest();
+  for (const lease of listing.context.machine.lessor.all()) {
+    if (listing.visitEndsSlice()) await listing.pause();
     for (const key of lease.keys()) {
-      if (asked.isTired()) await asked.rest();
+      if (listing.visitEndsSlice()) await listing.pause();
       const name = key.startsWith(prefix) ? lockNameOf(key, lease.id) : null;
-      if (name === null || !asked.mayRead(key)) continue;
+      if (name === null || !listing.mayRead(key)) continue;
+      names.add(name);
       // Only the first names in sort order are wanted, so drop the others from time to time to bound the memory.
-      if (names.add(name).size >= 2 * asked.limit) names = new Set(firstNames());
+      if (names.size >= 2 * listing.limit) names = new Set(firstNames());
     }
   }
   return { names: firstNames().map(fromKey), more };
 }
 
-async function findWatchers(asked: Listing): Promise<WatchersResponse> {
-  const { watch, identity } = asked.context;
-  const found = new Shortlist<Watcher>(asked.limit);
+async function findWatchers(listing: Listing): Promise<WatchersResponse> {
+  const { watch, identity } = listing.context;
+  const found = new Shortlist<Watcher>(listing.limit);
   for (const stream of watch.streams) {
-    if (asked.isTired()) await asked.rest();
+    if (listing.visitEndsSlice()) await listing.pause();
     for (const watcher of stream.watchers.values()) {
-      if (asked.isTired()) await asked.rest();
-      if (asked.grants === null || mayWatch(asked.grants, watcher))
+      if (listing.visitEndsSlice()) await listing.pause();
+      // Watchers that lag are listed first.
+      if (listing.grants === null || mayWatch(listing.grants, watcher))
         found.add(watcher, !watcher.synced);
     }
   }
@@ -271,14 +281,15 @@ async function findWatchers(asked: Listing): Promise<WatchersResponse> {
       watchId: BigInt(id),
       key: fromKey(key),
       rangeEnd: isSingleKey ? EMPTY : end === null ? ALL_KEYS : fromKey(end),
-      client: asked.client(client),
+      client: listing.client(client),
       lagRevisions: watch.lagOf(watcher),
-      queuedBytes: asked.mayKnow(client) ? stream.sink.queuedBytes : 0,
+      queuedBytes: listing.mayKnow(client) ? stream.sink.queuedBytes : 0,
     };
   });
   return { watchers, total: found.total };
 }
 
+/** Returns the first items, as far as they fit into `NAME_BYTES_MAX` together. */
 function withinBytes<Item>(items: readonly Item[], bytesOf: (item: Item) => number): Item[] {
   let bytes = 0;
   return items.filter((item) => (bytes += bytesOf(item)) <= NAME_BYTES_MAX);

@@ -150,7 +150,8 @@ function failForSpace({ writers }: KvContext, call: UnaryCall, error: ApiError):
  * that cannot be decoded would stop every member.
  */
 function decodeAsLogged(message: Uint8Array): TxnRequest {
-  return mergeTxnRequest(openReader(message, 0, message.length, 1), txnRequest());
+  const depthInEntry = 1;
+  return mergeTxnRequest(openReader(message, 0, message.length, depthInEntry), txnRequest());
 }
 
 /** Encodes a transaction for the log. Throws if the resulting entry could not be decoded. */
@@ -166,6 +167,7 @@ function decodeWrite(kind: Write["kind"], message: Uint8Array): Write {
   return { kind, value: decodeDeleteRangeRequest(message) };
 }
 
+/** Like `answerOp`, with a faster encoder for a put that returns no previous value. */
 function answerPut(context: KvContext, call: UnaryCall, reply: Reply): void {
   if (reply.kind === "op" && reply.op.kind === "put" && reply.op.previous === null) {
     countWrites(context, call, reply.op);

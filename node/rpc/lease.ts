@@ -150,10 +150,11 @@ class KeepAliveCall implements MovableStream, Renewer {
       const { id } = decodeLeaseKeepAliveRequest(message);
       const { auth, following, store } = this.#context.machine;
       const { revision } = store;
-      // The renewal seems forbidden: this cluster follows another one, or the user lacks the permission. Check again before
-      // failing.
-      if (following.isActive || (auth.enabled && this.#permissionError(id) !== null)) {
-        this.#answerLater(id, revision, this.#renewIfAllowed(id));
+      // A cluster that follows another one renews no leases.
+      const seemsForbidden =
+        following.isActive || (auth.enabled && this.#permissionError(id) !== null);
+      if (seemsForbidden) {
+        this.#answerLater(id, revision, this.#catchUpAndRenew(id));
         return;
       }
       const renewal = this.#context.leases.renew(id, this);
@@ -229,7 +230,7 @@ class KeepAliveCall implements MovableStream, Renewer {
    * Renews the lease if that is allowed, and resolves with its TTL. The member catches up first, because it may not yet have
    * applied the entry that grants the permission, or that ends the following of another cluster.
    */
-  async #renewIfAllowed(id: bigint): Promise<number> {
+  async #catchUpAndRenew(id: bigint): Promise<number> {
     const context = this.#context;
     await linearize(context);
     const { auth, following } = context.machine;
@@ -249,23 +250,23 @@ class KeepAliveCall implements MovableStream, Renewer {
     const askedMs = performance.now();
     const onSettled = (): void => outages.onAnswer(askedMs, performance.now());
     outages.onWait(askedMs);
-    ttl.then(onSettled, onSettled); // `step` handles the error, once the responses before it were sent
+    ttl.then(onSettled, onSettled); // `answered` handles the error, once the responses before it were sent
     const renewal = { id };
     this.#unanswered.add(renewal);
-    const step: Promise<void> = Promise.resolve(this.#pending)
+    const answered: Promise<void> = Promise.resolve(this.#pending)
       .then(() => ttl)
       .then((seconds) => {
         if (seconds > 0) this.#context.holders.onRenewed(id, this.#connection, this.#user);
         if (!this.#unanswered.delete(renewal)) return; // The stream has closed or moved.
         this.#answer(id, revision, seconds);
-        if (this.#pending !== step) return;
+        if (this.#pending !== answered) return; // A later response is pending.
         this.#pending = null;
         if (this.#halfClosed) this.#call.end(Status.ok, "");
       })
       .catch((error: unknown) => {
         if (this.#unanswered.has(renewal)) failWith(this.#call, error);
       });
-    this.#pending = step;
+    this.#pending = answered;
   }
 
   #answer(id: bigint, revision: number, ttl: number): void {
@@ -285,6 +286,8 @@ async function renewedTtl(
   first: ReturnType<LeaseContext["leases"]["renew"]>,
 ): Promise<number> {
   if (!(first instanceof Promise) && first.kind === "renewed") return first.ttl;
+  // `runOnLeader` calls the first function while this member leads, and otherwise the second, possibly several times. Only the
+  // first local attempt may use the renewal that has already begun.
   let begun = first instanceof Promise ? first : null;
   return await runOnLeader(
     context,

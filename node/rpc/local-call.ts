@@ -139,7 +139,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   /** The bytes that the listener has received, but not yet reported as consumed. */
   #queued = 0;
   /** `#onDrained` is called once `#queued` has fallen to this. */
-  #drainedAt = 0;
+  #drainedBytesMax = 0;
   #onDrained: (() => void) | null = null;
 
   constructor(options: LocalCallsOptions, caller: Caller, path: string, listener: LocalListener) {
@@ -230,11 +230,12 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     return true;
   }
 
+  /** Joins the parts of a reply, and yields to the event loop after each `TURN_BYTES`. */
   async #collect(size: number, source: ReplySource): Promise<void> {
     const whole = new Uint8Array(size);
-    for (let at = 0, turnAt = TURN_BYTES; at < size;) {
-      if (at >= turnAt) {
-        turnAt = at + TURN_BYTES;
+    for (let at = 0, yieldAt = TURN_BYTES; at < size;) {
+      if (at >= yieldAt) {
+        yieldAt = at + TURN_BYTES;
         await new Promise((resolve) => setImmediate(resolve));
       }
       const next = this.ended ? null : source.next();
@@ -267,10 +268,11 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     callback();
   }
 
+  /** `below` is the caller's limit for the queue. As on a network call, the callback comes at half of that limit. */
   onDrained(below: number, callback: () => void): void {
     if (this.ended) return;
-    this.#drainedAt = below / 2;
-    if (this.#queued <= this.#drainedAt) callback();
+    this.#drainedBytesMax = below / 2;
+    if (this.#queued <= this.#drainedBytesMax) callback();
     else this.#onDrained = callback;
   }
 
@@ -293,7 +295,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   consumed(bytes: number): void {
     this.#queued -= bytes;
     const callback = this.#onDrained;
-    if (callback === null || this.ended || this.#queued > this.#drainedAt) return;
+    if (callback === null || this.ended || this.#queued > this.#drainedBytesMax) return;
     this.#onDrained = null;
     this.#guard(callback);
   }

@@ -138,7 +138,7 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   async #begin(open: LogOpen): Promise<void> {
-    const { machine, identity, logReaders, loop, wal } = this.#context;
+    const { machine, identity, loop, wal } = this.#context;
     if (this.#open !== null) throw invalid("the stream was opened before");
     if (!READER_NAME.test(open.reader))
       throw invalid("a reader's name has up to 64 letters, digits, '-', '_' and '.'");
@@ -163,11 +163,7 @@ class LogCall implements StreamReceiver, LogStream {
       return;
     }
     this.#checkHistory(open);
-    // With `keepOnly`, the reader reads from another member, and only asks this one to keep the entries. It needs no stream.
-    if (
-      !this.#registerName(open.reader) ||
-      (!open.keepOnly && !logReaders.add(this, performance.now()))
-    )
+    if (!this.#tryRegister(open))
       throw new QuorateError("resourceExhausted", "too many readers of the log: close some");
     const { clusterId } = identity;
     const version = QUORATE_VERSION;
@@ -180,11 +176,15 @@ class LogCall implements StreamReceiver, LogStream {
   }
 
   /**
-   * Makes the log keep the entries from `#next` on, if the reader has a name. Returns false if there are too many named readers.
+   * Registers the reader's name, if it has one, so that the log keeps the entries from `#next` on. Then registers the stream.
+   * Returns false if there are too many names or streams.
    */
-  #registerName(reader: string): boolean {
+  #tryRegister({ reader, keepOnly }: LogOpen): boolean {
     const { logReaders } = this.#context;
-    return reader === "" || logReaders.begin(reader, this.#next - 1, performance.now());
+    if (reader !== "" && !logReaders.begin(reader, this.#next - 1, performance.now())) return false;
+    // With `keepOnly`, the reader reads from another member, and only asks this one to keep the entries. It needs no stream.
+    if (keepOnly) return true;
+    return logReaders.add(this, performance.now());
   }
 
   /** Throws if this log does not continue what the reader has. The caller has caught up, so lag cannot explain a difference. */
@@ -262,18 +262,21 @@ class LogCall implements StreamReceiver, LogStream {
         this.#call.onDrained(QUEUED_BYTES_MAX, this.#pump);
         return;
       }
-      if (this.#entries.length === 0 && this.#hasNew() && !this.#read()) {
-        this.#sendGone();
-        return;
+      if (this.#needsEntries()) {
+        const isStillInLog = this.#read();
+        if (!isStillInLog) {
+          this.#sendGone();
+          return;
+        }
       }
-      // There are new entries, but `#read` could not get them without waiting for the disk.
-      if (this.#entries.length === 0 && this.#hasNew()) {
+      // `#read` could not get the entries without waiting for the disk.
+      if (this.#needsEntries()) {
         this.#load().then(this.#pump, (error: unknown) => failWith(this.#call, error));
         return;
       }
       const mark = logTimes.from(this.#marked + 1);
-      // Without entries, a message is sent only for a new mark of entries that the reader already has.
-      if (this.#entries.length === 0 && (mark === null || mark.index >= this.#next)) {
+      const hasMarkOfSentEntries = mark !== null && mark.index < this.#next;
+      if (this.#entries.length === 0 && !hasMarkOfSentEntries) {
         this.#phase = "idle";
         return;
       }
@@ -293,6 +296,11 @@ class LogCall implements StreamReceiver, LogStream {
   #hasNew(): boolean {
     const { wal, loop } = this.#context;
     return this.#next <= loop.applied && !wal.isResetting;
+  }
+
+  /** Whether there are entries to send, but none of them has been read yet. */
+  #needsEntries(): boolean {
+    return this.#entries.length === 0 && this.#hasNew();
   }
 
   /** Reads the entries that are available without waiting for the disk. Returns false if the log no longer has the next entry. */
@@ -318,6 +326,7 @@ class LogCall implements StreamReceiver, LogStream {
     const entries = this.#entries.slice(0, end - firstIndex);
     this.#entries = this.#entries.slice(entries.length);
     this.#next += entries.length;
+    // The mark goes with the message once all of its entries have been sent.
     const isMarked = mark !== null && mark.index < this.#next;
     if (isMarked) this.#marked = mark.index;
     const value = { firstIndex, entries: [...entries], mark: isMarked ? mark : null };

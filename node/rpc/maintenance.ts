@@ -72,8 +72,8 @@ export function status(context: MaintenanceContext, call: UnaryCall): void {
  * That release reads only store format 1, which has no value files.
  */
 function storageVersionOf({ machine, storeFormat }: MaintenanceContext): string {
-  const isBehind = machine.versions.downgrade.enabled && storeFormat.format > 1;
-  return isBehind ? CLUSTER_VERSION : clusterVersionOf(machine);
+  const awaitsConversion = machine.versions.downgrade.enabled && storeFormat.format > 1;
+  return awaitsConversion ? CLUSTER_VERSION : clusterVersionOf(machine);
 }
 
 export const alarm: Unary = (context, call, message, principal) => {
@@ -84,10 +84,11 @@ export const alarm: Unary = (context, call, message, principal) => {
     return;
   }
   // A switch freezes a cluster with a special alarm. Members with an older release would not understand it.
-  const lacking =
-    action === AlarmAction.activate && isFreeze({ alarm: type, memberId })
-      ? membersWithout(context, ENTRY_RULES.follow, false)
-      : [];
+  const isFreezing = action === AlarmAction.activate && isFreeze({ alarm: type, memberId });
+  const includesNeverConnected = false;
+  const lacking = isFreezing
+    ? membersWithout(context, ENTRY_RULES.follow, includesNeverConnected)
+    : [];
   if (lacking.length > 0) {
     const text = `quorate: a switch needs members that know what it freezes: upgrade ${lacking.join(", ")} first`;
     failWith(call, new QuorateError("failedPrecondition", text));

@@ -57,7 +57,7 @@ export function buildPeerRouter(
   clients: Router,
 ): Router {
   const load: RebuildLoad = { streams: 0 };
-  const leader = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
+  const leaderOnly = <Request, Response>({ run }: LeaderRpc<Request, Response>) =>
     unary<Request, Response>((request) => {
       if (!context.isLeader()) throw toError(API_ERRORS.notLeader);
       return run(context, request);
@@ -67,19 +67,20 @@ export function buildPeerRouter(
     snapshot: stream((call) => snapshots.open(call)),
     rebuild: stream((call) => new RebuildStream(context, call, load)),
     leaseRenew: unary((request) => renew(context, request)),
-    leaseTimeToLive: leader(lease.timeToLive),
-    leaseLeases: leader(lease.leases),
-    memberPromote: leader(memberPromote),
+    leaseTimeToLive: leaderOnly(lease.timeToLive),
+    leaseLeases: leaderOnly(lease.leases),
+    memberPromote: leaderOnly(memberPromote),
     moveLeader: () => null, // clients have to call the leader itself
-    followStatus: leader(follow.status),
-    followSwitch: leader(follow.switchOver),
-    followPromote: leader(follow.promote),
-    followBegin: leader(follow.begin),
-    followCatchUp: leader(catchUp),
+    followStatus: leaderOnly(follow.status),
+    followSwitch: leaderOnly(follow.switchOver),
+    followPromote: leaderOnly(follow.promote),
+    followBegin: leaderOnly(follow.begin),
+    followCatchUp: leaderOnly(catchUp),
     hashKv: () => ({
       kind: "unary",
       handle: (call, message) => {
-        const error = withheld(context);
+        const error = withheld(context); // not null if this member's data cannot be trusted
+        // A peer has no permission that could change while the hash is computed, so there is nothing to check afterward.
         if (error === null) hashKvChecked(context, call, message, () => null);
         else failWith(call, error);
       },
@@ -211,10 +212,12 @@ class PeerStream implements StreamReceiver {
     }
     const { admission, identity, logger } = this.#context;
     const from = theirs.from as MemberId;
-    const foreign = refusePeer(this.#context, theirs, neededProtocol(this.#context));
-    if (foreign === "") admission.onHandshake(theirs);
-    const error = foreign === "" ? admission.meet(theirs, this) : foreign;
-    const evidence = foreign === "" ? admission.evidenceFor(from) : null;
+    // `foreignError` and `error` are reasons to reject the peer, and are empty if there is none.
+    const foreignError = refusePeer(this.#context, theirs, neededProtocol(this.#context));
+    const isForeign = foreignError !== "";
+    if (!isForeign) admission.onHandshake(theirs);
+    const error = isForeign ? foreignError : admission.meet(theirs, this);
+    const evidence = isForeign ? null : admission.evidenceFor(from);
     const handshake = { ...makeHandshake(identity, from, error), ...evidence };
     this.#call.send(encodePeerMessages(peerMessages({ handshake })));
     if (error === "") {

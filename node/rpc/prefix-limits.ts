@@ -115,9 +115,11 @@ export class PrefixLimits {
     if (write.kind !== "txn") return true;
     const { store, lessor } = this.#context.machine;
     const executor = new Executor(store, lessor);
+    // `loadBranch` is a generator. It returns the chosen branch in its first step, unless a compare has to wait for the disk.
     const step = executor.loadBranch(write.value, executor.currentPosition()).next();
-    // If a compare would have to wait for the disk, both branches count.
-    return step.done !== true || putsOf(step.value).some(this.#rejectsPut);
+    // If the branch is not known, the verdict of `mayReject` on both branches stands.
+    if (step.done !== true) return true;
+    return putsOf(step.value).some(this.#rejectsPut);
   }
 
   readonly #rejectsPut = (put: PutRequest): boolean => {

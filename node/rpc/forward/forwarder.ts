@@ -69,8 +69,14 @@ export class Forwarder {
     const onResponse = (response: ForwardResponse): void => {
       const { headerName, headerValue, messages, size, part, end } = response;
       if (headerName !== "") return call.sendHeader(headerName, headerValue);
-      if (parts !== null) return end === null ? parts.add(part) : parts.giveUp();
-      if (size > 0) return call.replyParts(size, (parts = new RelayedParts(relay, size)));
+      if (parts !== null) {
+        // A large reply has begun, so this is its next part, or an error.
+        return end === null ? parts.add(part) : parts.giveUp();
+      }
+      if (size > 0) {
+        parts = new RelayedParts(relay, size);
+        return call.replyParts(size, parts);
+      }
       relay.close();
       if (messages[0] !== undefined) call.reply(messages[0]);
       else if (end !== null) call.end(end.status as Status, end.text);
@@ -83,7 +89,8 @@ export class Forwarder {
     const relay = this.#open(peer, { onResponse, onLost });
     call.context = relay;
     const head = this.#headOf(call, peer, null);
-    if (!this.#send(relay, { head, messages: [message] })) fail(call, API_ERRORS.tooManyRequests);
+    if (!this.#trySend(relay, { head, messages: [message] }))
+      fail(call, API_ERRORS.tooManyRequests);
   }
 
   /** Cancels the call if it was forwarded, and returns whether it was. */
@@ -107,6 +114,7 @@ export class Forwarder {
       if (end !== null || reached !== null) relay.close();
       if (end !== null) return call.end(end.status as Status, end.text);
       if (reached !== null) return onRecalled(reached);
+      // Pause the peer while the client is slow. With backpressure on the client's connection, nothing may stay queued.
       const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
       if (call.queuedBytes <= bytesMax) return;
       relay.pause();
@@ -116,7 +124,7 @@ export class Forwarder {
     const relay = this.#open(peer, { onResponse, onLost });
     // etcd's Go client would give up its watchers after "too many requests". After a lost connection, it opens them again.
     const send = (request: Partial<ForwardRequest>): void => {
-      if (!this.#send(relay, request)) onLost();
+      if (!this.#trySend(relay, request)) onLost();
     };
     send({ head: this.#headOf(call, peer, position) });
     return {
@@ -151,7 +159,7 @@ export class Forwarder {
   }
 
   /** Sends the request and returns true. If too much already waits to be sent, closes the relay instead and returns false. */
-  #send(relay: Relay, request: Partial<ForwardRequest>): boolean {
+  #trySend(relay: Relay, request: Partial<ForwardRequest>): boolean {
     const hasRoom = this.#pool.unsentBytes <= this.#context.config.proposalBudgetBytes;
     if (hasRoom) relay.send(request);
     else relay.close();

@@ -117,6 +117,7 @@ export class MovingStream implements StreamReceiver {
     return namesMember(this.call) ? null : standIn;
   }
 
+  /** Stops serving the stream here, or stops waiting to, and returns its position. */
   #leave(place: Extract<Place, { kind: "here" | "waiting" }>): StreamPosition {
     this.#place = { kind: "closed" };
     if (place.kind === "waiting") return place.position;
@@ -125,7 +126,7 @@ export class MovingStream implements StreamReceiver {
     return position;
   }
 
-  /** Called when the peer that has forwarded the stream recalls it. */
+  /** Called when the peer that has forwarded the stream recalls it. The position includes the messages that have waited here. */
   #giveBack(): StreamPosition | null {
     const place = this.#place;
     if (place.kind !== "here" && place.kind !== "waiting") return null;
@@ -174,6 +175,7 @@ export class MovingStream implements StreamReceiver {
   #catchUpWith(position: StreamPosition): void {
     const place: Place = { kind: "waiting", position };
     this.#place = place;
+    // With an `appliedIndex` of 0, `#continueFrom` does not wait a second time.
     linearize(this.#context).then(
       () => this.#place === place && this.#continueSafely({ ...position, appliedIndex: 0 }),
       (error: unknown) => this.#place === place && failWith(this.call, error),

@@ -104,17 +104,19 @@ export class RangeReply implements OutgoingReply, ReplySource {
     if (this.#isReleased) return;
     const { rows } = this;
     const call = this.#call;
-    const isCopied = rows.bytes <= COPIED_BYTES_MAX;
+    const isSmall = rows.bytes <= COPIED_BYTES_MAX;
     const { ids, raftTerm } = this.#context.header(revision);
     const writer = openWriter();
+    // The rows are already encoded as fields of the message, so they can be added as raw bytes, or follow the head.
     appendRangeBody(writer, [], more, count);
-    writer.raw(isCopied ? (first ?? EMPTY) : EMPTY);
+    writer.raw(isSmall ? (first ?? EMPTY) : EMPTY);
     appendHeader(writer, ids, revision, raftTerm);
-    if (first === null || isCopied) {
+    if (first === null || isSmall) {
       call.reply(writer.finish());
       if (first !== null) giveBuffer(first);
       this.abort();
     } else if (rows.isTaken) {
+      // `first` is the only part.
       call.replyWhole([Buffer.from(writer.finish()), first]);
       call.onSent(() => giveBuffer(first));
       this.abort();
@@ -136,6 +138,7 @@ export class RangeReply implements OutgoingReply, ReplySource {
     this.#call.replyParts(own.length + this.rows.bytes, this);
   }
 
+  /** Takes the next part from `rows`. It counts toward `#aheadBytes` until `#passOn` gives it to the connection. */
   #take(): Part {
     const { rows } = this;
     const before = rows.takenBytes;
@@ -165,7 +168,8 @@ export class RangeReply implements OutgoingReply, ReplySource {
     if (rows.filed?.isLost === true) this.abort();
     if (rows.filed?.delaysCompaction !== true) return;
     this.#compactionWaitMs += COMPACTION_CHECK_MS;
-    if (rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes) {
+    const fitsIntoBudget = rows.bytes - rows.takenBytes <= this.#context.responses.freeBytes;
+    if (fitsIntoBudget) {
       this.#readRest().catch(() => {});
     } else if (this.#compactionWaitMs >= COMPACTION_WAIT_MS_MAX) this.abort();
   }

@@ -105,9 +105,9 @@ export class RangeStream implements RequestStream {
     for (let rowsMax = FIRST_ROWS; ;) {
       // The revision is checked before each message, so that a compaction ends the stream as in etcd. Rows that were read ahead
       // stay readable after a compaction, so taking them would not reveal it.
-      const batch =
-        machine.store.revisionError(query.revision > 0 ? query.revision : reader.revision) ??
-        (await reader.take(rowsMax, responses.nextAheadBytes()));
+      const readRevision = query.revision > 0 ? query.revision : reader.revision;
+      const revisionError = machine.store.revisionError(readRevision);
+      const batch = revisionError ?? (await reader.take(rowsMax, responses.nextAheadBytes()));
       if (failOutdated(this.#context, this.#call, principal)) return;
       if (batch.kind !== "batch") {
         failRevision(this.#call, batch);
@@ -116,9 +116,9 @@ export class RangeStream implements RequestStream {
       sent += batch.rows;
       if (batch.isLast) {
         const { revision } = reader;
-        // The last message has the count of the whole range, which includes the keys beyond the limit.
-        const rest = batch.rest === null ? 0 : await this.#countFrom(batch.rest, query, revision);
-        if (rest !== null) this.#finish(batch, revision, sent + rest);
+        // The last message has the count of the whole range, which includes the keys beyond the limit, from `rest` on.
+        const unsent = batch.rest === null ? 0 : await this.#countFrom(batch.rest, query, revision);
+        if (unsent !== null) this.#finish(batch, revision, sent + unsent);
         return;
       }
       this.#send(batch);
@@ -129,7 +129,8 @@ export class RangeStream implements RequestStream {
 
   async #read(query: RangeQuery, rows: RowFields): Promise<RangeSummary | RevisionError> {
     const { machine, stats, config } = this.#context;
-    const reading = Promise.resolve(machine.store.rangeInto(query, rows, false));
+    const countsBeyondLimit = false;
+    const reading = Promise.resolve(machine.store.rangeInto(query, rows, countsBeyondLimit));
     recordDuration(stats, config.warnApplyMs, reading);
     return await reading;
   }
@@ -160,16 +161,17 @@ export class RangeStream implements RequestStream {
   }
 
   /**
-   * Returns the number of rows for the next message. As in etcd, messages approach the maximum request size. They are smaller
-   * while much is queued for slow clients.
+   * Returns the number of rows for the next message, from the `rows` and `bytes` of the last one. As in etcd, messages approach
+   * the maximum request size. They are smaller while much is queued for slow clients.
    */
   #nextRows(rows: number, bytes: number): number {
-    const target = this.#context.config.maxRequestBytes;
+    const targetBytes = this.#context.config.maxRequestBytes;
     let next = rows;
-    if (bytes < target / 2) next *= 2;
-    else if (bytes > target * 2) next = Math.floor(next / 2);
-    const bound = this.#context.responses.messageBytes(this.#call.hasBackpressure);
-    if (bound < target) next = Math.min(next, Math.floor((rows * bound) / bytes));
+    if (bytes < targetBytes / 2) next *= 2;
+    else if (bytes > targetBytes * 2) next = Math.floor(next / 2);
+    const allowedBytes = this.#context.responses.messageBytes(this.#call.hasBackpressure);
+    if (allowedBytes < targetBytes)
+      next = Math.min(next, Math.floor((rows * allowedBytes) / bytes));
     return Math.max(1, next);
   }
 
