@@ -40,11 +40,14 @@ const HASH_OPTIONS = object<HashOptions>({ revision: nullable(INTEGER), ...SHARE
 const ALARM = object<AlarmMember>({ memberId: ID, alarm: INTEGER });
 const ACTION = oneOf(DowngradeAction);
 
-/** For calls whose duration depends on the amount of data. */
-const LONG: CallOptions = {
-  timeoutMs: Number.POSITIVE_INFINITY,
-  attemptTimeoutMs: Number.POSITIVE_INFINITY,
-};
+/** Returns the options for a call whose duration depends on the amount of data. Such a call has no timeout by default. */
+function withoutDefaultTimeout<Options extends CallOptions>(options: Options): Options {
+  return {
+    ...options,
+    timeoutMs: options.timeoutMs ?? Number.POSITIVE_INFINITY,
+    attemptTimeoutMs: options.attemptTimeoutMs ?? Number.POSITIVE_INFINITY,
+  };
+}
 
 export class Maintenance {
   readonly #calls: Calls;
@@ -80,7 +83,7 @@ export class Maintenance {
   /** Returns free space to the file system. Has no timeout unless `timeoutMs` is set. */
   async defragment(options: MemberCallOptions = {}): Promise<void> {
     check("options", options, WRITE_OPTIONS);
-    const long = { ...LONG, ...options };
+    const long = withoutDefaultTimeout(options);
     await this.#calls.unary(MaintenanceService.defragment, {}, "local", long);
   }
 
@@ -88,7 +91,7 @@ export class Maintenance {
   async hashKv(options: HashOptions = {}): Promise<HashKVResponse> {
     check("options", options, HASH_OPTIONS);
     const request = { revision: options.revision ?? 0 };
-    const long = { ...LONG, ...options };
+    const long = withoutDefaultTimeout(options);
     return await this.#calls.unary(MaintenanceService.hashKv, request, "local", long);
   }
 

@@ -283,6 +283,13 @@ describe("client.watch", () => {
 });
 
 describe("client.cluster and client.maintenance", () => {
+  it("give a hash no timeout if its options leave the timeouts undefined", async () => {
+    const endpoints = [cluster.member(0).endpoint];
+    await withLibrary({ endpoints, timeoutMs: 1 }, ({ maintenance }) =>
+      maintenance.hashKv({ timeoutMs: undefined, attemptTimeoutMs: undefined }),
+    );
+  });
+
   it("list the members, and accept their addresses as endpoints", async () => {
     const [member] = await client.cluster.list();
     assert.equal(member?.name, "m0");
