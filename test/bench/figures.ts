@@ -74,9 +74,8 @@ export class Figures {
 
   /** What a bar judges: the ratio of a to b for a workload or a relative bar, else a's own figure. NaN if it was not measured. */
   figureOf(row: string): number {
-    if (this.#bars?.get(row)?.isRelative) return ratio(this.#others.get(row));
-    const rate = this.#workloads.get(row)?.get(PER_SECOND);
-    return rate === undefined ? median(this.#others.get(row)?.a ?? []) : ratio(rate);
+    const isRatio = this.#workloads.has(row) || this.#bars?.get(row)?.isRelative;
+    return isRatio ? this.ratioOf(row) : median(this.#valuesOf(row)?.a ?? []);
   }
 
   /** The rows that were measured and miss their floor. */

@@ -24,6 +24,8 @@ export interface TrialOptions {
   readonly memoryMiB: number;
   /** The time limit of a step. */
   readonly seconds: number;
+  /** Chooses the steps after the creates by their rows. The restore needs the backup. */
+  readonly only: RegExp;
   readonly tls: Pki;
   readonly interrupted: AbortSignal;
 }
@@ -44,6 +46,8 @@ const CREATE_LIMITS = 3;
 const WRITES_PER_SECOND = 200;
 const POLL_MS = 100;
 const PODS = { key: Buffer.from("/registry/pods/"), rangeEnd: Buffer.from("/registry/pods0") };
+
+type Work = (signal: AbortSignal) => Promise<void>;
 
 export function rowOf(phase: string): string {
   return PHASES[phase]?.row ?? phase;
@@ -104,23 +108,24 @@ export class SizeTrial {
   }
 
   async #runSteps(): Promise<void> {
-    if (!(await this.#load())) return;
+    const { only } = this.#options;
+    const phases = LOAD.filter((phase) => phase === "create" || only.test(rowOf(phase)));
+    if (!(await this.#load(phases))) return;
+    /** Returns false if the step has failed. */
+    const maybeStep = async (row: string, work: Work): Promise<boolean> =>
+      !only.test(row) || (await this.#step(row, work));
     this.#figures.note("disk after the load, MiB", this.#side, diskMiB(this.#member.dataDir));
-    if (!(await this.#step(TIMES.restart, (signal) => this.#timeRestart(signal)))) return;
-    const caughtUp = await this.#step(TIMES.catchUp, (signal) => this.#catchUp(signal));
+    if (!(await maybeStep(TIMES.restart, (signal) => this.#timeRestart(signal)))) return;
+    const caughtUp = await maybeStep(TIMES.catchUp, (signal) => this.#catchUp(signal));
     if (!caughtUp && !(await this.#recover())) return;
     const file = join(this.#cluster.folder, "backup.db");
-    if (await this.#step(TIMES.backup, (signal) => this.#backUp(file, signal)))
-      await this.#step(TIMES.restore, (signal) => this.#restore(file, signal));
+    if (await maybeStep(TIMES.backup, (signal) => this.#backUp(file, signal)))
+      await maybeStep(TIMES.restore, (signal) => this.#restore(file, signal));
     this.#figures.note("most anonymous memory of a member, MiB", this.#side, this.#anonymousMiB);
   }
 
   /** Returns whether `work` has finished. It must end when the signal says so. */
-  async #step(
-    row: string,
-    work: (signal: AbortSignal) => Promise<void>,
-    limits = 1,
-  ): Promise<boolean> {
+  async #step(row: string, work: Work, limits = 1): Promise<boolean> {
     const { interrupted } = this.#options;
     const seconds = limits * this.#options.seconds;
     const kills = (): number => this.#limits.member.kills + this.#limits.other.kills;
@@ -154,7 +159,7 @@ export class SizeTrial {
   }
 
   /** One client runs all phases, since a new one would draw the same sample again. Returns whether the next steps can run. */
-  async #load(left: readonly string[] = LOAD): Promise<boolean> {
+  async #load(left: readonly string[]): Promise<boolean> {
     const { keys, valueKiB } = this.#options;
     const flags = [
       `--keys=${keys}`,

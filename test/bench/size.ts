@@ -17,6 +17,7 @@ export interface SizeOptions {
   readonly "value-kib"?: string;
   readonly "memory-mib"?: string;
   readonly seconds?: string;
+  readonly only: string;
   readonly json?: string;
   readonly tls: Pki;
   readonly interrupted: AbortSignal;
@@ -30,6 +31,7 @@ export async function compareSize(given: SizeOptions): Promise<string[]> {
     valueKiB: given["value-kib"] ?? "2,10",
     memoryMiB: Number(given["memory-mib"] ?? 1024),
     seconds: Number(given.seconds ?? 240),
+    only: new RegExp(given.only),
     tls,
     interrupted,
   };
