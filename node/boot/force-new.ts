@@ -84,7 +84,7 @@ export async function forceNew(parts: ForceParts, options: ForceOptions | null):
  * start did not have it. Users often leave the flag in place, or copy it to a new member, and it must not take the member out of
  * a healthy cluster at the next restart.
  */
-export function noteFlag(dataDir: DataDir, options: ForceOptions | null): void {
+export function recordForceFlag(dataDir: DataDir, options: ForceOptions | null): void {
   // Options without a nonce come from the flag.
   const hasFlag = options?.nonce === null;
   const hadFlag = dataDir.readText("FORCED") !== null;

@@ -15,7 +15,7 @@ import type { Member } from "../../src/state-machine/members.ts";
 import { NO_MEMBER, type HardState, type Index, type Term } from "../../src/raft/types.ts";
 import { Wal } from "../../src/wal/wal.ts";
 import { type Bootstrap, bootstrap, findPeers } from "./bootstrap.ts";
-import { type ForceOptions, forceNew, noteFlag } from "./force-new.ts";
+import { type ForceOptions, forceNew, recordForceFlag } from "./force-new.ts";
 import { readForceRequest } from "./force-request.ts";
 import { systemRandom } from "../runtime/random.ts";
 import type { Config } from "../config/config.ts";
@@ -71,7 +71,7 @@ export interface Opened {
   readonly requestIds: RequestIds;
   /** The members to contact while the store lists no members yet. The list arrives with the first snapshot. */
   readonly peers: readonly Member[];
-  /** Opens another store with this member's data. */
+  /** Opens a state machine over another store of this member, such as a snapshot that a peer has sent. */
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
   /** The data was damaged, and was replaced by a snapshot of a peer. */
   readonly rebuilt: boolean;
@@ -241,7 +241,7 @@ async function openNew(attempt: Attempt): Promise<Data> {
   }
   const hardState = await alignLogWithStore(data.wal, data.hardState, data.machine);
   savePeers(dataDir, members ?? peers, identity.memberId);
-  noteFlag(dataDir, options.force);
+  recordForceFlag(dataDir, options.force);
   dataDir.writeIdentity(identity);
   return { ...data, hardState, peers, rebuilt: false };
 }
@@ -344,7 +344,7 @@ export async function createMember(
 /** Opens a store of the data directory that `config` names, in the format that is recorded there. */
 async function openOwnStore({ config, logger }: OpenOptions, path: string): Promise<Backend> {
   const format = new DataDir(config.dataDir, config.walDir).readStoreFormat();
-  return await openStore(path, { ...config, logger, separates: format === 2 });
+  return await openStore(path, { ...config, logger, usesValueFiles: format === 2 });
 }
 
 /** Wraps `close` so that it ignores errors. After a failure, the failure itself is the error to report. */
@@ -408,7 +408,7 @@ async function forceIfAsked(options: OpenOptions, dataDir: DataDir): Promise<voi
   const openState = (path: string, identity: Identity): Promise<StateMachine> =>
     openStateMachine(options, path, identity);
   await forceNew({ config, dataDir, logger, onStage, openLog, openState }, force);
-  if (options.isCommand !== true) noteFlag(dataDir, force);
+  if (options.isCommand !== true) recordForceFlag(dataDir, force);
 }
 
 /** Replaces damaged data by a snapshot of a peer, before the member is opened. */

@@ -107,7 +107,10 @@ class FetchTarget implements SnapshotTarget {
     const { dataDir } = this.#parts;
     const path = dataDir.createIncomingStore();
     // In store format 2, large values are kept separately, in value files.
-    return { path, backend: await openStore(path, { separates: dataDir.readStoreFormat() === 2 }) };
+    return {
+      path,
+      backend: await openStore(path, { usesValueFiles: dataDir.readStoreFormat() === 2 }),
+    };
   }
 
   async complete(_header: SnapshotHeader, path: string, backend: Backend): Promise<void> {

@@ -166,11 +166,11 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#onReceiveEnd = this.#context.stats.received.begin(from, performance.now());
     try {
       const { config, dataDir, machine, storeFormat } = this.#context;
-      // A new member adopts the leader's store format first. `separates` then says whether large values go to value files.
+      // A new member adopts the leader's store format first. `usesValueFiles` then says whether large values go to value files.
       if (header.isFormatSettled) storeFormat.onSettledLeader();
-      const { separates } = machine.backend.values;
+      const { usesValueFiles } = machine.backend.values;
       const path = dataDir.createIncomingStore();
-      return { path, backend: await openStore(path, { ...config, separates }) };
+      return { path, backend: await openStore(path, { ...config, usesValueFiles }) };
     } catch (error) {
       // The disk may be full. The leader tries again.
       this.#recordReceive(FAILED, 0);

@@ -81,7 +81,7 @@ export class FormatKeeper {
    */
   get isSettled(): boolean {
     const { config, machine } = this.#context;
-    return config.storeFormat === "auto" && machine.backend.values.separates;
+    return config.storeFormat === "auto" && machine.backend.values.usesValueFiles;
   }
 
   /**
@@ -110,8 +110,8 @@ export class FormatKeeper {
   }
 
   /**
-   * Updates FORMAT and `values.separates`, which sets the direction in which the store converts its records in the background.
-   * FORMAT says 2 before the first value file exists, and until the last one is gone.
+   * Updates FORMAT and `values.usesValueFiles`, which sets the direction in which the store converts its records in the
+   * background. FORMAT says 2 before the first value file exists, and until the last one is gone.
    */
   #apply(wanted: StoreFormat): void {
     const { dataDir, machine } = this.#context;
@@ -119,10 +119,10 @@ export class FormatKeeper {
     values.pauseConversion(dataDir.space.isFull);
     if (wanted === 2) {
       const isWritten = this.#writeFormat(2);
-      values.separates = isWritten;
+      values.usesValueFiles = isWritten;
       return;
     }
-    values.separates = false;
+    values.usesValueFiles = false;
     // Another store, such as a snapshot that is being received, may have value files, too.
     const mayHaveValueFiles = values.isUsed || (this.#format === 2 && dataDir.hasOtherStores);
     this.#writeFormat(mayHaveValueFiles ? 2 : 1);

@@ -4,8 +4,7 @@
  *
  * The file is advisory: most appends are not synced, and it is read up to the first damage. Older releases neither update nor
  * delete it, so it may be older than the store, or even belong to another history. Each frame therefore names the last entry that
- * was applied. The log confirms a frame if it has the same term at that entry, and the frames after the last confirmed one are
- * ignored.
+ * was applied. The frames are used only up to the last one that the log confirms (see `isConfirmed`).
  *
  * ```
  * 8 bytes   "QAUTHOR1": a file that begins otherwise, or with another cluster, counts as empty
@@ -16,7 +15,7 @@
  *         4  4 bytes  size of the frame
  *         8  8 bytes  index of the last entry that was applied, as a double
  *        16  8 bytes  its term, as a double
- *        24  4 bytes  position of the frame's first run: it replaces those that earlier frames have from there on
+ *        24  4 bytes  index of the frame's first run in the list. Earlier frames' runs from that index on are discarded
  *        28  4 bytes  size of the names
  *        32           names to add to the list, as a JSON array in UTF-8
  *                     runs, as in author-runs.ts
@@ -179,8 +178,8 @@ function framesOf(bytes: Buffer): Buffer[] {
 }
 
 /**
- * Whether the log confirms the frame: the log's entry nearest to the frame's index has the frame's term. A term has only one
- * leader, so the frame and the log then have the same history.
+ * Whether the log has the frame's term at the frame's index. If the log starts after that index or ends before it, the term at
+ * that end of the log is compared. A term has only one leader, so a frame and a log that share a term have the same history.
  */
 function isConfirmed(frame: Buffer, log: ConfirmingLog): boolean {
   const index = frame.readDoubleBE(INDEX_AT);

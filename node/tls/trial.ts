@@ -30,7 +30,7 @@ export interface Flaw {
    * - `all`: every connection.
    * - `verified`: those whose other end verifies certificates as this member does.
    * - `dated`: the same as `verified`, but the cause is a certificate's dates.
-   * - `sameTrust`: those whose other end verifies like this member, and also trusts no more CAs than this member.
+   * - `sameTrust`: those whose other end trusts only this member's CAs. An end with other CAs may accept the certificate.
    */
   readonly fails: "all" | "verified" | "dated" | "sameTrust";
   /** Names the flag, the cause, and what to do. */
@@ -41,6 +41,10 @@ export function flawOf(file: NamedFile, role: Role, fails: Flaw["fails"], reason
   return { role, fails, message: `--${file.flag}=${file.path}: ${reason}` };
 }
 
+/**
+ * Returns the flaws of the certificates for one side, which is client or peer traffic. On the peer side, the member has two
+ * roles: it is the server for the peers that connect to it, and the client of the others.
+ */
 export async function findFlaws(settings: TlsSettings, material: Material): Promise<Flaw[]> {
   const { side, pair, clientPair, trusted, selfSigned } = settings;
   const { server, client } = material;
@@ -64,12 +68,12 @@ export async function findFlaws(settings: TlsSettings, material: Material): Prom
     if (rejection === null) return;
     // The trial verifies with this member's own CAs. If the issuer is not among them, or if the dates of one of them are wrong, a
     // real peer or client with other CAs may still accept the certificate.
-    const dependsOnTrustedCas = rejection.isUnknownIssuer || rejection.datesOf === "trusted";
+    const dependsOnTrustedCas = rejection.isUnknownIssuer || rejection.invalidDatesIn === "trusted";
     // For client connections, the member trusts the CAs of its clients. Those often differ from the CA of its own certificate.
     if (dependsOnTrustedCas && side === "client") return;
     let fails: Flaw["fails"] = "verified";
     if (dependsOnTrustedCas) fails = "sameTrust";
-    else if (rejection.datesOf === "shown") fails = "dated";
+    else if (rejection.invalidDatesIn === "shown") fails = "dated";
     flaws.push(flawOf(file, role, fails, rejection.reason));
   };
   addIfRejected(pair.certificate, "server");

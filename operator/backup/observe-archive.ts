@@ -104,8 +104,8 @@ function restOf(
   if (spec.replicas === 0) return "Hibernating";
   if (spec.follow !== undefined && status?.follow?.phase !== "Done") return "Following";
   const { type, step } = status?.operation ?? {};
-  // A cluster can be created from volumes that were copied from another namespace. Until these operations end, such a cluster has
-  // the ID of the original, and would write into the original's archive.
+  // A cluster can be created from volumes that were copied from another namespace. Until its Bootstrap or RecoverQuorum ends,
+  // such a cluster has the ID of the original, and would write into the original's archive.
   if (type === "Bootstrap" || type === "RecoverQuorum") return "NotBegun";
   // The restore Job runs on the node of the first member's volume, and may need to mount the archive's claim there. If only one
   // node can mount that claim, the archiver releases it while the members stop and the Job writes the data ("MakeDisk").
@@ -202,8 +202,7 @@ function problemOf({ metadata, status }: Pod): string | null {
   const container = status?.containerStatuses?.find(({ name }) => name === TRANSFER_CONTAINER);
   const { waiting, terminated } = container?.state ?? {};
   const last = terminated ?? container?.lastState?.terminated;
-  // A container that is running, or has no status yet, has no reason for waiting.
-  const isStuck = (waiting?.reason ?? "ContainerCreating") !== "ContainerCreating";
+  const isStuck = waiting?.reason !== undefined && waiting.reason !== "ContainerCreating";
   if (terminated === undefined && !isStuck) return null;
   const output = (last?.message ?? waiting?.message ?? "").trim().slice(-OUTPUT_LENGTH_MAX);
   return `the pod ${metadata.name} is not running (${waiting?.reason ?? last?.reason ?? "Error"}): ${output}`;

@@ -58,10 +58,10 @@ export interface Values {
   /**
    * Whether new large records go to value files. It may be changed at any time, and `Backend.tidy` then converts the old ones.
    */
-  separates: boolean;
-  /** Whether a value file may exist. If this and `separates` are false, the store is durably in format 1. */
+  usesValueFiles: boolean;
+  /** Whether a value file may exist. If this and `usesValueFiles` are false, the store is durably in format 1. */
   readonly isUsed: boolean;
-  /** Whether the conversion is complete, so that all stored records match the setting of `separates`. */
+  /** Whether the conversion is complete, so that all stored records match the setting of `usesValueFiles`. */
   readonly isConverted: boolean;
   /**
    * Pauses or resumes moving stored records to value files, where they take more space. Dead space in files is still reclaimed.
@@ -86,10 +86,10 @@ export interface Backend extends Store<BackendView> {
   onDiskFull?(wait: () => Promise<boolean>): void;
   readonly values: Values;
   /**
-   * Frees the space of deleted records in value files where that is worth it, and converts records as `values.separates` says.
-   * `pause` is awaited before each step. During a conversion back to format 1, `pause` must wait until the views that were opened
-   * before it are closed. A file that cannot be read is skipped for a while, and its error is thrown after the other files are
-   * done.
+   * Frees the space of deleted records in value files where that is worth it, and converts records as `values.usesValueFiles`
+   * says. `pause` is awaited before each step. During a conversion back to format 1, `pause` must wait until the views that were
+   * opened before it are closed. A file that cannot be read is skipped for a while, and its error is thrown after the other files
+   * are done.
    */
   tidy(pause?: () => Promise<void>): Promise<void>;
 }

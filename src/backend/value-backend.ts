@@ -35,8 +35,8 @@ import { ValueView } from "./values/view.ts";
 import { ValueWriter } from "./values/writer.ts";
 
 export interface ValueOptions {
-  /** See `Values.separates`. False by default. */
-  readonly separates?: boolean;
+  /** See `Values.usesValueFiles`. False by default. */
+  readonly usesValueFiles?: boolean;
   readonly valueFileBytes?: number;
 }
 
@@ -57,7 +57,7 @@ export class ValueBackend implements Backend, Values {
   static async open(
     directory: string,
     records: Records,
-    { separates = false, valueFileBytes = FILE_BYTES }: ValueOptions = {},
+    { usesValueFiles = false, valueFileBytes = FILE_BYTES }: ValueOptions = {},
   ): Promise<ValueBackend> {
     try {
       return await withStorageErrors(`open the value files in ${directory}`, async () => {
@@ -65,7 +65,7 @@ export class ValueBackend implements Backend, Values {
         const isMarked = (await readdir(directory)).includes(SEPARATED);
         const isEmpty = (await newestRevision(records)).main < 0;
         const files = await recoverFiles(directory, records, valueFileBytes);
-        const writer = new ValueWriter(files, records, separates);
+        const writer = new ValueWriter(files, records, usesValueFiles);
         const parts = { files, records, writer, reader: new ValueReader(files, records) };
         return new ValueBackend(parts, new Tidier(parts, { isMarked, isEmpty }));
       });
@@ -85,12 +85,12 @@ export class ValueBackend implements Backend, Values {
     this.#tidier = tidier;
   }
 
-  get separates(): boolean {
-    return this.#writer.separates;
+  get usesValueFiles(): boolean {
+    return this.#writer.usesValueFiles;
   }
 
-  set separates(separates: boolean) {
-    this.#writer.separates = separates;
+  set usesValueFiles(usesValueFiles: boolean) {
+    this.#writer.usesValueFiles = usesValueFiles;
   }
 
   pauseConversion(isPaused: boolean): void {

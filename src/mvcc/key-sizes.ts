@@ -184,7 +184,7 @@ function* unsizedRecords(index: TreeIndex, from: Key, end: Key): Generator<Unsiz
 /** Adds the sizes of a slice of `records` to the index. Returns false if no records were left. */
 async function readSizes(core: Core, records: Iterator<Unsized, void>): Promise<boolean> {
   const { values } = core.backend;
-  const areLargeValuesInFiles = values.separates && values.isConverted;
+  const areLargeValuesInFiles = values.usesValueFiles && values.isConverted;
   const assumedValueBytes = areLargeValuesInFiles ? LARGE_VALUE_BYTES : ANY_VALUE_BYTES;
   const sizes: (readonly [Unsized, number])[] = [];
   const reads: Uint8Array[] = [];

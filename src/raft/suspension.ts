@@ -1,7 +1,7 @@
 /**
- * Counts quorums if some members are suspended, which means that they have forgotten votes or entries. A suspended member counts
- * only if every voter agrees. That applies to elections, commits, and reads alike. node/admission/DESIGN.md explains why this is
- * safe.
+ * Counts quorums if some members are suspended, which means that they have forgotten votes or entries. A quorum is then either
+ * all voters, or a majority of the voters in which none is suspended. That applies to elections, commits, and reads alike.
+ * node/admission/DESIGN.md explains why this is safe.
  */
 import type { Core, LeaderRole } from "./core.ts";
 import { isVoter } from "./membership.ts";
@@ -20,7 +20,7 @@ export function elects(core: Core, supporters: readonly MemberId[]): boolean {
   return supporters.filter((id) => !isSuspended(core, id)).length >= majority(length);
 }
 
-/** The greatest value that all voters have reached, or a majority in which no voter is suspended. `own` is the leader's value. */
+/** Returns the greatest value, such as a match index, that a quorum has reached. `own` is the leader's value. */
 export function quorumReached(
   core: Core,
   leader: LeaderRole,
@@ -44,8 +44,9 @@ export function quorumReached(
 }
 
 /**
- * Returns the index of the entry that a suspended member must apply to be reinstated, which ends its suspension. Returns null
- * unless this member leads, has appended that entry after the suspension, and knows that every voter has it.
+ * A leader appends an empty entry at the start of its term, and whenever it learns of a suspension. A suspension ends once the
+ * member has applied such an entry. Returns that entry's index if this member leads and every voter has the entry, otherwise
+ * null.
  */
 export function reinstatementOf(core: Core, id: MemberId): Index | null {
   const { role, log } = core;

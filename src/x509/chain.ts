@@ -24,7 +24,7 @@ export interface Rejection {
   /** Whether no chain of signatures leads to a trusted certificate. With other CAs, the chain may be valid. */
   readonly isUnknownIssuer: boolean;
   /** Set if a certificate has expired or is not valid yet. Says whether the other end showed it, or it is a trusted one. */
-  readonly datesOf?: "shown" | "trusted";
+  readonly invalidDatesIn?: "shown" | "trusted";
 }
 
 const EXTENDED_USAGE = { server: "1.3.6.1.5.5.7.3.1", client: "1.3.6.1.5.5.7.3.2" } as const;
@@ -215,7 +215,10 @@ function findPathError(
     const above = path[depth + 1];
     const timeError = findTimeError(certificate, nowMs);
     if (timeError !== null)
-      return { ...rejectAt(depth, timeError), datesOf: above === undefined ? "trusted" : "shown" };
+      return {
+        ...rejectAt(depth, timeError),
+        invalidDatesIn: above === undefined ? "trusted" : "shown",
+      };
     const error =
       findKeyError(certificate) ??
       findUsageError(certificate, role) ??

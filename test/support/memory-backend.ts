@@ -29,7 +29,7 @@ export interface MemoryBackendOptions {
 export class MemoryBackend implements Backend {
   /** It has no value files. Tests put a `ValueBackend` above it for those. */
   readonly values = {
-    separates: false,
+    usesValueFiles: false,
     isUsed: false,
     isConverted: true,
     pauseConversion: () => {},

@@ -16,7 +16,10 @@ export interface ValueFiles extends AsyncDisposable {
 export async function openValueFiles(valueFileBytes: number): Promise<ValueFiles> {
   const directory = mkdtempSync(join(tmpdir(), "quorate-values-"));
   const backend = new MemoryBackend();
-  const above = await ValueBackend.open(directory, backend, { separates: true, valueFileBytes });
+  const above = await ValueBackend.open(directory, backend, {
+    usesValueFiles: true,
+    valueFileBytes,
+  });
   const close = async (): Promise<void> => {
     await above.close();
     rmSync(directory, { recursive: true, force: true });

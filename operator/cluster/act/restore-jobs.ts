@@ -18,7 +18,7 @@ import {
   volumeJobTemplateOf,
 } from "../objects/job-template.ts";
 import { ownerOf } from "../objects/owned.ts";
-import { pullOf, restoreImagesOf } from "../objects/restore-images.ts";
+import { pullSettingsOf, restoreImagesOf } from "../objects/restore-images.ts";
 import { buildClaim } from "../objects/stateful-set.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import { type Journal, templateSource, type Operation } from "../model/journal.ts";
@@ -180,8 +180,8 @@ function readerOf(
     programImage,
     isOwnProgram: programImage === defaults.image,
     clusterId: journal.clusterId,
-    pull: pullOf(observed, journal, main),
-    programPull: pullOf(observed, journal, programImage),
+    pull: pullSettingsOf(observed, journal, main),
+    programPull: pullSettingsOf(observed, journal, programImage),
     relay: isRelayed === true ? relayJobName(cluster.metadata.name, nonce) : undefined,
   };
 }

@@ -15,8 +15,11 @@ export interface RestoreImages {
 }
 
 /**
- * Returns the images for a restore's Jobs. The Jobs use the image that the members run now. After a failed rollout that is the
- * last good image, because the new image may be the reason for the restore.
+ * Returns the images for a restore's Jobs. The data is written by the image that the members run now, so that they can read it.
+ * After a failed rollout that is the last good image, because the new image may be the reason for the restore.
+ *
+ * The Job itself runs the operator's image. If a Job could not start with that image (`lacksOperatorImage`), the Job runs the
+ * members' image instead. An image in `spec.jobTemplate` replaces both.
  */
 export function restoreImagesOf(
   { cluster, defaults }: ObservedState,
@@ -34,7 +37,7 @@ export function restoreImagesOf(
  * Returns the settings for pulling `image`. If the spec has no pull policy, each image gets its own default, because the
  * operator's image may be in another repository.
  */
-export function pullOf(
+export function pullSettingsOf(
   { cluster, defaults }: ObservedState,
   journal: Journal,
   image: string,

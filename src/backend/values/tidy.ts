@@ -1,7 +1,7 @@
 /**
  * Decides which value files are rewritten to free the space of dead (deleted) records, and converts a store between its formats.
  * In format 1, LevelDB holds large records whole. In format 2, they are in value files, and LevelDB holds their summaries.
- * `writer.separates` is true if the store should be in format 2.
+ * `writer.usesValueFiles` is true if the store should be in format 2.
  *
  * The work is done in runs, each of which takes steps until nothing is due. A routine run is the periodic one. A thorough run is
  * part of a defragmentation, and also rewrites files with few dead records.
@@ -113,7 +113,7 @@ export class Tidier {
 
   get isConverted(): boolean {
     const { files, writer } = this.#parts;
-    if (!writer.separates) return !files.isUsed;
+    if (!writer.usesValueFiles) return !files.isUsed;
     const isSearched =
       this.#searchFrom === null && this.#wholeRecordsAtSearch === writer.wholeRecords;
     return isSearched && this.duplicateBytes === 0;
@@ -136,7 +136,7 @@ export class Tidier {
     const readErrors: unknown[] = [];
     while (this.#nextStep(pause) !== null) {
       await pause();
-      // `separates` may have changed during the pause.
+      // `usesValueFiles` may have changed during the pause.
       const step = this.#nextStep(pause);
       if (step !== null) await this.#runStep(step, readErrors);
     }
@@ -170,7 +170,7 @@ export class Tidier {
   #nextStep(pause: () => Promise<void>): Step | null {
     const { files, writer } = this.#parts;
     const usable = files.all.filter((file) => (this.#skippedUntil.get(file) ?? 0) <= this.#runs);
-    if (!writer.separates) {
+    if (!writer.usesValueFiles) {
       // During a conversion back to format 1, LevelDB's copies are the ones that stay, so they are not duplicates.
       this.duplicateBytes = 0;
       return usable[0] === undefined ? null : this.#nextStepBack(usable[0], pause);
@@ -324,7 +324,7 @@ export class Tidier {
   /** Creates or deletes the file `SEPARATED`, so that it exists only while the store is completely in format 2. */
   async #updateSeparatedFile(): Promise<void> {
     const { files, writer } = this.#parts;
-    const isSeparated = writer.separates && this.isConverted;
+    const isSeparated = writer.usesValueFiles && this.isConverted;
     if (isSeparated === this.#hasSeparatedFile) return;
     const path = join(files.directory, SEPARATED);
     await (isSeparated ? writeFile(path, "", { mode: 0o600 }) : rm(path, { force: true }));

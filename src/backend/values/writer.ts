@@ -11,7 +11,7 @@ import { isLarge, isPutKey, summarize } from "./summary.ts";
 
 export class ValueWriter {
   /** Whether large records go to value files. If false, they are written whole to LevelDB. */
-  separates: boolean;
+  usesValueFiles: boolean;
   /** How many large records were written whole to LevelDB since the store was opened. */
   wholeRecords = 0;
   readonly #files: ValueFiles;
@@ -25,10 +25,10 @@ export class ValueWriter {
    */
   #failure: QuorateError | null = null;
 
-  constructor(files: ValueFiles, records: Records, separates: boolean) {
+  constructor(files: ValueFiles, records: Records, usesValueFiles: boolean) {
     this.#files = files;
     this.#records = records;
-    this.separates = separates;
+    this.usesValueFiles = usesValueFiles;
   }
 
   async commit(operations: readonly BackendOperation[]): Promise<void> {
@@ -83,7 +83,7 @@ export class ValueWriter {
       const { key, value } = operation;
       const position = positionOf(key);
       // The value files take revisions only in ascending order, so a record that is out of order stays whole.
-      if (!this.separates || !isAfter(position, last)) {
+      if (!this.usesValueFiles || !isAfter(position, last)) {
         this.wholeRecords++;
         return operation;
       }

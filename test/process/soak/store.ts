@@ -70,8 +70,12 @@ export class Soak {
 
   /** Runs until `records` are written. Wrong totals fail it at once, and a key that was split between tables at the end. */
   async run(records: number, onProgress: () => void = () => {}): Promise<void> {
-    for (let separates = true; this.counts.written < records; separates = !separates) {
-      const backend = await openStore(this.#directory, { separates });
+    for (
+      let usesValueFiles = true;
+      this.counts.written < records;
+      usesValueFiles = !usesValueFiles
+    ) {
+      const backend = await openStore(this.#directory, { usesValueFiles });
       const buffer = BackendBuffer.open(backend);
       const store = await Store.open({
         backend,

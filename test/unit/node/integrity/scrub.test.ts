@@ -29,7 +29,7 @@ it("the scrub hurries while a conversion to format 2 may wait for its view", asy
   const timers = mock.method(globalThis, "setTimeout");
   const pauses: unknown[] = [];
   for (const isConverted of [true, false]) {
-    Object.assign(fixture.backend.values, { separates: true, isConverted });
+    Object.assign(fixture.backend.values, { usesValueFiles: true, isConverted });
     await scrub.run();
     pauses.push(timers.mock.calls.at(-1)?.arguments[1]);
   }

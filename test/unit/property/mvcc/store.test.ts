@@ -28,7 +28,7 @@ type Step =
   | { readonly kind: "hash"; readonly back: number }
   | { readonly kind: "changes"; readonly back: number; readonly revisionsMax: number }
   | { readonly kind: "land" }
-  | { readonly kind: "tidy"; readonly separates: boolean }
+  | { readonly kind: "tidy"; readonly usesValueFiles: boolean }
   | { readonly kind: "reopen" };
 
 type Op =
@@ -117,7 +117,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     weight: 2,
     arbitrary: fc.record({
       kind: fc.constant("tidy" as const),
-      separates: fc.constantFrom(true, true, false),
+      usesValueFiles: fc.constantFrom(true, true, false),
     }),
   },
 );
@@ -131,13 +131,13 @@ class Files {
 
   async cover(backend: MemoryBackend): Promise<Backend> {
     await this.#store?.close();
-    const options = { separates: true, valueFileBytes: 4096 };
+    const options = { usesValueFiles: true, valueFileBytes: 4096 };
     return (this.#store = await ValueBackend.open(this.#directory, backend, options));
   }
 
-  tidy(separates: boolean): void {
+  tidy(usesValueFiles: boolean): void {
     assert.ok(this.#store !== null);
-    this.#store.separates = separates;
+    this.#store.usesValueFiles = usesValueFiles;
     this.#tidying = Promise.all([this.#tidying, this.#store.tidy()]);
   }
 
@@ -189,7 +189,7 @@ class Pair {
       case "land":
         return await this.#fixture.buffer.drain();
       case "tidy":
-        return this.#files?.tidy(of.separates);
+        return this.#files?.tidy(of.usesValueFiles);
       case "reopen":
         await this.#settle();
         await this.#files?.settle();

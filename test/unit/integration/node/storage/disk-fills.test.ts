@@ -30,7 +30,7 @@ it("a commit to a new or a used value file waits for room, until the member stop
   const space = new DiskSpace(disk.path, disk.path);
   space.start(() => ({ liveBytes: 0, pendingBytes: 0 }));
   const backend = new TimedBackend(
-    await openStore(path, { separates: true }),
+    await openStore(path, { usesValueFiles: true }),
     new MemberStats(),
     space,
   );

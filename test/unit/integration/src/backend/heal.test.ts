@@ -103,11 +103,11 @@ async function mergeApart(deleted: readonly Row[]): Promise<number> {
 }
 
 /** Opens and scrubs the store, and closes it without a flush, as a crash would. Returns what it has logged. */
-async function openAndScrub(separates = false): Promise<object[]> {
+async function openAndScrub(usesValueFiles = false): Promise<object[]> {
   const logged: object[] = [];
   const log = (fields: object): void => void logged.push(fields);
   const backend = await openStore(directory, {
-    separates,
+    usesValueFiles,
     logger: { ...silentLogger, info: log, warn: log },
   });
   try {

@@ -36,8 +36,8 @@ const root = mkdtempSync(join(tmpdir(), "value-files-"));
 after(() => rmSync(root, { recursive: true, force: true }));
 const fresh = (): string => mkdtempSync(join(root, "store-"));
 const FILE_BYTES = 32 * 1024;
-const open = (directory: string, separates = true) =>
-  openStore(directory, { separates, valueFileBytes: FILE_BYTES });
+const open = (directory: string, usesValueFiles = true) =>
+  openStore(directory, { usesValueFiles, valueFileBytes: FILE_BYTES });
 const filesOf = (directory: string): string[] =>
   readdirSync(directory)
     .filter((name) => name.includes(".values"))
@@ -261,7 +261,7 @@ describe("value files", () => {
     const model = await fill(store, 200);
     // LevelDB keeps what a view can see.
     const older = store.view();
-    store.values.separates = false;
+    store.values.usesValueFiles = false;
     await store.tidy();
     await older.close();
     const newer = store.view();
@@ -286,7 +286,7 @@ describe("value files", () => {
     const store = await open(directory, false);
     const model = await fill(store, 200);
     const before = await store.fileBytes();
-    store.values.separates = true;
+    store.values.usesValueFiles = true;
     const sizes: number[] = [];
     await store.tidy(async () => void sizes.push(await store.fileBytes()));
     assert.ok(store.values.isConverted && sizes.length > 10);
@@ -351,15 +351,15 @@ describe("value files", () => {
     });
   }
 
-  for (const separates of [true, false]) {
-    it(`are ${separates ? "reclaimed" : "converted back"} and verified although one of them cannot be read`, async () => {
+  for (const usesValueFiles of [true, false]) {
+    it(`are ${usesValueFiles ? "reclaimed" : "converted back"} and verified although one of them cannot be read`, async () => {
       const directory = fresh();
       const store = await open(directory);
       const model = await fill(store, 44);
       const before = filesOf(directory);
       const dead = [...model.keys()].filter((main) => main % 11 !== 2 && main <= 33);
       await store.commit([...dead, 44].map((main) => del(model, main)));
-      store.values.separates = separates;
+      store.values.usesValueFiles = usesValueFiles;
       {
         using _ = await failReads(() => ({ path: before[0], offset: 4096 }));
         flip(before[3], 4096);
@@ -386,7 +386,7 @@ describe("value files", () => {
     const directory = fresh();
     const store = await open(directory, false);
     const model = await fill(store, 100);
-    store.values.separates = true;
+    store.values.usesValueFiles = true;
     await store.tidy(async () => store.values.pauseConversion(filesOf(directory).length > 0));
     assert.deepEqual([store.values.isConverted, filesOf(directory).length], [false, 1]);
     store.values.pauseConversion(false);
@@ -461,7 +461,7 @@ describe("value files", () => {
       failure !== null && work === "commit" ? Promise.reject(failure) : Promise.resolve();
     const store = await ValueBackend.open(fresh(), new MemoryBackend({ disk }));
     const model = await fill(store, 3);
-    store.values.separates = true;
+    store.values.usesValueFiles = true;
     failure = new QuorateError("storage", "EIO");
     await assert.rejects(store.tidy(), failure);
     await assert.rejects(store.commit([put(model, 4)]), failure);
@@ -507,7 +507,7 @@ describe("value files", () => {
             ...dead.map((each) => del(model, each)),
           ]);
           states.push(new Map(model));
-          if (random.chance(0.08)) store.values.separates = !store.values.separates;
+          if (random.chance(0.08)) store.values.usesValueFiles = !store.values.usesValueFiles;
           if (random.chance(0.2)) tidying.push(store.tidy());
           if (random.chance(0.02))
             tidying.push(store.compact(Uint8Array.of(), null).catch(() => {}));
@@ -521,7 +521,7 @@ describe("value files", () => {
           assert.ok(store.values.isConverted);
           for (const [each, { length }] of model) {
             if (length > 1100)
-              assert.equal(store.values.sizeOf(each, 0) >= 0, store.values.separates);
+              assert.equal(store.values.sizeOf(each, 0) >= 0, store.values.usesValueFiles);
           }
           await verify(store);
         }

@@ -77,7 +77,7 @@ function shown(fields: Uint8Array): string[] {
 }
 
 before(async () => {
-  backend = await openStore(directory, { separates: true, valueFileBytes: 256 * 1024 });
+  backend = await openStore(directory, { usesValueFiles: true, valueFileBytes: 256 * 1024 });
   buffer = BackendBuffer.open(backend);
   store = await Store.open({
     backend,
@@ -137,12 +137,12 @@ describe("a long range on disk", () => {
     buffer.seal(++index, 1);
     await buffer.drain();
     assert.equal(rows.filed?.delaysCompaction, true);
-    backend.values.separates = false;
+    backend.values.usesValueFiles = false;
     const [during] = await Promise.all([read(), backend.tidy()]);
     assert.deepEqual(during, expected());
     assert.deepEqual(shown(await takeAll(rows)), before);
     if (outcome.kind === "scheduled") await outcome.done;
-    backend.values.separates = true;
+    backend.values.usesValueFiles = true;
     const [back] = await Promise.all([read(), backend.tidy()]);
     assert.deepEqual(back, expected());
     assert.equal(store.pinCount, 0);

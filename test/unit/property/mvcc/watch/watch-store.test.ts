@@ -64,7 +64,7 @@ type Action = typeof action extends fc.Arbitrary<infer Value> ? Value : never;
 const fileAction = fc.record({
   kind: fc.constant("store" as const),
   tidies: fc.constantFrom(false, false, true),
-  separates: fc.constantFrom(true, true, false),
+  usesValueFiles: fc.constantFrom(true, true, false),
 });
 
 interface Written {
@@ -399,7 +399,7 @@ describe("WatchStore over the real store", () => {
           if (next.kind !== "store") await perform(world, next);
           else {
             await world.fixture.buffer.drain();
-            files.above.values.separates = next.separates;
+            files.above.values.usesValueFiles = next.usesValueFiles;
             if (next.tidies) await files.above.tidy();
           }
         }
