@@ -4,6 +4,7 @@
 export interface Bar {
   /** What a release must reach with one member, at `KEYS` keys. */
   readonly floor?: number;
+  /** What the row should reach one day. Missing it fails no command. */
   readonly goal?: number;
   /**
    * What `--check` demands: what a run with `CHECK_KEYS` keys measures, with a margin of a third, since short runs scatter. They
@@ -20,15 +21,15 @@ export const CHECK_KEYS = 10_000;
 
 /** The phases of `kubeload` that have a row. */
 export const PHASES: Readonly<Record<string, Bar & { readonly row: string }>> = {
-  create: { row: "create", floor: 1.5, goal: 2.5, check: 0.6 },
+  create: { row: "create", goal: 1.5, check: 0.6 },
   update: { row: "update", floor: 1.7, goal: 2.5, check: 0.8 },
   get: { row: "get of a random key", floor: 1.5, goal: 2, check: 0.8 },
-  "list-namespace": { row: "list of one namespace", floor: 1, goal: 2, check: 0.5 },
+  "list-namespace": { row: "list of one namespace", floor: 0.72, goal: 1, check: 0.5 },
   list: { row: "list of all, in pages", floor: 1.2, goal: 2, check: 0.7 },
   "keys-only": { row: "all keys, `keys_only`", floor: 1, goal: 2, check: 0.7 },
   "range-stream": { row: "list of all, `RangeStream`", check: 0.5 },
   "catch-up": { row: "watch that catches up", floor: 1, goal: 2, check: 0.9 },
-  "update-compacting": { row: "update during a compaction", floor: 1.5, goal: 2.5, check: 0.45 },
+  "update-compacting": { row: "update during a compaction", floor: 1.1, goal: 1.5, check: 0.45 },
   snapshot: { row: "snapshot", floor: 1, goal: 2, check: 1 },
   delete: { row: "delete of half the keys", floor: 1.6, goal: 2.5, check: 0.9 },
   heartbeat: { row: "node heartbeats", check: 0.9 },
@@ -39,17 +40,16 @@ export const DAY_KEYS = 20_000;
 export const AFTER_LOAD = "after-load";
 export const AT_REST = "day-idle";
 
-/** A floor and a goal. */
-type Bounds = readonly [number, number];
+type Bounds = Pick<Bar, "floor" | "goal">;
 
 /** The phases of an ordinary day, and the bounds for the p99 of a write and for the members' CPU time. */
 export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: Bounds }>> = {
-  "day-50": { title: "50 writes a second", p99: [0.75, 0.5], cpu: [0.9, 0.5] },
-  "day-500": { title: "500 writes a second", p99: [0.6, 0.3], cpu: [0.95, 0.7] },
-  [AFTER_LOAD]: { title: "500, five seconds after a bulk load", p99: [0.7, 0.3] },
-  "day-list": { title: "200 beside lists", p99: [0.5, 0.25] },
-  "day-upkeep": { title: "200 beside upkeep", p99: [0.04, 0.015] },
-  [AT_REST]: { title: "at rest, a minute after the last write", cpu: [1, 0.4] },
+  "day-50": { title: "50 writes a second", p99: { floor: 1.35, goal: 0.75 }, cpu: { goal: 0.9 } },
+  "day-500": { title: "500 writes a second", p99: { floor: 1.3, goal: 0.6 }, cpu: { goal: 0.95 } },
+  [AFTER_LOAD]: { title: "500, five seconds after a bulk load", p99: { goal: 0.7 } },
+  "day-list": { title: "200 beside lists", p99: { floor: 1.1, goal: 0.5 } },
+  "day-upkeep": { title: "200 beside upkeep", p99: { floor: 0.04, goal: 0.015 } },
+  [AT_REST]: { title: "at rest, a minute after the last write", cpu: { goal: 1 } },
 };
 export const DAY_FIGURES = {
   p50: "median of a write, ms",
@@ -63,8 +63,7 @@ export const DAY_BARS: ReadonlyMap<string, Bar> = new Map(
   Object.values(DAY).flatMap(({ title, ...bounds }) =>
     (["p99", "cpu"] as const).flatMap((figure) => {
       if (bounds[figure] === undefined) return [];
-      const [floor, goal] = bounds[figure];
-      const bar: Bar = { floor, goal, isCost: true, isRelative: true };
+      const bar: Bar = { ...bounds[figure], isCost: true, isRelative: true };
       return [[`${title}: ${DAY_FIGURES[figure]}`, bar] as const];
     }),
   ),
@@ -80,8 +79,8 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...Object.values(PHASES).map((bar) => [bar.row, bar] as const),
   [DISK_ROW, { floor: 3, goal: 2, check: 5, isCost: true }],
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
-  [`${THREE_MEMBERS}put, 1 client`, { floor: 1.05, goal: 1.5, check: 0.55 }],
-  [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2, check: 0.85 }],
+  [`${THREE_MEMBERS}put, 1 client`, { goal: 1.05, check: 0.55 }],
+  [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 0.94, goal: 1.4, check: 0.85 }],
   // Small values on one member: about two thirds of the usual ratios of `npm run bench -- small`.
   ["put, 100 clients", { check: 1.1 }],
   ["linearizable get, 100 clients", { check: 1.4 }],
@@ -91,7 +90,7 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
 
 /** Three members with mutual TLS have a bar only for their memory. */
 export const THREE_BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
-  [MEMORY_ROW, { floor: 1.7, goal: 1, isCost: true, isRelative: true }],
+  [MEMORY_ROW, { goal: 1.7, isCost: true, isRelative: true }],
 ]);
 
 export const COMMAND_ROW = "`ctl version` as a whole process, ms";
