@@ -152,9 +152,10 @@ const options = { ...values, sides, rounds, tls: secure.tls, interrupted: interr
 
 /** Returns the complaints. */
 function measure(): Promise<string[]> {
-  const isDefault = positionals.length === 0 && keys === KEYS && !values.check;
+  const isDefault =
+    positionals.length === 0 && keys === KEYS && values.seconds === undefined && !values.check;
   if (values.write && !(isDefault && sides.a === "quorate" && sides.b === "etcd"))
-    return Promise.resolve(["--write needs the default tables, keys, and products"]);
+    return Promise.resolve(["--write needs the default tables, keys, seconds, and products"]);
   if (values.check) return check();
   if (isSick) return compareSick(options);
   return positionals.join() === "size" ? compareSize(options) : printTables(names);

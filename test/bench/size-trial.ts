@@ -24,7 +24,7 @@ export interface TrialOptions {
   readonly memoryMiB: number;
   /** The time limit of a step. */
   readonly seconds: number;
-  /** Chooses the steps after the creates by their rows. The restore needs the backup. */
+  /** Chooses the steps after the creates by their rows. The restore also runs the backup. */
   readonly only: RegExp;
   readonly tls: Pki;
   readonly interrupted: AbortSignal;
@@ -119,7 +119,8 @@ export class SizeTrial {
     const caughtUp = await maybeStep(TIMES.catchUp, (signal) => this.#catchUp(signal));
     if (!caughtUp && !(await this.#recover())) return;
     const file = join(this.#cluster.folder, "backup.db");
-    if (await maybeStep(TIMES.backup, (signal) => this.#backUp(file, signal)))
+    const wantsBackup = only.test(TIMES.backup) || only.test(TIMES.restore);
+    if (wantsBackup && (await this.#step(TIMES.backup, (signal) => this.#backUp(file, signal))))
       await maybeStep(TIMES.restore, (signal) => this.#restore(file, signal));
     this.#figures.note("most anonymous memory of a member, MiB", this.#side, this.#anonymousMiB);
   }

@@ -79,6 +79,8 @@ func main() {
 		phase := phases[name]
 		phase.on.learn()
 		measured := phase.run(phase.on)
+		// An idle phase has no answers, but it is not stuck.
+		progress.Add(1)
 		measured.Phase = name
 		check(json.NewEncoder(os.Stdout).Encode(measured))
 	}
