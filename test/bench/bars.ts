@@ -21,15 +21,15 @@ export const CHECK_KEYS = 10_000;
 
 /** The phases of `kubeload` that have a row. */
 export const PHASES: Readonly<Record<string, Bar & { readonly row: string }>> = {
-  create: { row: "create", goal: 1.5, check: 0.6 },
+  create: { row: "create", floor: 1.5, goal: 2.5, check: 0.6 },
   update: { row: "update", floor: 1.7, goal: 2.5, check: 0.8 },
   get: { row: "get of a random key", floor: 1.5, goal: 2, check: 0.8 },
-  "list-namespace": { row: "list of one namespace", floor: 0.72, goal: 1, check: 0.5 },
+  "list-namespace": { row: "list of one namespace", floor: 1, goal: 2, check: 0.5 },
   list: { row: "list of all, in pages", floor: 1.2, goal: 2, check: 0.7 },
   "keys-only": { row: "all keys, `keys_only`", floor: 1, goal: 2, check: 0.7 },
   "range-stream": { row: "list of all, `RangeStream`", check: 0.5 },
   "catch-up": { row: "watch that catches up", floor: 1, goal: 2, check: 0.9 },
-  "update-compacting": { row: "update during a compaction", floor: 1.1, goal: 1.5, check: 0.45 },
+  "update-compacting": { row: "update during a compaction", floor: 1.5, goal: 2.5, check: 0.45 },
   snapshot: { row: "snapshot", floor: 1, goal: 2, check: 1 },
   delete: { row: "delete of half the keys", floor: 1.6, goal: 2.5, check: 0.9 },
   heartbeat: { row: "node heartbeats", check: 0.9 },
@@ -44,10 +44,10 @@ type Bounds = Pick<Bar, "floor" | "goal">;
 
 /** The phases of an ordinary day, and the bounds for the p99 of a write and for the members' CPU time. */
 export const DAY: Readonly<Record<string, { title: string; p99?: Bounds; cpu?: Bounds }>> = {
-  "day-50": { title: "50 writes a second", p99: { floor: 1.35, goal: 0.75 }, cpu: { goal: 0.9 } },
-  "day-500": { title: "500 writes a second", p99: { floor: 1.3, goal: 0.6 }, cpu: { goal: 0.95 } },
-  [AFTER_LOAD]: { title: "500, five seconds after a bulk load", p99: { goal: 0.7 } },
-  "day-list": { title: "200 beside lists", p99: { floor: 1.1, goal: 0.5 } },
+  "day-50": { title: "50 writes a second", p99: { floor: 1.26, goal: 0.75 }, cpu: { goal: 0.9 } },
+  "day-500": { title: "500 writes a second", p99: { floor: 0.8, goal: 0.6 }, cpu: { goal: 0.95 } },
+  [AFTER_LOAD]: { title: "500, five seconds after a bulk load", p99: { floor: 0.7, goal: 0.3 } },
+  "day-list": { title: "200 beside lists", p99: { floor: 0.64, goal: 0.5 } },
   "day-upkeep": { title: "200 beside upkeep", p99: { floor: 0.04, goal: 0.015 } },
   [AT_REST]: { title: "at rest, a minute after the last write", cpu: { goal: 1 } },
 };
@@ -79,8 +79,8 @@ export const BARS: ReadonlyMap<string, Bar> = new Map<string, Bar>([
   ...Object.values(PHASES).map((bar) => [bar.row, bar] as const),
   [DISK_ROW, { floor: 3, goal: 2, check: 5, isCost: true }],
   [MEMORY_ROW, { floor: 200, goal: 130, check: 170, isCost: true }],
-  [`${THREE_MEMBERS}put, 1 client`, { goal: 1.05, check: 0.55 }],
-  [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 0.94, goal: 1.4, check: 0.85 }],
+  [`${THREE_MEMBERS}put, 1 client`, { floor: 1.05, goal: 1.5, check: 0.55 }],
+  [`${THREE_MEMBERS}put of 4 KiB, 100 clients`, { floor: 1.4, goal: 2, check: 0.85 }],
   // Small values on one member: about two thirds of the usual ratios of `npm run bench -- small`.
   ["put, 100 clients", { check: 1.1 }],
   ["linearizable get, 100 clients", { check: 1.4 }],

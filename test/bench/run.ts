@@ -10,9 +10,9 @@
  *   npm run bench -- --check
  *   npm run bench -- timings|soak|large|archive [OPTION…]
  *
- * The tables are in compare.ts; the default is all but `slow` and `small`. The exit code is 1 if a floor is missed. `--b ../other`
- * compares with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first. `--write` also
- * puts the figures into docs/performance.md and the README.
+ * The tables are in compare.ts; the default is all but `slow` and `small`. The exit code is 1 if a floor is missed. `--b
+ * ../other` compares with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
+ * `--write` also puts the figures into docs/performance.md and the README.
  *
  * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.
  * `--jobs` measures several rows at the same time; each needs about a third of a core.

@@ -26,14 +26,22 @@ describe("the benchmark's verdict", () => {
   });
 
   it("a cost of an ordinary day is judged by its ratio", () => {
-    const row = "at rest, a minute after the last write: CPU, % of a core";
+    const row = "200 beside lists: p99 of a write, ms";
     const missed = (quorate: number, etcd: number): string[] => {
       const figures = new Figures({ a: "quorate", b: "etcd" }, DAY_BARS);
       figures.note(row, "a", quorate);
       figures.note(row, "b", etcd);
       return figures.missedFloors();
     };
-    assert.deepEqual([missed(4, 5), missed(0.5, 0.4)], [[], [row]]);
+    assert.deepEqual([missed(3, 5), missed(0.3, 0.4)], [[], [row]]);
+  });
+
+  it("a row with only a goal fails nothing", () => {
+    const row = "at rest, a minute after the last write: CPU, % of a core";
+    const figures = new Figures({ a: "quorate", b: "etcd" }, DAY_BARS);
+    figures.note(row, "a", 9);
+    figures.note(row, "b", 1);
+    assert.deepEqual(figures.missedFloors(), []);
   });
 
   it("the check allows a margin, and fails the rows that were not measured", () => {
