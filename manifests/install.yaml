@@ -2820,7 +2820,7 @@ spec:
                   maxLength: 64
                   type: string
                   x-kubernetes-validations:
-                    - message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
+                    - message: must be major.minor.patch without a leading v, such as "1.4.2" or "1.4.2-1a2b3c4d"
                       rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
               required:
                 - storage
@@ -3388,7 +3388,7 @@ spec:
                       maxLength: 64
                       type: string
                       x-kubernetes-validations:
-                        - message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
+                        - message: must be major.minor.patch without a leading v, such as "1.4.2" or "1.4.2-1a2b3c4d"
                           rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
                   required:
                     - version

@@ -145,7 +145,7 @@ spec:
                       description: The version of Quorate to downgrade to, such as "0.2.0". Must belong to the previous minor version.
                       x-kubernetes-validations:
                         - rule: self.matches('^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$')
-                          message: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag'
+                          message: must be major.minor.patch without a leading v, such as "1.4.2" or "1.4.2-1a2b3c4d"
                   description: Prepares the cluster for the previous minor version. After the task has completed, set the cluster's spec.version to that version.
                 recoverQuorum:
                   type: object

@@ -12,7 +12,7 @@ export const DURATION: Pattern = {
 export const QUORATE_VERSION: Pattern = {
   regex:
     "^(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)\\.(0|[1-9][0-9]*)(-[0-9A-Za-z-]+(\\.[0-9A-Za-z-]+)*)?$",
-  says: 'must be major.minor.patch without a leading v, such as "1.4.2": it is a version, not a tag',
+  says: 'must be major.minor.patch without a leading v, such as "1.4.2" or "1.4.2-1a2b3c4d"',
 };
 
 const SHA256: Pattern = {
