@@ -40,11 +40,11 @@ export function toRecordValue(recordKey: Uint8Array, payload: Uint8Array): Buffe
 
 /** Returns the CRC at the end of a stored value. The value must have at least `CRC_BYTES`. */
 export function crcOf(value: Uint8Array): number {
-  return crcAt(value, value.length - CRC_BYTES);
+  return readU32(value, value.length - CRC_BYTES);
 }
 
-/** Returns the stored CRC at the offset `at`. */
-export function crcAt(bytes: Uint8Array, at: number): number {
+/** Returns the little-endian 32-bit number, such as a stored CRC, at the offset `at`. */
+export function readU32(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
   const high = (bytes[at + 2] as number) | ((bytes[at + 3] as number) << 8);
   return (low | (high << 16)) >>> 0;
@@ -87,7 +87,7 @@ export function checkedPayloadIn(
   if (payloadEnd >= from) {
     const payload = new Uint8Array(bytes.buffer, bytes.byteOffset + from, payloadEnd - from);
     const crc = crc32(payload, shortCrc(keys, keyFrom, keyEnd));
-    if (crc === crcAt(bytes, payloadEnd)) return payload;
+    if (crc === readU32(bytes, payloadEnd)) return payload;
   }
   return checkedPayload(keys.subarray(keyFrom, keyEnd), bytes.subarray(from, end));
 }

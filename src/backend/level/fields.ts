@@ -19,7 +19,7 @@ import { crc32 } from "../../base/checksum.ts";
 import { writeVarint } from "../../base/varint.ts";
 import type { PackedFields, PackedKeys } from "../backend.ts";
 import { shiftCrc, shortCrc } from "../crc.ts";
-import { crcAt, CRC_BYTES } from "../record.ts";
+import { readU32, CRC_BYTES } from "../record.ts";
 import { type BlockHandle, BlockReader } from "./block.ts";
 import type { LiveTable } from "./manifest.ts";
 
@@ -71,7 +71,7 @@ export function packFields(
       written = writeVarint(bytes, written, length);
       const crcBeforePayload = shortCrc(bytes, fieldFrom, written, expectedCrc);
       const keyCrc = shortCrc(keys.bytes, nextKey * keyBytes, (nextKey + 1) * keyBytes);
-      const storedCrc = crcAt(bytes, valueEnd - CRC_BYTES);
+      const storedCrc = readU32(bytes, valueEnd - CRC_BYTES);
       expectedCrc = shiftCrc(crcBeforePayload ^ keyCrc, length) ^ storedCrc;
       bytes.copyWithin(written, valueFrom, valueFrom + length);
       written += length;

@@ -14,7 +14,7 @@ import { readU64, writeU64 } from "../../base/big-endian.ts";
 import { crc32 } from "../../base/checksum.ts";
 import { Bucket } from "../buckets.ts";
 import { shortCrc } from "../crc.ts";
-import { CRC_BYTES, crcAt } from "../record.ts";
+import { CRC_BYTES, readU32 } from "../record.ts";
 import { PUT_KEY_BYTES } from "./summary.ts";
 
 /** The salt is random, so that a client's value at the end of a file cannot be mistaken for its index. */
@@ -27,9 +27,6 @@ const U32 = 0x1_0000_0000;
 const CAPACITY_START = 64;
 /** A search first looks this many records to each side of its guess. */
 const NEAR_RECORDS = 2;
-
-/** Reads a little-endian 32-bit number. */
-const readU32 = crcAt;
 
 /** The revision of a put. */
 export interface Position {
@@ -92,12 +89,12 @@ export class FileIndex {
   /** Decodes the index at the end of a file. Returns null if it is damaged. */
   static decode(bytes: Uint8Array): FileIndex | null {
     const end = bytes.length - TRAILER_BYTES;
-    if (crc32(bytes.subarray(0, end + 4)) !== crcAt(bytes, end + 4)) return null;
+    if (crc32(bytes.subarray(0, end + 4)) !== readU32(bytes, end + 4)) return null;
     const index = new FileIndex();
     index.resize(end / ENTRY_BYTES);
     for (let at = 0; at < end; at += ENTRY_BYTES) {
       const entry = readEntry(bytes, at);
-      index.push(entry, entry.size, crcAt(bytes, at + 16));
+      index.push(entry, entry.size, readU32(bytes, at + 16));
     }
     return index;
   }
@@ -107,11 +104,11 @@ export class FileIndex {
     const index = new FileIndex();
     for (let at = SALT_BYTES; at + HEADER_BYTES <= bytes.length; at = index.bytes) {
       const headerEnd = at + HEADER_BYTES - CRC_BYTES;
-      if (shortCrc(bytes, at, headerEnd) !== crcAt(bytes, headerEnd)) break;
+      if (shortCrc(bytes, at, headerEnd) !== readU32(bytes, headerEnd)) break;
       const entry = readEntry(bytes, at);
       const payloadEnd = at + HEADER_BYTES + entry.size;
       if (payloadEnd + CRC_BYTES > bytes.length) break;
-      index.push(entry, entry.size, crcAt(bytes, payloadEnd));
+      index.push(entry, entry.size, readU32(bytes, payloadEnd));
     }
     return index;
   }

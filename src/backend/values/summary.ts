@@ -10,7 +10,14 @@
  */
 import { crc32, crc32c } from "../../base/checksum.ts";
 import { Bucket } from "../buckets.ts";
-import { type BucketTotals, CRC_BYTES, crcAt, crcOf, crcOfKey, hashRecordKey } from "../record.ts";
+import {
+  type BucketTotals,
+  CRC_BYTES,
+  readU32,
+  crcOf,
+  crcOfKey,
+  hashRecordKey,
+} from "../record.ts";
 
 /** Smaller values stay in LevelDB, where a summary would save little. */
 export const LARGE_VALUE_BYTES = 1024;
@@ -22,9 +29,6 @@ const HEAD_AT = 13;
 /** The protobuf tags of the key and the value in a KeyValue. */
 const TAG_KEY = 0x0a;
 const TAG_VALUE = 0x2a;
-
-/** Reads a little-endian 32-bit number. */
-const readU32 = crcAt;
 
 export interface Summary {
   /** The encoded KeyValue without its value. */
