@@ -225,7 +225,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
     this.lastStreamId = streamId;
     if (streamId > this.acceptedMax) return;
     const decoder = this.#decoder;
-    const limitError = this.#findLimitError(decoder.listBytes);
+    const limitError = this.#findLimitError();
     if (limitError !== null) {
       this.rejectStream(streamId, limitError);
       return;
@@ -297,7 +297,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
    * Returns the error code for a new stream while too many are open, or null if it may be opened. Runs before anything is
    * allocated.
    */
-  #findLimitError(listBytes: number): ErrorCode | null {
+  #findLimitError(): ErrorCode | null {
     if (this.#abandoned >= this.engine.limits.abusiveFramesPerSecondMax) {
       throw new ConnectionError(
         ErrorCode.enhanceYourCalm,
@@ -305,7 +305,7 @@ export class StreamTable implements HeaderBlockSink, CallHost, ExchangeHost {
       );
     }
     const full = this.isFull || this.engine.counters.streams >= SERVER_STREAMS_MAX;
-    return full && listBytes >= 0 ? ErrorCode.refusedStream : null;
+    return full ? ErrorCode.refusedStream : null;
   }
 
   /** Whether the connection has all the streams that it may have. */
