@@ -7,11 +7,12 @@
  *   npm run bench -- small [--nodes 1|3] [--only REGEXP]
  *   npm run bench -- sick [--only REGEXP] [--list] [--seconds N] [--rounds 1] [--jobs 1] [--b none] [--logs FOLDER] [--json FILE]
  *   npm run bench -- size [--keys 600000] [--value-kib 2,10] [--memory-mib 1024] [--seconds 240] [--only REGEXP] [--b none]
+ *                         [--json FILE]
  *   npm run bench -- --check
  *   npm run bench -- timings|soak|large|archive [OPTION…]
  *
- * The tables are in compare.ts; the default is all but `slow` and `small`. The exit code is 1 if a floor is missed. `--b
- * ../other` compares with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
+ * The tables are in compare.ts; the default is all but `slow` and `small`. The exit code is 1 if a floor is missed.
+ * `--b ../other` compares with another checkout of Quorate, in which `npm ci` was run. `npm run bench` builds this one first.
  * `--write` also puts the figures into docs/performance.md and the README.
  *
  * `sick` runs by itself, and by default only the `basic` rows of sick-rows.ts. `--only .` selects all, which takes hours.

@@ -285,9 +285,13 @@ describe("client.watch", () => {
 describe("client.cluster and client.maintenance", () => {
   it("give a hash no timeout if its options leave the timeouts undefined", async () => {
     const endpoints = [cluster.member(0).endpoint];
-    await withLibrary({ endpoints, timeoutMs: 1 }, ({ maintenance }) =>
-      maintenance.hashKv({ timeoutMs: undefined, attemptTimeoutMs: undefined }),
-    );
+    await withLibrary({ endpoints, timeoutMs: 1 }, async ({ maintenance }) => {
+      const { hash } = await maintenance.hashKv({
+        timeoutMs: undefined,
+        attemptTimeoutMs: undefined,
+      });
+      assert.equal(hash, (await client.maintenance.hashKv()).hash);
+    });
   });
 
   it("list the members, and accept their addresses as endpoints", async () => {
