@@ -25,9 +25,11 @@ export interface Routes {
   readonly vitals: Route<object, EventsReport>;
   readonly findings: Route<{ since?: number }, Diagnosis>;
   readonly events: Route<{ since?: number }, EventsReport>;
+  /** One page of the keys and folders directly below a prefix. `from` is the `next` of the previous page. */
   readonly keys: Route<{ prefix: string; from?: string }, TreeLevel>;
   /** Null if the key does not exist. */
   readonly value: Route<{ key: string }, StoredValue | null>;
+  /** With `before`, lists only the versions below that revision. */
   readonly history: Route<{ key: string; before?: number }, Versions>;
   /** Null if the version was compacted. */
   readonly version: Route<{ key: string; revision: number }, OpenedVersion | null>;
@@ -93,6 +95,7 @@ export interface Change {
   readonly key: ShownKey;
   readonly kind: "created" | "changed" | "deleted";
   readonly revision: number;
+  /** The size of the value. */
   readonly bytes: number;
   /** When the console received the change. */
   readonly unixMs: number;

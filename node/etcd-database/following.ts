@@ -13,35 +13,37 @@ import { FOLLOW_KEY } from "../../src/state-machine/following.ts";
 import type { EtcdReading, ImportedRecord } from "./import.ts";
 
 /**
- * Yields the records of `reading` without its alarms, and then a record that makes the new cluster follow the source. `source` is
- * a `FollowSource`, which says whether the source is etcd or Quorate. For Quorate, the last record also has the snapshot's
- * position in the source's log, and the source's alarms.
+ * Yields the records of the snapshot (`reading`) without its alarms, and then a record that makes the new cluster follow the
+ * source. `sourceKind` is a `FollowSource`, which says whether the source is etcd or Quorate. For Quorate, the last record also
+ * has the snapshot's position in the source's log, and the source's alarms.
  */
 export async function* following(
   reading: EtcdReading,
-  source: number,
+  sourceKind: number,
 ): AsyncGenerator<readonly ImportedRecord[]> {
   const alarms: AlarmMember[] = [];
   for await (const records of reading.records()) {
-    const own: ImportedRecord[] = [];
+    const kept: ImportedRecord[] = [];
     for (const record of records) {
       const [bucket] = record.recordKey;
       if (bucket === Bucket.alarms) alarms.push(decodeAlarmMember(record.payload));
-      else own.push(bucket === Bucket.lease ? leaseRecord(record, source) : record);
+      else kept.push(bucket === Bucket.lease ? leaseRecord(record, sourceKind) : record);
     }
-    yield own;
+    yield kept;
   }
   const { index, term, clusterVersion } = reading.facts();
   const position =
-    source === FollowSource.quorate ? { index, term, alarms, sourceVersion: clusterVersion } : {};
-  const record = storedFollow({ state: FollowState.following, source, ...position });
+    sourceKind === FollowSource.quorate
+      ? { index, term, alarms, sourceVersion: clusterVersion }
+      : {};
+  const record = storedFollow({ state: FollowState.following, source: sourceKind, ...position });
   const recordKey = toRecordKey(Bucket.meta, FOLLOW_KEY);
   yield [{ recordKey, payload: Buffer.from(encodeStoredFollow(record)) }];
 }
 
 /** Drops the remaining TTL from a lease of etcd. etcd does not report renewals, so that number would soon be out of date. */
-function leaseRecord(record: ImportedRecord, source: number): ImportedRecord {
-  if (source !== FollowSource.etcd) return record;
+function leaseRecord(record: ImportedRecord, sourceKind: number): ImportedRecord {
+  if (sourceKind !== FollowSource.etcd) return record;
   const { id, ttl } = decodeLease(record.recordKey.subarray(1), record.payload);
   return { ...record, payload: encodeLease({ id, ttl, remainingTtl: 0 }) };
 }

@@ -1,7 +1,10 @@
 /**
- * Tracks how old this member's data is while its cluster follows another one. Every member asks its leader to catch up, and the
- * leader asks the followed cluster. Once the member has applied everything that the answer covers, its data is at least as new as
- * its request. So the member needs only its own clock.
+ * Tracks how old this member's data is while its cluster follows another one, as a standby or a read replica does. Each
+ * measurement has three steps:
+ *
+ * 1. The member notes the time, and asks its leader to catch up with the followed cluster.
+ * 2. When the leader has answered, the member waits until it has applied everything that is committed (`linearize`).
+ * 3. Its data is now at least as new as the noted time. So the member needs only its own clock.
  *
  * Also ends watches after another cluster has taken over, because a watcher could not tell that the data now changes elsewhere.
  */
@@ -27,10 +30,11 @@ interface FreshnessContext extends Replica {
 
 export class Freshness {
   readonly #context: FreshnessContext;
-  readonly #answers: SharedAnswers<void>;
+  /** Lets concurrent callers of `confirm` share one request to the leader. */
+  readonly #catchUps: SharedAnswers<void>;
   /** This member had everything that the followed cluster had at this time. */
   #asOfMs = Number.NEGATIVE_INFINITY;
-  #isAsking = false;
+  #isMeasuring = false;
   /** The last of FINAL_ERRORS with which `confirm` failed; null if there was none, or if `confirm` has succeeded since. */
   #finalError: ApiError | null = null;
   /** When `tick` first found that no more changes will arrive; Infinity while changes can arrive. */
@@ -39,7 +43,7 @@ export class Freshness {
   /** `catchUp` asks the leader to fetch everything that the followed cluster has acknowledged. */
   constructor(context: FreshnessContext, catchUp: () => Promise<void>) {
     this.#context = context;
-    this.#answers = new SharedAnswers(catchUp);
+    this.#catchUps = new SharedAnswers(catchUp);
   }
 
   /** The age of this member's data; null if the age is unknown, or if the cluster follows no other one. */
@@ -67,7 +71,7 @@ export class Freshness {
 
   /** Resolves once this cluster has everything that the followed one had acknowledged before the call. */
   confirm(): Promise<void> {
-    return this.#answers.get();
+    return this.#catchUps.get();
   }
 
   /** Ends the watches if that is due, and measures the age of the data again. Called once a second. */
@@ -78,7 +82,7 @@ export class Freshness {
     else this.#cutOffAtMs = Math.min(this.#cutOffAtMs, performance.now());
     // A watch stream that is rechecked finds `watchError`, and ends with it.
     if (this.watchError !== null) authenticator.openStreams.recheck();
-    this.#maybeAsk();
+    this.#maybeMeasureAge();
   }
 
   /** Returns why no more changes will arrive, or null if they still can. */
@@ -88,9 +92,9 @@ export class Freshness {
     return following.isActive ? this.#finalError : null;
   }
 
-  #maybeAsk(): void {
-    if (this.#isAsking || !this.#context.machine.following.isActive) return;
-    this.#isAsking = true;
+  #maybeMeasureAge(): void {
+    if (this.#isMeasuring || !this.#context.machine.following.isActive) return;
+    this.#isMeasuring = true;
     const askedAtMs = performance.now();
     this.confirm()
       .then(() => linearize(this.#context))
@@ -106,7 +110,7 @@ export class Freshness {
         },
       )
       .finally(() => {
-        this.#isAsking = false;
+        this.#isMeasuring = false;
       });
   }
 }

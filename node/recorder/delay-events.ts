@@ -1,9 +1,12 @@
 /**
- * Records stalls of the event loop and slow disk writes. They are judged together, because each looks like the other: the event
- * loop does small disk writes itself, and a disk write seems slow if the whole process stood still.
+ * Records stalls of the event loop and slow disk writes as events of the member. They are judged together, because each looks
+ * like the other: the event loop does small disk writes itself, and a disk write seems slow if the whole process stood still.
  *
  * A stall is noticed when the heartbeat timer fires late. Unless the member's own work or its disk caused the stall, the stall's
- * time is excused: it is subtracted from the time of the disk writes.
+ * time is excused: it is subtracted from the time of the disk writes. For example, if the process was paused for 900 ms, a write
+ * that took 905 ms is not the disk's fault.
+ *
+ * Repeated stalls or slow writes with the same cause are added up in one event, which is called an episode.
  */
 import type { EventCauses } from "../../src/api/event-kinds.ts";
 import type { DiskVitals } from "../../src/api/gen/events.ts";
@@ -21,7 +24,9 @@ export interface StallEvidence {
   readonly stallMs: number;
   /** The process got SIGCONT. */
   readonly wasContinued: boolean;
+  /** The CPU time used since the previous heartbeat. */
   readonly cpuMs: number;
+  /** The longest slow write of the WAL that the event loop did itself; 0 if there was none. */
   readonly writeMs: number;
   /** The time that the CPU quota kept the thread from running. It also covers up to a second before the stall. */
   readonly throttledMs: number;
@@ -48,7 +53,7 @@ export function causeOfStall(evidence: StallEvidence): EventCauses["stall"] {
 
 export class DelayEvents {
   readonly #context: RecorderContext;
-  readonly #group: ControlGroup;
+  readonly #controlGroup: ControlGroup;
   /** The last reading of Linux's counters of the time for which the thread was ready, but was not allowed to run. */
   #cpuWaits = { throttledMs: 0, runQueueMs: 0 };
   /**
@@ -61,11 +66,14 @@ export class DelayEvents {
    * How long the process stood still just before the last heartbeat. This time is also subtracted from the next writes, because a
    * write that the stall delayed may end only after that heartbeat.
    */
-  #previousStoodMs = 0;
+  #previousStandstillMs = 0;
   /** When the WAL write began that was in progress at the last heartbeat; null if none was. */
   #writeBeganMs: number | null = null;
+  /** How long that write has been in progress, in whole heartbeat intervals. */
   #hangingMs = 0;
+  /** The current second's greatest delay of a heartbeat, and the number, total time, and worst time of its WAL writes. */
   #thisSecond = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
+  // The same four figures for each of the last seconds.
   readonly #delays = new Recent();
   readonly #writes = new Recent();
   readonly #writesMs = new Recent();
@@ -73,7 +81,7 @@ export class DelayEvents {
 
   constructor(context: RecorderContext, group: ControlGroup) {
     this.#context = context;
-    this.#group = group;
+    this.#controlGroup = group;
   }
 
   start(): void {
@@ -92,12 +100,12 @@ export class DelayEvents {
   /** Called at each heartbeat, which is `lateMs` late. The event loop has used `cpuMs` since the previous one. */
   onHeartbeat(lateMs: number, cpuMs: number): void {
     this.#thisSecond.delayMs = Math.max(this.#thisSecond.delayMs, lateMs);
-    this.#lookForHanging();
+    this.#noteHangingWrite();
     if (lateMs < STALL_MS_MIN) {
       if (this.#areCpuWaitsDue) this.#takeCpuWaits();
       this.#wasContinued = false;
-      const stoodMs = 0;
-      this.#judgeWrites(this.#context.stats.slowLogWrites.take(), stoodMs);
+      const standstillMs = 0;
+      this.#judgeWrites(this.#context.stats.slowLogWrites.take(), standstillMs);
       return;
     }
     const cpuWaits = this.#takeCpuWaits();
@@ -105,11 +113,9 @@ export class DelayEvents {
     setImmediate(() => this.#onStall({ stallMs: lateMs, cpuMs, ...cpuWaits }));
   }
 
-  /**
-   * Called once a second. Stores that second's figures. `looksAtGroup` asks for a new reading of the control group's counters.
-   */
-  tick(looksAtGroup: boolean): void {
-    this.#areCpuWaitsDue ||= looksAtGroup;
+  /** Called once a second. Stores that second's figures. `shouldReadCpuWaits` asks for a new reading of `#cpuWaits`. */
+  tick(shouldReadCpuWaits: boolean): void {
+    this.#areCpuWaitsDue ||= shouldReadCpuWaits;
     const { delayMs, writes, writesMs, worstMs } = this.#thisSecond;
     this.#thisSecond = { delayMs: 0, writes: 0, writesMs: 0, worstMs: 0 };
     this.#delays.push(delayMs);
@@ -147,36 +153,37 @@ export class DelayEvents {
     const cause = causeOfStall({ ...known, wasContinued, writeMs: writes.loopWorstMs });
     // Add one stall to its episode, which keeps a count, a total time, and a worst time.
     events.tally(events.episode({ kind: "stall", cause }, stallMs), 1, stallMs, stallMs);
-    const isOwn = cause === "busy" || cause === "disk";
+    const isOwnFault = cause === "busy" || cause === "disk";
     // The process may have stood still ever since the previous heartbeat.
-    const stoodMs = isOwn ? 0 : stallMs + config.heartbeatMs;
-    this.#judgeWrites(writes, stoodMs);
+    const standstillMs = isOwnFault ? 0 : stallMs + config.heartbeatMs;
+    this.#judgeWrites(writes, standstillMs);
     // Discard the store's slow commits. They are timed on the event loop, so any stall makes them look slow.
     stats.slowCommits.take();
   }
 
   /**
    * Adds the WAL writes since the last heartbeat to this second's figures, and records slow writes of the WAL and the store.
-   * `stoodMs` is how long the process has just stood still for a reason outside the member, or 0.
+   * `standstillMs` is how long the process has just stood still for a reason outside the member, or 0.
    */
-  #judgeWrites(writes: TakenWrites, stoodMs: number): void {
+  #judgeWrites(writes: TakenWrites, standstillMs: number): void {
     const { stats } = this.#context;
-    const excusedMs = Math.min(writes.worstMs, Math.max(stoodMs, this.#previousStoodMs));
+    const excusedMs = Math.min(writes.worstMs, Math.max(standstillMs, this.#previousStandstillMs));
     const second = this.#thisSecond;
     second.writes += writes.count;
     second.writesMs += writes.totalMs - excusedMs;
     second.worstMs = Math.max(second.worstMs, writes.worstMs - excusedMs);
     this.#noteSlow("wal", writes, stats.slowLogWrites.slowMs, excusedMs);
-    if (stoodMs === 0)
+    if (standstillMs === 0)
       this.#noteSlow(
         "store",
         stats.slowCommits.take(),
         stats.slowCommits.slowMs,
-        this.#previousStoodMs,
+        this.#previousStandstillMs,
       );
-    this.#previousStoodMs = stoodMs;
+    this.#previousStandstillMs = standstillMs;
   }
 
+  /** Records a slow disk if the worst of `writes` took at least `slowMs`, not counting `excusedMs`. */
   #noteSlow(cause: "wal" | "store", writes: TakenWrites, slowMs: number, excusedMs: number): void {
     const { events } = this.#context;
     const worstMs = writes.worstMs - excusedMs;
@@ -189,12 +196,12 @@ export class DelayEvents {
    * Records a write of the WAL that has not ended for a long time. Counts heartbeats instead of reading a clock, so that a pause
    * of the process does not count.
    */
-  #lookForHanging(): void {
+  #noteHangingWrite(): void {
     const { config, events, stats, wal } = this.#context;
     const beganMs = wal.writeBeganMs;
-    const isSame = beganMs !== null && beganMs === this.#writeBeganMs;
+    const isSameWrite = beganMs !== null && beganMs === this.#writeBeganMs;
     this.#writeBeganMs = beganMs;
-    this.#hangingMs = isSame ? this.#hangingMs + config.heartbeatMs : 0;
+    this.#hangingMs = isSameWrite ? this.#hangingMs + config.heartbeatMs : 0;
     if (this.#hangingMs < Math.max(STALL_MS_MIN, stats.slowLogWrites.slowMs)) return;
     const episode = events.episode({ kind: "slowDisk", cause: "wal" }, this.#hangingMs);
     // Only the worst time is updated. The write is counted when it ends.
@@ -204,8 +211,8 @@ export class DelayEvents {
   /** Reads the counters of `#cpuWaits` again, and returns how much they have grown. */
   #takeCpuWaits(): Pick<StallEvidence, "throttledMs" | "runQueueMs"> {
     const before = this.#cpuWaits;
-    const throttledMs = this.#group.cpuQuota()?.throttledMs ?? 0;
-    const runQueueMs = this.#group.runQueueMs();
+    const throttledMs = this.#controlGroup.cpuQuota()?.throttledMs ?? 0;
+    const runQueueMs = this.#controlGroup.runQueueMs();
     this.#cpuWaits = { throttledMs, runQueueMs };
     this.#areCpuWaitsDue = false;
     return {

@@ -22,7 +22,7 @@ export class TimedBackend implements Backend {
   readonly #space: DiskSpace | null;
   /** The open views. A view reads the store as it was at one moment, for example to send a snapshot. */
   readonly #views = new Set<BackendView>();
-  /** Resolves when no view is open. Null unless `#mayRewrite` waits for that. */
+  /** Resolves when no view is open. Null unless `#waitUntilRewritable` waits for that. */
   #viewsClosed: PromiseWithResolvers<void> | null = null;
 
   constructor(inner: Backend, stats: MemberStats, space: DiskSpace | null) {
@@ -67,37 +67,40 @@ export class TimedBackend implements Backend {
 
   async commit(operations: readonly BackendOperation[]): Promise<void> {
     await this.#space?.roomFor("commit");
-    const before = performance.now();
+    const startedMs = performance.now();
     await this.#inner.commit(operations);
-    const tookMs = performance.now() - before;
+    const tookMs = performance.now() - startedMs;
     this.#stats.storeCommits.observe(tookMs / 1000);
+    // `slowCommits` gets every commit, and decides itself which ones are slow.
     this.#stats.slowCommits.observe(tookMs);
   }
 
   async flush(): Promise<void> {
     await this.#space?.roomFor("flush");
-    const before = performance.now();
+    const startedMs = performance.now();
     await this.#inner.flush();
-    this.#stats.storeFlushes.observe((performance.now() - before) / 1000);
+    this.#stats.storeFlushes.observe((performance.now() - startedMs) / 1000);
   }
 
   async compact(from: Uint8Array, end: Uint8Array | null): Promise<void> {
     await this.#space?.roomFor("commit");
-    const before = performance.now();
+    const startedMs = performance.now();
     this.#stats.defragmenting++;
     try {
-      await this.#inner.compact(from, end, () => this.#mayRewrite());
+      await this.#inner.compact(from, end, () => this.#waitUntilRewritable());
     } finally {
       this.#stats.defragmenting--;
     }
-    this.#stats.defragmentations.observe((performance.now() - before) / 1000);
+    this.#stats.defragmentations.observe((performance.now() - startedMs) / 1000);
   }
 
   async tidy(): Promise<void> {
     // Tidying frees space in value files, and converts the store between the formats with and without value files. Only the
-    // conversion rewrites LevelDB's tables, so only the conversion must wait for open views.
+    // conversion rewrites LevelDB's tables. So once it is complete (`isConverted`), tidying need not wait for open views.
     await this.#inner.tidy(async () => {
-      await (this.values.isConverted ? this.#space?.roomFor("commit") : this.#mayRewrite());
+      await (this.values.isConverted
+        ? this.#space?.roomFor("commit")
+        : this.#waitUntilRewritable());
     });
   }
 
@@ -105,7 +108,7 @@ export class TimedBackend implements Backend {
    * Waits until the disk has room and no view is open. An open view keeps deleted records, and keeps the old files beside the new
    * ones, so a rewrite would double the store instead of shrinking it.
    */
-  async #mayRewrite(): Promise<void> {
+  async #waitUntilRewritable(): Promise<void> {
     await this.#space?.roomFor("commit");
     if (this.#views.size === 0) return;
     this.#viewsClosed ??= Promise.withResolvers();

@@ -16,7 +16,7 @@ import { runningJob } from "./outcome.ts";
  * How long a pod may stay pending before a claim on another node is reported as the cause. The report is not immediate, because
  * some storage, such as NFS, lets several nodes mount a ReadWriteOnce volume anyway.
  */
-const MOUNT_MS = 60_000;
+const MOUNT_WAIT_MS = 60_000;
 
 /** Returns the node on which a pod uses the Job's backup claim. Returns null if no pod does, or if nodes can share the claim. */
 export async function attachedNode(kube: KubeApi, { metadata, spec }: Job): Promise<string | null> {
@@ -25,28 +25,29 @@ export async function attachedNode(kube: KubeApi, { metadata, spec }: Job): Prom
   const volume = spec.template.spec.volumes?.find(({ name }) => name === CLAIM_VOLUME);
   const claim = volume?.persistentVolumeClaim?.claimName ?? "";
   const { items } = await kube.list<Pod>(POD, { namespace: metadata.namespace ?? "" });
-  const user = items.find(
+  const podWithClaim = items.find(
     (pod) =>
       pod.status?.phase === "Running" &&
       !isTerminating(pod) &&
       pod.spec?.volumes?.some((each) => each.persistentVolumeClaim?.claimName === claim) === true,
   );
-  return user?.spec?.nodeName ?? null;
+  return podWithClaim?.spec?.nodeName ?? null;
 }
 
 /**
- * Describes an unfinished Job, as `runningJob` does. Also sets `cannotMountBackups` if the Job's pod waits for a claim that is
- * attached to another node.
+ * Describes an unfinished Job, as `runningJob` does with the same arguments. Also sets `cannotMountBackups` if the Job's pod
+ * waits for a claim that is attached to another node.
  */
 export async function readRunningJob(
   kube: KubeApi,
-  seen: { readonly job: Job; readonly pods: readonly JobPod[] },
+  jobWithPods: { readonly job: Job; readonly pods: readonly JobPod[] },
   note: string,
   now: number,
 ): Promise<RunningJob> {
-  const running = runningJob(seen, note, now);
-  const node = seen.pods.find(({ status }) => status?.phase === "Pending")?.spec?.nodeName;
-  if (node === undefined || (running.idleMs ?? 0) < MOUNT_MS) return running;
-  const attached = await attachedNode(kube, seen.job);
-  return { ...running, cannotMountBackups: attached !== null && attached !== node };
+  const running = runningJob(jobWithPods, note, now);
+  const pendingPod = jobWithPods.pods.find(({ status }) => status?.phase === "Pending");
+  const jobNode = pendingPod?.spec?.nodeName;
+  if (jobNode === undefined || (running.idleMs ?? 0) < MOUNT_WAIT_MS) return running;
+  const claimNode = await attachedNode(kube, jobWithPods.job);
+  return { ...running, cannotMountBackups: claimNode !== null && claimNode !== jobNode };
 }

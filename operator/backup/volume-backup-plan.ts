@@ -51,16 +51,17 @@ export interface VolumeDecision {
   /** Written before the action is taken, because it announces the action. Null: unchanged. */
   readonly status: QuorateBackupStatus | null;
   readonly action: VolumeAction;
+  /** The delay until the next reconcile; null if none is needed. */
   readonly afterMs: number | null;
 }
 
 /** The interval of reconciles. VolumeSnapshots are not watched, since their CRD may not be installed. */
-const LOOK_MS = 5_000;
+const SNAPSHOT_POLL_MS = 5_000;
 /**
  * How long the storage provider may copy a snapshot whose status has an error. The limit is generous, because the error of a
  * single failed poll stays in the status until the snapshot is ready.
  */
-const COPY_SECONDS = 86_400;
+const COPY_SECONDS_MAX = 86_400;
 const NONE: VolumeAction = { kind: "none" };
 
 export function planVolumeBackup(facts: ObservedVolumeBackup): VolumeDecision {
@@ -71,23 +72,23 @@ export function planVolumeBackup(facts: ObservedVolumeBackup): VolumeDecision {
     return { status: null, action: NONE, afterMs: null };
   if (snapshot === null) return planStart(facts);
   if (!isOf(snapshot, backup))
-    return waiting(
+    return pendingUntilDeadline(
       facts,
       "SnapshotExists",
       `the VolumeSnapshot ${snapshot.metadata.name} exists and does not belong to this backup: delete it, or choose another name for the backup`,
     );
   return snapshot.status?.readyToUse === true
-    ? planEnd(facts, snapshot)
+    ? planCompletion(facts, snapshot)
     : planWait(facts, snapshot);
 }
 
 function planStart(facts: ObservedVolumeBackup): VolumeDecision {
   const { backup, cluster, source, now } = facts;
   const spec = withBackupDefaults(backup.spec);
-  if (!facts.isServed) return waiting(facts, "SnapshotsNotServed", NOT_SERVED);
+  if (!facts.isServed) return pendingUntilDeadline(facts, "SnapshotsNotServed", NOT_SERVED);
   const blocked = clusterBlocker(cluster, spec.clusterRef.name);
-  if (blocked !== null) return waiting(facts, ...blocked);
-  if (typeof source === "string") return waiting(facts, "ClusterUnavailable", source);
+  if (blocked !== null) return pendingUntilDeadline(facts, ...blocked);
+  if (typeof source === "string") return pendingUntilDeadline(facts, "ClusterUnavailable", source);
   const status = statusOf(facts, {
     phase: "Running",
     message: "the storage provider is taking the VolumeSnapshot",
@@ -99,48 +100,54 @@ function planStart(facts: ObservedVolumeBackup): VolumeDecision {
     sizeBytes: source.sizeBytes,
     authEnabled: source.authEnabled,
     startedAt: backup.status?.startedAt ?? timeText(now),
-    // An earlier snapshot may have been deleted.
+    // If an earlier snapshot of this backup was deleted, the status still has its time.
     takenAt: undefined,
   });
   const snapshot = buildVolumeSnapshot(backup, spec, source.claimName);
-  return { status, action: { kind: "create", snapshot }, afterMs: LOOK_MS };
+  return { status, action: { kind: "create", snapshot }, afterMs: SNAPSHOT_POLL_MS };
 }
 
 /**
- * Waits for a snapshot that is not ready yet. The backup's deadline applies only until the snapshot is taken, which is the part
- * that needs the member. The time that the provider then needs to copy it depends only on its size.
+ * Waits for a snapshot that is not ready yet. The storage provider first takes the snapshot, and then copies it. The time limit
+ * depends on how far it has come:
+ *
+ * - Not taken yet: the backup's deadline applies. This is the part that needs the member.
+ * - Taken, without an error: there is no limit, because the time for the copy depends only on the snapshot's size.
+ * - Taken, with an error: the limit is `COPY_SECONDS_MAX`, or the backup's deadline if that is longer.
  */
 function planWait(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeDecision {
   const { backup, now } = facts;
   const activeDeadlineSeconds = deadlineSecondsOf(backup.spec);
   const { creationTime } = snapshot.status ?? {};
-  const problem = errorText(snapshot);
+  const errorSuffix = errorText(snapshot);
   const startedAt = backup.status?.startedAt ?? timeText(now);
   const isTaken = creationTime !== undefined;
-  const seconds = isTaken ? Math.max(activeDeadlineSeconds, COPY_SECONDS) : activeDeadlineSeconds;
-  const isLate = now - Date.parse(startedAt) > seconds * 1000;
-  const isCopyingWithoutError = isTaken && problem === "";
+  const limitSeconds = isTaken
+    ? Math.max(activeDeadlineSeconds, COPY_SECONDS_MAX)
+    : activeDeadlineSeconds;
+  const isLate = now - Date.parse(startedAt) > limitSeconds * 1000;
+  const isCopyingWithoutError = isTaken && errorSuffix === "";
   if (isLate && !isCopyingWithoutError)
     return failed(
       facts,
       "DeadlineExceeded",
-      `the storage provider did not take the VolumeSnapshot within ${seconds} s${problem}`,
+      `the storage provider did not take the VolumeSnapshot within ${limitSeconds} s${errorSuffix}`,
     );
   const status =
     creationTime === undefined
-      ? { message: `the storage provider is taking the VolumeSnapshot${problem}` }
+      ? { message: `the storage provider is taking the VolumeSnapshot${errorSuffix}` }
       : {
-          message: `the VolumeSnapshot was taken, and the storage provider is copying it${problem}`,
+          message: `the VolumeSnapshot was taken, and the storage provider is copying it${errorSuffix}`,
           takenAt: timeText(Date.parse(creationTime)),
         };
   return {
     status: statusOf(facts, { phase: "Running", startedAt, ...status }),
     action: NONE,
-    afterMs: LOOK_MS,
+    afterMs: SNAPSHOT_POLL_MS,
   };
 }
 
-function planEnd(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeDecision {
+function planCompletion(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeDecision {
   const { backup, claim, now } = facts;
   const { startedAt = "", member = "" } = backup.status ?? {};
   // The snapshot refers to its claim by name. If the claim was replaced meanwhile, the snapshot may be of an empty volume.
@@ -150,8 +157,8 @@ function planEnd(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeD
       "SourceReplaced",
       `the volume of ${member} was replaced while the VolumeSnapshot was taken`,
     );
-  const isKept = withBackupDefaults(backup.spec).deletionPolicy === "Retain";
-  if (isKept && (snapshot.metadata.ownerReferences ?? []).length > 0)
+  const isRetained = withBackupDefaults(backup.spec).deletionPolicy === "Retain";
+  if (isRetained && (snapshot.metadata.ownerReferences ?? []).length > 0)
     return { status: null, action: { kind: "release", snapshot }, afterMs: 0 };
   const bytes = restoreBytes(snapshot);
   const { creationTime } = snapshot.status ?? {};
@@ -166,7 +173,8 @@ function planEnd(facts: ObservedVolumeBackup, snapshot: VolumeSnapshot): VolumeD
   return { status, action: NONE, afterMs: null };
 }
 
-function waiting(
+/** Keeps a backup that cannot begin in the phase Pending, or fails it if its deadline has passed. */
+function pendingUntilDeadline(
   facts: ObservedVolumeBackup,
   reason: BackupReason,
   message: string,
@@ -181,7 +189,7 @@ function waiting(
       `the backup could not begin within ${activeDeadlineSeconds} s: ${message}`,
     );
   const status = statusOf(facts, { phase: "Pending", message }, reason);
-  return { status, action: NONE, afterMs: LOOK_MS };
+  return { status, action: NONE, afterMs: SNAPSHOT_POLL_MS };
 }
 
 export function failed(

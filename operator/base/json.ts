@@ -1,4 +1,4 @@
-/** Comparison of JSON values: undefined properties are ignored, and their order does not matter. */
+/** Compares and parses JSON values. A comparison ignores undefined properties, and the order of properties. */
 
 /** The value's JSON with sorted property names. A `toJSON` method is not called. */
 export function canonicalJson(value: unknown): string {
@@ -23,10 +23,11 @@ export function isSameJson(a: unknown, b: unknown): boolean {
   const one = a as Readonly<Record<string, unknown>>;
   const other = b as Readonly<Record<string, unknown>>;
   for (const name of Object.keys(one)) if (!isSameJson(one[name], other[name])) return false;
+  // It remains to check that `other` has no property that `one` lacks.
   return Object.keys(other).every((name) => other[name] === undefined || one[name] !== undefined);
 }
 
-/** Parses a text that users can edit, such as an annotation. Returns null unless it is a JSON object. */
+/** Parses a text that users can edit, such as an annotation. Returns null unless it is a JSON object or array. */
 export function parseObject(text: string | undefined): Readonly<Record<string, unknown>> | null {
   try {
     const parsed: unknown = JSON.parse(text ?? "null");

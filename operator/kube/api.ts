@@ -78,8 +78,8 @@ export interface WatchRequest extends ListOptions {
 }
 
 /**
- * Every method rejects with a `KubeError`. Reads go to the API server, never to a cache. `apply` is a forced server-side apply
- * with the field manager `quorate-operator`; it creates the object if there is none.
+ * A method that fails rejects with a `KubeError`. Reads go to the API server, never to a cache. `apply` is a forced server-side
+ * apply with the field manager `quorate-operator`; it creates the object if there is none.
  */
 export interface KubeApi {
   get<T extends KubeObject>(resource: Resource, ref: ObjectRef): Promise<T | null>;

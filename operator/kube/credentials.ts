@@ -91,14 +91,15 @@ export class Credentials {
   #access: Access | null = null;
   #readAt = 0;
   #reading: Promise<Access> | null = null;
-  #tlsOptions = "";
+  /** The options with which `#dispatcher` was created, for noticing a change. */
+  #dispatcherOptionsJson = "";
   #dispatcher: Dispatcher | null = null;
 
   /** Throws a `QuorateError` ("configuration") if no API server is configured. */
   constructor(source: CredentialSource, time: Time) {
     this.#source = source;
     this.#time = time;
-    this.#config = load(source);
+    this.#config = loadConfig(source);
   }
 
   /** Namespace of the pod, or of the kubeconfig's context; null if none is set. */
@@ -109,8 +110,8 @@ export class Credentials {
 
   /** Credentials for the next request. Files are read at most every ten seconds. */
   access(): Promise<Access> {
-    const fresh = this.#time.now() - this.#readAt < REREAD_MS;
-    if (this.#access !== null && fresh) return Promise.resolve(this.#access);
+    const isFresh = this.#time.now() - this.#readAt < REREAD_MS;
+    if (this.#access !== null && isFresh) return Promise.resolve(this.#access);
     this.#reading ??= this.#read().finally(() => (this.#reading = null));
     return this.#reading;
   }
@@ -119,7 +120,7 @@ export class Credentials {
   onRejected(used: Access): void {
     if (this.#access !== used) return;
     // A KubeConfig caches its token for a minute, so a new one is needed.
-    this.#config = load(this.#source);
+    this.#config = loadConfig(this.#source);
     this.#access = null;
   }
 
@@ -147,17 +148,18 @@ export class Credentials {
   }
 
   #dispatcherFor(options: DispatcherOptions): Dispatcher {
-    const tlsOptions = JSON.stringify(options);
-    if (this.#dispatcher !== null && tlsOptions === this.#tlsOptions) return this.#dispatcher;
+    const optionsJson = JSON.stringify(options);
+    if (this.#dispatcher !== null && optionsJson === this.#dispatcherOptionsJson)
+      return this.#dispatcher;
     // Requests in progress still finish on the old dispatcher.
     void this.#dispatcher?.close();
-    this.#dispatcher = build(options);
-    this.#tlsOptions = tlsOptions;
+    this.#dispatcher = createDispatcher(options);
+    this.#dispatcherOptionsJson = optionsJson;
     return this.#dispatcher;
   }
 }
 
-function load({ kubeconfig, context }: CredentialSource): RecordingConfig {
+function loadConfig({ kubeconfig, context }: CredentialSource): RecordingConfig {
   const config = new RecordingConfig();
   try {
     if (kubeconfig !== undefined) config.loadFromFile(kubeconfig);
@@ -188,7 +190,7 @@ function inCluster(): boolean {
   return (KUBECONFIG ?? "") === "" && (KUBERNETES_SERVICE_HOST ?? "") !== "";
 }
 
-function build(options: DispatcherOptions): Dispatcher {
+function createDispatcher(options: DispatcherOptions): Dispatcher {
   const limits = {
     // 0 turns these timeouts off. Each call has its own deadline, and a watch may be silent for a long time.
     bodyTimeout: 0,
@@ -204,16 +206,16 @@ function build(options: DispatcherOptions): Dispatcher {
       return new ProxyAgent({
         ...limits,
         uri: options.uri,
-        requestTls: connector(options.requestTls),
+        requestTls: connectOptions(options.requestTls),
       });
     case "agent":
-      return new Agent({ ...limits, connect: connector(options.connect) });
+      return new Agent({ ...limits, connect: connectOptions(options.connect) });
     case "none":
-      return new Agent({ ...limits, connect: connector({}) });
+      return new Agent({ ...limits, connect: connectOptions({}) });
   }
 }
 
-function connector(tls: ConnectionOptions): buildConnector.BuildOptions {
+function connectOptions(tls: ConnectionOptions): buildConnector.BuildOptions {
   const given = Object.entries(tls).filter(([, value]) => value !== undefined);
   return {
     ...(Object.fromEntries(given) as buildConnector.BuildOptions),

@@ -1,5 +1,6 @@
 /**
- * Collects log entries and their marks (timestamps) as they arrive, and turns them into segments, the files of an archived log.
+ * Collects log entries and their marks as they arrive at the archiver, and turns them into segments, the files of an archived
+ * log. A mark says by which time a log index was committed.
  */
 import type { LogRecord } from "../api/gen/log.ts";
 import { assert } from "../base/assert.ts";
@@ -16,10 +17,11 @@ export interface BuiltSegment {
 
 export class SegmentBuilder {
   readonly #clusterId: bigint;
+  /** The entry before the first one of the segment that is being built. */
   #previous: LogPosition;
   readonly #entries = new EncodedEntries();
   #marks: Mark[] = [];
-  #lastMs: number;
+  #lastMarkUnixMs: number;
 
   /**
    * Starts after the entry `previous`. A member's clock may go back, so the time of each mark is raised to that of the mark
@@ -28,7 +30,7 @@ export class SegmentBuilder {
   constructor(clusterId: bigint, previous: LogPosition, sinceMs: number) {
     this.#clusterId = clusterId;
     this.#previous = previous;
-    this.#lastMs = sinceMs;
+    this.#lastMarkUnixMs = sinceMs;
   }
 
   /** Size of the entries. */
@@ -59,7 +61,7 @@ export class SegmentBuilder {
   add(firstIndex: number, entries: readonly LogRecord[], mark: Mark | null): void {
     assert(firstIndex === this.lastIndex + 1, "the log is archived without a gap");
     for (const entry of entries) this.#entries.add(entry);
-    if (mark !== null) this.#mark(mark);
+    if (mark !== null) this.#addMark(mark);
   }
 
   /** Returns everything that was added as a segment, and begins the next one. There must be an entry. */
@@ -74,8 +76,8 @@ export class SegmentBuilder {
     return { bytes, last, mark: marks.at(-1) ?? null };
   }
 
-  #mark(mark: Mark): void {
-    this.#lastMs = Math.max(this.#lastMs, mark.unixMs);
-    this.#marks.push({ ...mark, unixMs: this.#lastMs });
+  #addMark(mark: Mark): void {
+    this.#lastMarkUnixMs = Math.max(this.#lastMarkUnixMs, mark.unixMs);
+    this.#marks.push({ ...mark, unixMs: this.#lastMarkUnixMs });
   }
 }

@@ -1,40 +1,40 @@
 /** Provides timers for durations that users set. Node's own timers fire after one millisecond if the delay exceeds 24.8 days. */
 
-/** The longest delay of Node's timers, and so of those in libraries. */
+/** The longest delay that Node's timers accept. It also limits the timeouts of libraries, which use those timers. */
 export const DELAY_MS_MAX: number = 2 ** 31 - 1;
 
-/** Like `setTimeout`, for any delay. It waits in steps. */
+/** Like `setTimeout`, for any delay. It waits for a long delay in steps of `DELAY_MS_MAX`. */
 export class Timer {
-  readonly #act: () => void;
-  #step: NodeJS.Timeout;
+  readonly #callback: () => void;
+  #timeout: NodeJS.Timeout;
 
-  constructor(delayMs: number, act: () => void) {
-    this.#act = act;
-    this.#step = this.#wait(delayMs);
+  constructor(delayMs: number, callback: () => void) {
+    this.#callback = callback;
+    this.#timeout = this.#wait(delayMs);
   }
 
   /** Lets the process exit while the timer waits. */
   unref(): this {
-    this.#step.unref();
+    this.#timeout.unref();
     return this;
   }
 
   cancel(): void {
-    clearTimeout(this.#step);
+    clearTimeout(this.#timeout);
   }
 
   /** Starts the timer again with a new delay, whether or not it has fired. */
   restart(delayMs: number): void {
-    const hasRef = this.#step.hasRef();
+    const hasRef = this.#timeout.hasRef();
     this.cancel();
-    this.#step = this.#wait(delayMs);
+    this.#timeout = this.#wait(delayMs);
     if (!hasRef) this.unref();
   }
 
   #wait(delayMs: number): NodeJS.Timeout {
     return delayMs > DELAY_MS_MAX
       ? setTimeout(() => this.restart(delayMs - DELAY_MS_MAX), DELAY_MS_MAX)
-      : setTimeout(this.#act, Math.max(0, delayMs));
+      : setTimeout(this.#callback, Math.max(0, delayMs));
   }
 }
 

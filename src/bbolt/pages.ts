@@ -34,7 +34,7 @@ export interface BranchElement {
 
 /** Size of one read; a multiple of every page size. */
 const BLOCK_BYTES = 256 * 1024;
-/** Number of cached blocks. The pages of one branch may be anywhere in an old file. */
+/** Number of cached blocks. One is not enough: in a file that has long been in use, the children of a branch may be anywhere. */
 const BLOCKS_MAX = 32;
 /** Limit for a page with its overflow pages. etcd accepts no request whose key and value would need more. */
 const PAGE_RUN_BYTES_MAX = 1024 * 1024 * 1024;
@@ -50,10 +50,10 @@ export class PageReader {
     this.#meta = meta;
   }
 
-  /** Reads a page with its overflow pages. `flags` are the expected kinds. Throws QuorateError "corruption". */
+  /** Reads a page with its overflow pages. `allowedFlags` are the expected kinds. Throws QuorateError "corruption". */
   async read(
     id: number,
-    flags: number,
+    allowedFlags: number,
   ): Promise<{ readonly head: PageHeader; readonly page: Buffer }> {
     const { pageBytes, pageCount } = this.#meta;
     // Pages 0 and 1 are the meta pages.
@@ -62,8 +62,8 @@ export class PageReader {
     const first = await this.#bytes(id * pageBytes, pageBytes);
     const head = decodePageHead(first);
     if (head.id !== id) throw damaged(`page ${id} has the number ${head.id}`);
-    const isOneKind = head.flags !== 0 && (head.flags & (head.flags - 1)) === 0;
-    if (!isOneKind || (head.flags & flags) === 0) {
+    const hasExactlyOneFlag = head.flags !== 0 && (head.flags & (head.flags - 1)) === 0;
+    if (!hasExactlyOneFlag || (head.flags & allowedFlags) === 0) {
       throw damaged(`page ${id} has the wrong type ${head.flags}`);
     }
     const length = (1 + head.overflow) * pageBytes;
@@ -83,11 +83,11 @@ export class PageReader {
   }
 
   async #block(blockAt: number): Promise<Buffer> {
-    const known = this.#blocks.get(blockAt);
+    const cached = this.#blocks.get(blockAt);
     // Deleting and setting the block moves it to the end of the map.
     this.#blocks.delete(blockAt);
     const end = Math.min(blockAt + BLOCK_BYTES, this.#meta.pageCount * this.#meta.pageBytes);
-    const block = known ?? (await this.#source.read(blockAt, end - blockAt));
+    const block = cached ?? (await this.#source.read(blockAt, end - blockAt));
     this.#blocks.set(blockAt, block);
     if (this.#blocks.size > BLOCKS_MAX) {
       for (const oldest of this.#blocks.keys()) {
@@ -107,7 +107,7 @@ export function leafElements({ id, count }: PageHeader, page: Buffer): LeafEleme
   checkRoom(id, count, page);
   const elements: LeafElement[] = [];
   let previousEnd = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
-  for (let place = 0, at = PAGE_HEAD_BYTES; place < count; place++, at += ELEMENT_BYTES) {
+  for (let index = 0, at = PAGE_HEAD_BYTES; index < count; index++, at += ELEMENT_BYTES) {
     const flags = page.readUInt32LE(at);
     if (flags > BUCKET_FLAG)
       throw damaged(`page ${id} has an element of the unknown type ${flags}`);
@@ -132,7 +132,7 @@ export function branchElements({ id, count }: PageHeader, page: Buffer): BranchE
   if (count === 0) throw damaged(`branch page ${id} is empty`);
   const elements: BranchElement[] = [];
   let previousEnd = PAGE_HEAD_BYTES + count * ELEMENT_BYTES;
-  for (let place = 0, at = PAGE_HEAD_BYTES; place < count; place++, at += ELEMENT_BYTES) {
+  for (let index = 0, at = PAGE_HEAD_BYTES; index < count; index++, at += ELEMENT_BYTES) {
     const keyAt = at + page.readUInt32LE(at);
     const end = keyAt + page.readUInt32LE(at + 4);
     checkBounds(id, previousEnd, keyAt, end, page);
@@ -149,9 +149,10 @@ export function freePages({ id, count }: PageHeader, page: Buffer): number[] {
   const total = isCountInBody ? readU64(page, PAGE_HEAD_BYTES) : count;
   const from = PAGE_HEAD_BYTES + (isCountInBody ? 8 : 0);
   if (!(from + total * 8 <= page.length)) throw damaged(`freelist page ${id} is too short`);
-  return Array.from({ length: total }, (_, place) => readU64(page, from + place * 8));
+  return Array.from({ length: total }, (_, index) => readU64(page, from + index * 8));
 }
 
+/** The kinds of pages that make up a bucket's B+tree. */
 export const NODE_FLAGS: number = PageFlags.branch | PageFlags.leaf;
 
 function checkRoom(id: number, count: number, page: Buffer): void {

@@ -72,25 +72,25 @@ async function surveyWithin(client: Client, timeoutMs?: number): Promise<Survey>
   const probes = new Map<string, Promise<Probe>>();
   const probe = (endpoint: string): Promise<Probe> =>
     probes.get(endpoint) ?? remember(probes, endpoint, probeStatus(client, endpoint, timeoutMs));
-  const given = client.endpoints.map(probe);
+  const givenProbes = client.endpoints.map(probe);
   const lists = client.endpoints.map(async (endpoint): Promise<MemberList> => {
     const members = await client.cluster.list({ serializable: true, endpoint });
     return { members: members.toSorted(byName), source: await probe(endpoint) };
   });
   const survey = await surveyOf(client, await firstList(lists), probe);
-  const clusters = new Set((await Promise.all(given)).map(clusterOf).filter(Boolean));
-  if (clusters.size < 2) return survey;
+  const clusterIds = new Set((await Promise.all(givenProbes)).map(clusterIdOf).filter(Boolean));
+  if (clusterIds.size < 2) return survey;
   // The given endpoints belong to several clusters. The fastest answer must not decide which one is surveyed, because a member
   // that was split off looks healthy by itself. A cluster with a leader is preferred, and then the one with the most members.
-  const all = (await Promise.allSettled(lists)).flatMap((one) =>
+  const allLists = (await Promise.allSettled(lists)).flatMap((one) =>
     one.status === "fulfilled" ? one.value : [],
   );
   const leaderRank = ({ source }: MemberList): number =>
     Number(typeof source !== "string" && source.status.leader !== 0n);
-  const [main] = all.toSorted(
+  const [preferred] = allLists.toSorted(
     (a, b) => leaderRank(b) - leaderRank(a) || b.members.length - a.members.length,
   );
-  return main === undefined ? survey : await surveyOf(client, main, probe);
+  return preferred === undefined ? survey : await surveyOf(client, preferred, probe);
 }
 
 /** Finds an address at which each member of the list answers, or the reason why there is none. `probe` caches its results. */
@@ -99,47 +99,66 @@ async function surveyOf(
   { members: listed, source }: MemberList,
   probe: (endpoint: string) => Promise<Probe>,
 ): Promise<Survey> {
+  // Whether an answer comes from another cluster than the list. An unknown cluster ID (0) does not count as another.
   const isForeign = (other: Probe): boolean =>
-    clusterOf(source) !== 0n && clusterOf(other) !== 0n && clusterOf(other) !== clusterOf(source);
-  const probeAdvertised = ({ clientUrls }: Member) => client.usableUrls(clientUrls).map(probe);
+    clusterIdOf(source) !== 0n &&
+    clusterIdOf(other) !== 0n &&
+    clusterIdOf(other) !== clusterIdOf(source);
   const reached: ReachedMember[] = [];
   const unreached: Survey["unreached"][number][] = [];
-  const found = await Promise.all(
-    listed.map(async (member) => {
-      // After --force-new-cluster, a member has its old ID in another cluster.
-      const isThisMember = (answer: Answer): boolean =>
-        answer.status.header?.memberId === member.id && !isForeign(answer);
-      // The advertised URLs may work only inside the cluster's network, and a given endpoint may be a load balancer.
-      const advertised = await firstOf(isThisMember, probeAdvertised(member));
-      if (advertised !== null) return advertised;
-      const fallback = await firstOf(isThisMember, client.endpoints.map(probe));
-      const failures = await Promise.all(probeAdvertised(member));
-      const refusingUrls = client
-        .usableUrls(member.clientUrls)
-        .filter((_, at) => isRefused(failures[at]))
-        .map((url) => printable(url));
-      return fallback && { ...fallback, refusingUrls };
-    }),
+  const answers = await Promise.all(
+    listed.map((member) => findMember(client, member, probe, isForeign)),
   );
   // The servers that answer at the address of an unreached member. Its `reason` reports them, so `foreignEndpoints` does not.
   const namedInReasons = new Set<string>();
   for (const [at, member] of listed.entries()) {
     const label = member.name === "" ? idText(member.id) : printable(member.name);
-    const answer = found[at];
+    const answer = answers[at];
     if (answer) reached.push({ ...member, label, ...answer });
     else {
-      const atFirstUrl = await probeAdvertised(member)[0];
+      const atFirstUrl = await probeAdvertised(client, member, probe)[0];
       if (atFirstUrl !== undefined) namedInReasons.add(identityOf(atFirstUrl));
-      unreached.push({ ...member, label, reason: reasonOf(member, atFirstUrl, isForeign) });
+      unreached.push({ ...member, label, reason: whyUnreached(member, atFirstUrl, isForeign) });
     }
   }
-  const given = await Promise.all(client.endpoints.map(probe));
-  const foreignEndpoints = given.flatMap((one) =>
+  const atGivenEndpoints = await Promise.all(client.endpoints.map(probe));
+  const foreignEndpoints = atGivenEndpoints.flatMap((one) =>
     typeof one !== "string" && isForeign(one) && !namedInReasons.has(identityOf(one))
       ? printable(one.endpoint)
       : [],
   );
   return { reached, unreached, foreignEndpoints };
+}
+
+/** Returns the member's own answer, from a URL that it advertises or else from a given endpoint; null if there is none. */
+async function findMember(
+  client: Client,
+  member: Member,
+  probe: (endpoint: string) => Promise<Probe>,
+  isForeign: (probe: Probe) => boolean,
+): Promise<(Answer & Pick<ReachedMember, "refusingUrls">) | null> {
+  // The member ID alone is not enough: after --force-new-cluster, a member has its old ID in another cluster.
+  const isThisMember = (answer: Answer): boolean =>
+    answer.status.header?.memberId === member.id && !isForeign(answer);
+  const atAdvertisedUrl = await firstAnswer(isThisMember, probeAdvertised(client, member, probe));
+  if (atAdvertisedUrl !== null) return atAdvertisedUrl;
+  // The advertised URLs may work only inside the cluster's network. So try the given endpoints, each of which may be a load
+  // balancer that leads to any member.
+  const atGivenEndpoint = await firstAnswer(isThisMember, client.endpoints.map(probe));
+  const failures = await Promise.all(probeAdvertised(client, member, probe));
+  const refusingUrls = client
+    .usableUrls(member.clientUrls)
+    .filter((_, at) => isRefused(failures[at]))
+    .map((url) => printable(url));
+  return atGivenEndpoint === null ? null : { ...atGivenEndpoint, refusingUrls };
+}
+
+function probeAdvertised(
+  client: Client,
+  { clientUrls }: Member,
+  probe: (endpoint: string) => Promise<Probe>,
+): Promise<Probe>[] {
+  return client.usableUrls(clientUrls).map(probe);
 }
 
 /** Calls a method at each member. `what` completes "Could not get … from kv-0". */
@@ -211,7 +230,8 @@ async function probeStatus(client: Client, endpoint: string, timeoutMs?: number)
   }
 }
 
-async function firstOf(
+/** Resolves with the first wanted answer that arrives, or with null if no probe has one. */
+async function firstAnswer(
   isWanted: (answer: Answer) => boolean,
   probes: readonly Promise<Probe>[],
 ): Promise<Answer | null> {
@@ -228,15 +248,19 @@ function isRefused(probe: Probe | undefined): boolean {
 }
 
 /** Returns the cluster ID in a probe, or 0 if it is unknown. */
-function clusterOf(probe: Probe): bigint {
+function clusterIdOf(probe: Probe): bigint {
   return typeof probe === "string" ? 0n : (probe.status.header?.clusterId ?? 0n);
 }
 
+/** Returns a text that identifies the server that has answered, by its cluster and member IDs; empty if none has. */
 function identityOf(probe: Probe): string {
-  return typeof probe === "string" ? "" : `${clusterOf(probe)} ${probe.status.header?.memberId}`;
+  return typeof probe === "string" ? "" : `${clusterIdOf(probe)} ${probe.status.header?.memberId}`;
 }
 
-function reasonOf(
+/**
+ * Returns the `reason` of an unreached member. `probe` is the result at its first usable URL; undefined if it has no such URL.
+ */
+function whyUnreached(
   { clientUrls }: Member,
   probe: Probe | undefined,
   isForeign: (probe: Probe) => boolean,

@@ -1,6 +1,6 @@
 /**
- * Adds up the writes of clients. A member uses this to count its own clients, and the report uses it to merge the members'
- * counts.
+ * Adds up the writes of clients, for the report on the clients that write most (`writers.ts`). A member uses this to count its
+ * own clients, and the report uses it to merge the members' counts.
  */
 
 /**
@@ -16,8 +16,12 @@ type Figures = Pick<WriteLoad, "writes" | "bytes" | "rejected" | "inner" | "lead
 
 /**
  * Adds up the writes of a client under a prefix, such as `/registry/pods/`. It also finds the inner prefix that has most of their
- * weight. An inner prefix has one more segment, such as `/registry/pods/prod/`. A running majority vote (Boyer-Moore) finds it in
- * constant memory.
+ * weight. An inner prefix has one more segment, such as `/registry/pods/prod/`.
+ *
+ * A running majority vote (Boyer-Moore) finds it in constant memory. Each write votes for its inner prefix, with its weight. A
+ * vote for the current winner raises the winner's lead, and any other vote lowers it. For example, after a weight of 500 under
+ * `prod/`, a weight of 200 under `test/` leaves `prod/` with a lead of 300. Another 400 under `test/` makes that the winner, with
+ * a lead of 100.
  */
 export class WriteLoad {
   writes = 0;
@@ -29,6 +33,7 @@ export class WriteLoad {
   /** The winner's lead in the vote. At least this much weight (see `weightOf`) is under `inner`. */
   lead = 0;
 
+  /** Adds writes that vote for `inner` with the weight `lead`. They may be the figures of another `WriteLoad`. */
   add({ writes, bytes, rejected, inner, lead }: Figures): void {
     this.writes += writes;
     this.bytes += bytes;
@@ -46,7 +51,7 @@ export class WriteLoad {
 
   /**
    * Returns `inner` if it is sure to have more than half of the weight, and otherwise an empty text. A prefix with more than
-   * three quarters of the weight is always found.
+   * three quarters of the weight is always found, because the other votes cancel less than one quarter.
    */
   get dominant(): string {
     return this.lead > this.weight / 2 ? this.inner : "";

@@ -9,7 +9,7 @@ import type { Version } from "../mvcc/version.ts";
 
 export interface PutReply {
   readonly kind: "put";
-  /** The revision in the nested header, if the operation belongs to a transaction. */
+  /** In a transaction, the response of each operation has a header of its own. This is the revision in that header. */
   readonly revision: Revision;
   /** The previous version; null if there is none or the request does not want it. */
   readonly previous: Version | null;
@@ -64,11 +64,14 @@ export type Reply =
       readonly revision: Revision;
     }
   | { readonly kind: "alarm"; readonly alarms: readonly AlarmMember[]; readonly revision: Revision }
-  /** `index` is that of the entry that announced the token, and a part of the token. */
+  /** A login has succeeded. `index` is the log index of the login's entry, which becomes a part of the client's token. */
   | { readonly kind: "authenticated"; readonly index: number; readonly revision: Revision }
   | { readonly kind: "done"; readonly revision: Revision };
 
-/** Returns the oldest revision that is needed to read the rows of a reply, at most `newest`. */
+/**
+ * Returns the oldest revision that must stay readable for the rows of a reply. That is `newest`, unless the reply has a range
+ * that asks for an earlier revision.
+ */
 export function oldestRevision(op: OpReply, newest: number): number {
   switch (op.kind) {
     case "range":

@@ -1,10 +1,10 @@
 /**
  * The write-ahead log. Appends are grouped into batches, each of which takes one write and one sync. Only one batch is in flight
- * at a time. The batches go into files called segments, which are created in advance. A segment is released, to be reused or
- * removed, when its entries are no longer needed.
+ * at a time. The batches go into files called segments, which are created in advance and numbered by their generation. A segment
+ * is released, to be reused or removed, when its entries are no longer needed.
  *
  * Each batch has Raft's hard state. A separate vote file has a second copy of the term and the vote, in two slots that are
- * written in turn.
+ * written in turn. `format.ts` has the layout of both.
  */
 import { assert, assertDefined } from "../base/assert.ts";
 import { deferred, type Deferred } from "../base/deferred.ts";
@@ -36,7 +36,7 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
 const FIRST_SEGMENT_BYTES = 4 * 1024 * 1024;
 const BUFFER_BYTES = 1024 * 1024;
 /** The next segment should be ready once this fraction of the current one is used. */
-const READY_AT = 0.75;
+const NEXT_SEGMENT_READY_AT = 0.75;
 
 /** Where the next batch is written. */
 interface Tail {
@@ -56,28 +56,34 @@ interface InFlight {
 export class Wal {
   readonly #options: WalOptions;
   readonly #device: LogDevice;
+  /** The location and the term of each durable entry. */
   readonly #map: LogMap;
+  /** A random number that all batches of this log share, so that a client's data cannot be mistaken for a batch. */
   readonly #salt: number;
   readonly #allocator: SegmentAllocator;
   readonly #queue = new AppendQueue();
   readonly #encoder = new BatchEncoder();
   /** The size of new segments. It grows when an entry needs more. */
   #segmentBytes: number;
+  /** Null until the first batch of a new log opens a segment. */
   #tail: Tail | null;
+  /** The sequence number of the next batch to become durable. */
   #sequence: number;
+  /** The checksum of the last durable batch. The next batch repeats it, which chains the batches together. */
   #previousCrc: number;
   /** Hard state of the next batch, unless a queued append changes it. */
   #hardState: HardState;
   /** Term and vote in both copies on disk, once the write in flight is durable. */
   #votedTerm: Term;
   #votedFor: bigint;
+  /** Numbers the writes of the vote file. It selects the slot, and tells recovery which slot is newer. */
   #voteCounter: number;
   /** Write the vote file with the next batch even if the vote did not change. */
-  #voteDue = false;
+  #isVoteRewriteDue = false;
   /** Last index once everything queued is durable. */
-  #queuedLast: Index;
+  #lastQueuedIndex: Index;
   /** The number of calls of `reset` that are not durable yet. */
-  #resets = 0;
+  #pendingResets = 0;
   #inFlight: InFlight | null = null;
   /** Set if recovery has found missing batches and ignored the segments before them. `release` removes those segments. */
   #gap: Gap | null;
@@ -95,7 +101,7 @@ export class Wal {
   #syncs = 0;
   #bytesWritten = 0;
 
-  readonly #written = (): void => this.#onWritten();
+  readonly #onWriteSucceeded = (): void => this.#onWritten();
   readonly #onWriteFailed = (error: unknown): void => this.#fail(QuorateError.from(error));
 
   /**
@@ -104,51 +110,52 @@ export class Wal {
    */
   static async open(options: WalOptions): Promise<{ wal: Wal; recovery: WalRecovery }> {
     const { device, logger, metadata, random } = options;
-    const found = recover(device, metadata);
+    const recovered = recover(device, metadata);
     if (!device.list().includes(VOTE_FILE)) {
-      if (found.last !== null)
+      if (recovered.last !== null)
         logger.warn({ file: VOTE_FILE }, "the vote file is missing; recreating it");
+      // The last argument sets the pace: 1 means that the whole file is needed now.
       await device.create(VOTE_FILE, VOTE_FILE_SIZE, null, () => 1);
     }
-    const salt = found.salt ?? random.between(1, Number.MAX_SAFE_INTEGER);
-    const wal = new Wal(options, found, salt);
-    await wal.#rewriteRecovered(found);
+    const salt = recovered.salt ?? random.between(1, Number.MAX_SAFE_INTEGER);
+    const wal = new Wal(options, recovered, salt);
+    await wal.#rewriteRecovered(recovered);
     const recovery: WalRecovery = {
-      hardState: found.hardState,
-      firstIndex: found.map.first,
-      lastIndex: found.map.last,
-      tornBytes: found.tornBytes,
-      fresh: found.last === null && found.vote === null,
+      hardState: recovered.hardState,
+      firstIndex: recovered.map.first,
+      lastIndex: recovered.map.last,
+      tornBytes: recovered.tornBytes,
+      fresh: recovered.last === null && recovered.vote === null,
     };
-    if (found.tornBytes > 0) {
-      const at = { file: wal.#tail?.name, offset: wal.#tail?.offset, bytes: found.tornBytes };
+    if (recovered.tornBytes > 0) {
+      const at = { file: wal.#tail?.name, offset: wal.#tail?.offset, bytes: recovered.tornBytes };
       logger.warn(at, "discarded the last batch of the log, which is incomplete");
     }
-    if (found.gap !== null) {
-      const fields = { files: found.gap.before, reason: found.gap.error.message };
+    if (recovered.gap !== null) {
+      const fields = { files: recovered.gap.before, reason: recovered.gap.error.message };
       logger.warn(fields, "ignoring old log files that are not contiguous with the newer ones");
     }
     return { wal, recovery };
   }
 
-  private constructor(options: WalOptions, found: Recovered, salt: number) {
+  private constructor(options: WalOptions, recovered: Recovered, salt: number) {
     this.#options = options;
     this.#device = options.device;
     this.#segmentBytes = options.segmentBytes ?? SEGMENT_BYTES;
-    this.#map = found.map;
-    this.#gap = found.gap;
+    this.#map = recovered.map;
+    this.#gap = recovered.gap;
     this.#salt = salt;
-    this.#sequence = found.sequence;
-    this.#previousCrc = found.last?.crc ?? 0;
-    this.#hardState = found.hardState;
-    this.#votedTerm = found.hardState.term;
-    this.#votedFor = found.hardState.vote;
-    this.#voteCounter = found.vote?.counter ?? 0;
-    this.#queuedLast = found.map.last;
-    const newest = found.map.segments.at(-1);
+    this.#sequence = recovered.sequence;
+    this.#previousCrc = recovered.last?.crc ?? 0;
+    this.#hardState = recovered.hardState;
+    this.#votedTerm = recovered.hardState.term;
+    this.#votedFor = recovered.hardState.vote;
+    this.#voteCounter = recovered.vote?.counter ?? 0;
+    this.#lastQueuedIndex = recovered.map.last;
+    const newest = recovered.map.segments.at(-1);
     this.#tail = null;
-    if (newest !== undefined && found.last !== null) {
-      const offset = found.last.offset + found.last.size;
+    if (newest !== undefined && recovered.last !== null) {
+      const offset = recovered.last.offset + recovered.last.size;
       this.#tail = { name: newest.name, generation: newest.generation, size: newest.size, offset };
     }
     this.#allocator = new SegmentAllocator({
@@ -158,10 +165,12 @@ export class Wal {
       // `roomBytes` leaves disk space for the store. The first segment is exempt, because the member cannot start without it.
       roomBytes: () => (this.#tail === null ? Infinity : (options.roomBytes?.() ?? Infinity)),
       usedBytes: () => this.#usedBytes(),
-      empty: found.empty,
-      generation: (found.empty.at(-1)?.generation ?? newest?.generation ?? 0) + 1,
+      empty: recovered.empty,
+      generation: (recovered.empty.at(-1)?.generation ?? newest?.generation ?? 0) + 1,
       newestBytes: newest?.size ?? 0,
-      needed: () => (this.#tail === null ? 1 : this.#tail.offset / (READY_AT * this.#tail.size)),
+      // The fraction of the next segment that should be filled with zeros by now. It grows as the current segment is used up.
+      needed: () =>
+        this.#tail === null ? 1 : this.#tail.offset / (NEXT_SEGMENT_READY_AT * this.#tail.size),
       onReady: () => this.#writeNext(),
       onFull: (full) => {
         options.onFull?.(full);
@@ -175,8 +184,8 @@ export class Wal {
    * Rewrites the last batch and the vote. A process that was killed during a write may have left them in the page cache only, and
    * from now on they count as durable. Then starts to create the next segment, and waits for it if the log has none.
    */
-  async #rewriteRecovered(found: Recovered): Promise<void> {
-    const { last } = found;
+  async #rewriteRecovered(recovered: Recovered): Promise<void> {
+    const { last } = recovered;
     if (last !== null) {
       const bytes = this.#device.read(last.name, last.offset, last.size);
       await this.#device.write(last.name, last.offset, bytes);
@@ -184,7 +193,8 @@ export class Wal {
     await this.#writeVote();
     this.#encoder.use(this.#device.buffer(BUFFER_BYTES));
     this.#allocator.ensure();
-    if (this.#tail !== null || found.empty.length > 0) return;
+    const hasSegment = this.#tail !== null || recovered.empty.length > 0;
+    if (hasSegment) return;
     await this.#allocator.settled();
     if (!this.#allocator.full) return;
     throw new QuorateError("resourceExhausted", "no disk space for the first log file");
@@ -297,9 +307,9 @@ export class Wal {
     assert(!this.#closing, "nothing is appended to a closing log");
     const first = entries[0];
     if (first !== undefined) {
-      assert(first.index <= this.#queuedLast + 1, "entries leave no gap");
+      assert(first.index <= this.#lastQueuedIndex + 1, "entries leave no gap");
       assert(first.index >= this.#map.first, "released entries are not replaced");
-      this.#queuedLast = (first.index + entries.length - 1) as Index;
+      this.#lastQueuedIndex = (first.index + entries.length - 1) as Index;
     }
     this.#queue.push(entries, hardState, onDurable);
     this.#writeNext();
@@ -317,7 +327,7 @@ export class Wal {
 
   /** Rewrites the second copy of term and vote, in the older of its two slots. */
   rewriteVote(): Promise<void> {
-    this.#voteDue = true;
+    this.#isVoteRewriteDue = true;
     return new Promise((resolve) => this.append([], null, resolve));
   }
 
@@ -330,14 +340,14 @@ export class Wal {
    * Whether a `reset` is not durable yet. Until then the log has its old entries, some of which may never have been committed.
    */
   get isResetting(): boolean {
-    return this.#resets > 0;
+    return this.#pendingResets > 0;
   }
 
   /** Called after a snapshot was installed: the log restarts empty after this entry. */
   reset(index: Index, term: Term, hardState: HardState, onDurable: () => void): void {
     assert(!this.#closing, "a closing log is not reset");
-    this.#queuedLast = index;
-    this.#resets++;
+    this.#lastQueuedIndex = index;
+    this.#pendingResets++;
     this.#queue.pushReset({ index, term }, hardState, onDurable);
     this.#writeNext();
   }
@@ -402,7 +412,7 @@ export class Wal {
     const fits = batchBytes <= tail.size - tail.offset;
     assert(fits || tail.size < this.#segmentBytes, "an entry fits a whole segment");
     const group = fits ? this.#queue.take(count) : [];
-    this.#reserve(fits ? batchBytes : toBlocks(HEADER_SIZE + metadataBytes));
+    this.#resizeBuffer(fits ? batchBytes : toBlocks(HEADER_SIZE + metadataBytes));
     this.#send(tail, group);
   }
 
@@ -417,7 +427,7 @@ export class Wal {
   }
 
   /** Makes the encoder's buffer hold at least `size` bytes. Shrinks the buffer again after an unusually large batch. */
-  #reserve(size: number): void {
+  #resizeBuffer(size: number): void {
     const { capacity } = this.#encoder;
     const wanted = Math.max(BUFFER_BYTES, roundUpToPowerOfTwo(size));
     const usualBytesMax = 2 * GROUP_BYTES_MAX;
@@ -428,12 +438,13 @@ export class Wal {
   /** Encodes the group as one batch, and starts to write it at `tail`. */
   #send(tail: Tail, group: readonly QueuedAppend[]): void {
     const reset = group[0]?.reset ?? null;
-    const base = baseOf(group, this.#map.last);
-    const first = (base + 1) as Index;
+    const previousIndex = baseOf(group, this.#map.last);
+    const first = (previousIndex + 1) as Index;
     const previousTerm =
-      reset?.term ?? assertDefined(this.#map.term(base), "entries follow one that the log knows");
+      reset?.term ??
+      assertDefined(this.#map.term(previousIndex), "entries follow one that the log knows");
     this.#encoder.begin(first, previousTerm);
-    let last = base;
+    let last = previousIndex;
     if (tail.offset === 0) this.#encoder.metadata(this.#options.metadata);
     for (const { entries } of group) {
       this.#encoder.append(entries);
@@ -454,13 +465,15 @@ export class Wal {
     const batch = this.#encoder.finish(head, tail.offset);
     const onDurable = group.flatMap((waiting) => waiting.onDurable ?? []);
     this.#inFlight = { onDurable, batch, startedAt: this.#options.clock.now() };
-    this.#write(tail, batch).then(this.#written, this.#onWriteFailed);
+    this.#write(tail, batch).then(this.#onWriteSucceeded, this.#onWriteFailed);
   }
 
+  /** Writes the batch, and before it the vote file if that is out of date or due to be rewritten. */
   #write(tail: Tail, batch: EncodedBatch): Promise<void> {
     const { term, vote } = this.#hardState;
-    const needsVoteWrite = term !== this.#votedTerm || vote !== this.#votedFor || this.#voteDue;
-    this.#voteDue = false;
+    const needsVoteWrite =
+      term !== this.#votedTerm || vote !== this.#votedFor || this.#isVoteRewriteDue;
+    this.#isVoteRewriteDue = false;
     if (!needsVoteWrite) return this.#device.write(tail.name, tail.offset, batch.bytes);
     this.#votedTerm = term;
     this.#votedFor = vote;
@@ -498,7 +511,7 @@ export class Wal {
     const { onWrite, clock } = this.#options;
     onWrite?.((clock.now() - startedAt) / 1000, batch.bytes.length);
     if (batch.reset) {
-      this.#resets--;
+      this.#pendingResets--;
       this.release(batch.first);
     }
     // The next write starts first, so that the disk works while the callbacks run.

@@ -34,7 +34,7 @@ export function badArgs(message: string): CtlError {
 }
 
 /** The error texts that etcd's client library knows, and prints as they are. It prints other errors with their gRPC status. */
-const KNOWN: ReadonlySet<string> = new Set(
+const ETCD_ERROR_TEXTS: ReadonlySet<string> = new Set(
   Object.values(API_ERRORS)
     .map(({ text }) => text)
     .filter((text) => text.startsWith("etcdserver: ")),
@@ -45,11 +45,12 @@ export function messageOf(thrown: unknown): string {
   if (!(thrown instanceof Error)) return String(thrown);
   const isCanceled = thrown instanceof ClientError && thrown.code === "cancelled";
   if (isCanceled && thrown.cause instanceof Error) {
+    // The command's own signal has ended the call. These are the texts that Go prints for that.
     const isTimeout = thrown.cause.name === "TimeoutError";
     return isTimeout ? "context deadline exceeded" : "context canceled";
   }
   const isFromServer = thrown instanceof ClientError && thrown.endpoint !== null;
-  if (!isFromServer || KNOWN.has(thrown.message)) return thrown.message;
+  if (!isFromServer || ETCD_ERROR_TEXTS.has(thrown.message)) return thrown.message;
   if (thrown.code === "deadlineExceeded" || thrown.code === "cancelled") return thrown.message;
   return statusText({ code: thrown.code, text: thrown.message });
 }

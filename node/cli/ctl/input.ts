@@ -1,6 +1,6 @@
 /**
- * Reads words, lines and passwords from standard input. Each call consumes only what it returns: a pasted password and its
- * confirmation may arrive in one chunk.
+ * Reads words, lines and passwords from standard input, for `quorate ctl`. Each call consumes only what it returns: a pasted
+ * password and its confirmation may arrive in one chunk.
  */
 import type { Readable } from "node:stream";
 import { ReadStream } from "node:tty";
@@ -13,7 +13,7 @@ export class Input {
   readonly #io: CommandIo;
   #stdin: Readable;
   /** Received but not consumed yet. */
-  readonly #rest = new LineDecoder("standard input");
+  readonly #buffered = new LineDecoder("standard input");
 
   constructor(io: CommandIo) {
     this.#io = io;
@@ -22,7 +22,7 @@ export class Input {
 
   /** Yields the raw bytes of the input until it ends. On a terminal, Ctrl-D ends it. */
   async *pieces(): AsyncGenerator<Buffer, void, undefined> {
-    do yield this.#rest.take();
+    do yield this.#buffered.take();
     while (await this.#receive());
   }
 
@@ -71,7 +71,11 @@ export class Input {
   async #typedPassword(): Promise<string> {
     const entry = new PasswordEntry();
     for (;;) {
-      for (let [byte] = this.#rest.take(1); byte !== undefined; [byte] = this.#rest.take(1)) {
+      for (
+        let [byte] = this.#buffered.take(1);
+        byte !== undefined;
+        [byte] = this.#buffered.take(1)
+      ) {
         const state = entry.type(byte);
         if (state === "done") return entry.text;
         if (state === "interrupted") throw new CtlError(Exit.signal, "");
@@ -85,10 +89,10 @@ export class Input {
     allowsInvalidBytes = false,
   ): Promise<{ readonly text: string; readonly isWhole: boolean }> {
     for (;;) {
-      const text = this.#rest.next(allowsInvalidBytes);
+      const text = this.#buffered.next(allowsInvalidBytes);
       if (text !== null) return { text, isWhole: true };
       if (!(await this.#receive()))
-        return { text: this.#rest.last(allowsInvalidBytes), isWhole: false };
+        return { text: this.#buffered.last(allowsInvalidBytes), isWhole: false };
     }
   }
 
@@ -106,7 +110,7 @@ export class Input {
     const stdin = this.#stdin;
     const { promise, resolve, reject } = Promise.withResolvers<boolean>();
     const onData = (chunk: Buffer | string): void => {
-      this.#rest.add(typeof chunk === "string" ? Buffer.from(chunk) : chunk);
+      this.#buffered.add(typeof chunk === "string" ? Buffer.from(chunk) : chunk);
       resolve(true);
     };
     const onEnd = (): void => {

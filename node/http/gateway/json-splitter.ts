@@ -1,6 +1,6 @@
 /**
- * Cuts the body of a request into JSON values while it arrives. Each character is read only twice: when it arrives, and when its
- * value is complete. A body therefore costs the same whether it arrives in many small pieces or in one.
+ * Cuts the body of a request to the HTTP API into JSON values while it arrives. Each character is read only twice: when it
+ * arrives, and when its value is complete. A body therefore costs the same whether it arrives in many small pieces or in one.
  */
 import { QuorateError } from "../../../src/base/errors.ts";
 import { checkJson, isSpace } from "./json-syntax.ts";
@@ -12,17 +12,15 @@ const CLOSE_BRACE = 0x7d;
 const OPEN_BRACKET = 0x5b;
 const CLOSE_BRACKET = 0x5d;
 /** Characters within a string, up to a quote or a backslash. */
-const PLAIN = /[^"\\]*/y;
+const PLAIN_RUN = /[^"\\]*/y;
 
 export class JsonSplitter {
   readonly #sizeMax: number;
   readonly #decoder = new TextDecoder("utf-8", { ignoreBOM: true });
   /** The pieces of the current value that were scanned already. */
   #pieces: string[] = [];
-  /** The total length of `#pieces`. */
-  #size = 0;
-  /** What has arrived and was not scanned yet. */
-  #rest = "";
+  #piecesLength = 0;
+  #unscanned = "";
   #depth = 0;
   #inString = false;
   #escaped = false;
@@ -34,16 +32,16 @@ export class JsonSplitter {
 
   /** Size of the incomplete text, in UTF-16 units. */
   get size(): number {
-    return this.#size + this.#rest.length;
+    return this.#piecesLength + this.#unscanned.length;
   }
 
   push(bytes: Uint8Array): void {
-    this.#rest += this.#decoder.decode(bytes, { stream: true });
+    this.#unscanned += this.#decoder.decode(bytes, { stream: true });
   }
 
   /** Call this at the end of the body. */
   finish(): void {
-    this.#rest += this.#decoder.decode();
+    this.#unscanned += this.#decoder.decode();
   }
 
   /**
@@ -52,35 +50,36 @@ export class JsonSplitter {
    */
   next(hasBodyEnded: boolean): string | null {
     const end = this.#scan();
-    this.#size += end ?? this.#rest.length;
-    if (this.#size > this.#sizeMax) {
+    this.#piecesLength += end ?? this.#unscanned.length;
+    if (this.#piecesLength > this.#sizeMax) {
       throw new QuorateError(
         "resourceExhausted",
         `a JSON value larger than ${this.#sizeMax} bytes`,
       );
     }
     if (end === null) {
-      if (this.#rest !== "") this.#pieces.push(this.#rest);
-      this.#rest = "";
+      if (this.#unscanned !== "") this.#pieces.push(this.#unscanned);
+      this.#unscanned = "";
       if (!hasBodyEnded || this.#pieces.length === 0) return null;
+      // The body has ended within a value, which `checkJson` rejects below.
     } else {
-      this.#pieces.push(this.#rest.slice(0, end));
-      this.#rest = this.#rest.slice(end);
+      this.#pieces.push(this.#unscanned.slice(0, end));
+      this.#unscanned = this.#unscanned.slice(end);
     }
     const value = this.#pieces.join("");
     this.#pieces = [];
-    this.#size = 0;
+    this.#piecesLength = 0;
     checkJson(value);
     return value;
   }
 
   /**
-   * Returns the end of the current value in `#rest`, or null if the value is incomplete. Braces and brackets are only counted
-   * here; `checkJson` checks that they match.
+   * Returns the end of the current value in `#unscanned`, or null if the value is incomplete. Braces and brackets are only
+   * counted here; `checkJson` checks that they match.
    */
   #scan(): number | null {
     if (this.#pieces.length === 0) this.#skipSpace();
-    const text = this.#rest;
+    const text = this.#unscanned;
     for (let at = 0; at < text.length; at++) {
       const code = text.charCodeAt(at);
       if (this.#escaped) this.#escaped = false;
@@ -88,9 +87,10 @@ export class JsonSplitter {
         if (code === BACKSLASH) this.#escaped = true;
         else if (code === QUOTE) this.#inString = false;
         else {
-          PLAIN.lastIndex = at;
-          PLAIN.test(text);
-          at = PLAIN.lastIndex - 1;
+          // Skip to the next quote or backslash in one step.
+          PLAIN_RUN.lastIndex = at;
+          PLAIN_RUN.test(text);
+          at = PLAIN_RUN.lastIndex - 1;
         }
       } else if (code === OPEN_BRACE || code === OPEN_BRACKET) this.#depth++;
       else if (code === CLOSE_BRACE || code === CLOSE_BRACKET) {
@@ -100,7 +100,8 @@ export class JsonSplitter {
           return at + 1;
         }
       } else if (this.#depth === 0) {
-        // A value that is neither an object nor an array. It is no message, and causes an error later.
+        // A value that is neither an object nor an array; `checkJson` returns its length. It cannot be a request message, and
+        // causes an error later.
         return at + checkJson(text.slice(at));
       } else if (code === QUOTE) this.#inString = true;
     }
@@ -109,7 +110,7 @@ export class JsonSplitter {
 
   #skipSpace(): void {
     let at = 0;
-    while (isSpace(this.#rest.charCodeAt(at))) at++;
-    if (at > 0) this.#rest = this.#rest.slice(at);
+    while (isSpace(this.#unscanned.charCodeAt(at))) at++;
+    if (at > 0) this.#unscanned = this.#unscanned.slice(at);
   }
 }

@@ -2,12 +2,17 @@
 import { digestOf } from "../../base/digest.ts";
 import { FIELD_MANAGER } from "../../kube/resources.ts";
 
+/** On the pods of members: "voter" or "learner". */
 export const ROLE_LABEL = "quorate.io/role";
+/** On the pod of a surge member: "true". */
 export const SURGE_LABEL = "quorate.io/surge";
 export const CLUSTER_LABEL = "quorate.io/cluster";
 /** On pods, from the StatefulSet controller: the revision of the template that they match. */
 export const REVISION_LABEL = "controller-revision-hash";
-/** On pods: a digest of their boot file. When it changes, the kubelet refreshes the volume at once. */
+/**
+ * On pods: a digest of their boot file, which has the member's boot ticket and fence. When the digest changes, the kubelet
+ * refreshes the volume with that file at once.
+ */
 export const BOOT_ANNOTATION = "quorate.io/boot";
 /** On a pod whose CPU and memory are being changed: the revision that it will get. Until then the pod matches no template. */
 export const RESIZING_ANNOTATION = "quorate.io/resizing-to";
@@ -39,14 +44,18 @@ export interface ClusterNames {
   readonly statefulSet: string;
   readonly peerService: string;
   readonly clientService: string;
+  /** The ConfigMap with the boot files of the members. */
   readonly boot: string;
   readonly journal: string;
+  /** The ConfigMap that lists the users that the operator has deleted, because a restored backup may still have them. */
   readonly deletedUsers: string;
+  /** The Secret with the CA. */
   readonly authority: string;
   readonly serverTls: string;
   readonly peerTls: string;
   readonly clientTls: string;
   readonly operatorTls: string;
+  /** The Secret with root's passwords. */
   readonly operatorAuth: string;
 }
 
@@ -76,13 +85,17 @@ export function claimName(cluster: string, ordinal: number): string {
 }
 
 /**
- * Returns the name of a restore Job. It is deterministic, so that two operators cannot create two Jobs for one restore. The stage
- * `Build` has a name of its own, because earlier releases conclude from a successful "restore" Job that the data is replaced.
+ * Returns the name of a restore Job. `nonce` identifies the restore. The name is deterministic, so that two operators cannot
+ * create two Jobs for one restore.
+ *
+ * The Job of the stage `Build` is named "build" instead of "restore". An operator of an earlier release would conclude from a
+ * successful "restore" Job that the data is already replaced.
  */
 export function restoreJobName(cluster: string, nonce: string, stage?: string): string {
   return `${cluster}-${stage === "Build" ? "build" : "restore"}-${digestOf(nonce).slice(0, 8)}`;
 }
 
+/** The Job that serves the files of a backup claim to a restore's Jobs on other nodes. */
 export function relayJobName(cluster: string, nonce: string): string {
   return `${cluster}-relay-${digestOf(nonce).slice(0, 8)}`;
 }

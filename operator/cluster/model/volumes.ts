@@ -32,30 +32,39 @@ export function claimPatch(change: ClaimChange): object {
     : { spec: { volumeAttributesClassName: change.attributesClass } };
 }
 
+/** Returns `storage` with the StorageClass `name`, or without a StorageClass if `name` is undefined. */
 export function withClass(storage: Storage, name: string | undefined): Storage {
   const { storageClassName: _before, ...rest } = storage;
   return name === undefined ? rest : { ...rest, storageClassName: name };
 }
 
-/** Returns `asked` without the changes that need new volumes, and without the lower quota that goes with a smaller size. */
+/**
+ * Returns the spec `asked`, but holds back its changes that need new volumes. These fields keep their values from `earlier`:
+ *
+ * - The StorageClass. If `asked` names another one, the attributes class is held back too, since it belongs to the class's
+ *   driver.
+ * - The size, if `asked` has a smaller one. The quota is then held back too, unless `asked` raises it.
+ */
 export function withEarlierVolumes(
   asked: DefaultedClusterSpec,
-  before: DefaultedClusterSpec,
+  earlier: DefaultedClusterSpec,
 ): DefaultedClusterSpec {
-  const { storageClassName, volumeAttributesClassName: attributes, size } = before.storage;
+  const { storageClassName, volumeAttributesClassName: earlierAttributes, size } = earlier.storage;
   let { storage, server } = asked;
-  if ((storage.storageClassName ?? storageClassName) !== storageClassName) {
-    // An attributes class belongs to the driver of a StorageClass, so the attributes class is held back too.
+  const namesOtherClass = (storage.storageClassName ?? storageClassName) !== storageClassName;
+  if (namesOtherClass) {
     const { volumeAttributesClassName: _asked, ...rest } = storage;
-    storage = attributes === undefined ? rest : { ...rest, volumeAttributesClassName: attributes };
+    storage =
+      earlierAttributes === undefined
+        ? rest
+        : { ...rest, volumeAttributesClassName: earlierAttributes };
   }
   if (quantityOf(storage.size) < quantityOf(size)) {
     storage = { ...storage, size };
     const { quotaBackend: _asked, ...rest } = server;
-    const [askedQuota, earlierQuota] = [quotaBackendBytes(asked), quotaBackendBytes(before)];
-    // A higher quota is not held back.
+    const [askedQuota, earlierQuota] = [quotaBackendBytes(asked), quotaBackendBytes(earlier)];
     const quotaBackend =
-      askedQuota > earlierQuota ? String(askedQuota) : before.server.quotaBackend;
+      askedQuota > earlierQuota ? String(askedQuota) : earlier.server.quotaBackend;
     server = quotaBackend === undefined ? rest : { ...rest, quotaBackend };
   }
   return { ...asked, server, storage: withClass(storage, storageClassName) };
@@ -86,17 +95,23 @@ export function claimChanges(
   const { name } = claim.metadata;
   const size = changedSize(claim, storage.size, templateOf(statefulSet)?.resources?.requests);
   const attributesClass = storage.volumeAttributesClassName;
-  const isOther =
+  const needsOtherAttributes =
     attributesClass !== undefined && claim.spec?.volumeAttributesClassName !== attributesClass;
   return [
     ...(size === null ? [] : [{ kind: "expandClaim", name, size } as const]),
-    ...(isOther ? [{ kind: "modifyClaim", name, attributesClass } as const] : []),
+    ...(needsOtherAttributes ? [{ kind: "modifyClaim", name, attributesClass } as const] : []),
   ];
 }
 
 /**
- * Returns the claim's new request, or null if the request stays. A request below the spec's size is raised. A larger request is
- * lowered only to take back an expansion that the operator requested for an earlier spec, and that has not happened.
+ * Returns the claim's new request, or null if the request stays. `size` is the spec's size, and `template` has the request in the
+ * StatefulSet's claim template.
+ *
+ * A request below the spec's size is raised. A larger request is lowered only to take back an expansion that the operator
+ * requested for an earlier spec, and that has not happened. For example, a volume of 10Gi could not be expanded to 100Gi:
+ *
+ * - If the spec now says 20Gi, the request becomes 20Gi.
+ * - If the spec says 10Gi again, the request becomes 10Gi plus `LEAST_GROWTH_BYTES`.
  */
 function changedSize(
   claim: Claim,
@@ -109,8 +124,9 @@ function changedSize(
   if (requestBytes < specBytes) return String(size);
   const templateBytes = quantityOf(template?.storage ?? 0);
   // A request that the operator made for an earlier spec is above the spec's size, and at most the size in the claim template.
-  if (requestBytes === specBytes || templateBytes <= specBytes || requestBytes > templateBytes)
-    return null;
+  const isNotFromEarlierSpec =
+    requestBytes === specBytes || templateBytes <= specBytes || requestBytes > templateBytes;
+  if (isNotFromEarlierSpec) return null;
   const lowestRequestBytes = capacityOf(claim) + LEAST_GROWTH_BYTES;
   const hasGrown = lowestRequestBytes >= requestBytes;
   if (hasGrown) return null;
@@ -138,30 +154,31 @@ export function quotaOf({ spec, pinned }: TemplateSource): number {
 }
 
 /**
- * Returns the journal's pinned settings with the quota for this spec. They have `quotaBytes` only while the volumes are too small
- * for the spec's quota. The quota rises only when every volume has room for it, and falls only when the spec lowers it.
- * `smallest` is the size of the smallest volume in bytes, or null without volumes. `current` is the members' quota, or 0 without
- * members.
+ * Returns the pinned settings, which the journal stores beside the spec, with the quota for this spec. The quota rises only when
+ * every volume has room for it, and falls only when the spec lowers it. While the volumes are too small for the spec's quota, the
+ * result has `quotaBytes`, which overrides it.
+ *
+ * `smallestVolumeBytes` is null without volumes. `currentQuota` is the members' quota, or 0 without members.
  */
 export function withQuota(
   { spec, pinned }: TemplateSource,
-  smallest: number | null,
-  current: number,
+  smallestVolumeBytes: number | null,
+  currentQuota: number,
 ): PinnedSettings {
-  const { quotaBytes: _before, ...withSpecQuota } = pinned;
-  const wanted = quotaBackendBytes(spec);
-  if (smallest === null || wanted <= current) return withSpecQuota;
-  const size = Math.min(quantityOf(spec.storage.size), smallest);
+  const { quotaBytes: _before, ...withoutOverride } = pinned;
+  const specQuota = quotaBackendBytes(spec);
+  if (smallestVolumeBytes === null || specQuota <= currentQuota) return withoutOverride;
+  const size = Math.min(quantityOf(spec.storage.size), smallestVolumeBytes);
   // The default quota is a fixed share of the volume.
   const defaultQuota = quotaBackendBytes({ storage: { size } });
   if (spec.server.quotaBackend === undefined)
-    return defaultQuota >= wanted
-      ? withSpecQuota
-      : { ...withSpecQuota, quotaBytes: Math.max(defaultQuota, current) };
+    return defaultQuota >= specQuota
+      ? withoutOverride
+      : { ...withoutOverride, quotaBytes: Math.max(defaultQuota, currentQuota) };
   // An explicit quota needs a volume of more than twice its size, because a defragmentation writes a second copy of the database.
   // The CRD has the same rule.
-  if (size > 2 * wanted) return withSpecQuota;
-  return { ...withSpecQuota, quotaBytes: current === 0 ? defaultQuota : current };
+  if (size > 2 * specQuota) return withoutOverride;
+  return { ...withoutOverride, quotaBytes: currentQuota === 0 ? defaultQuota : currentQuota };
 }
 
 /** Returns the result of `withQuota` for the volumes and the current quota of a running cluster. */

@@ -9,55 +9,63 @@ interface Condition {
   readonly message?: string;
 }
 
-interface Conditioned extends KubeObject {
+interface ObjectWithConditions extends KubeObject {
   readonly status?: { readonly conditions?: readonly Condition[] };
 }
 
-/** What cert-manager says about each Certificate of the cluster that is not ready, by name. */
+/** Returns cert-manager's message about each Certificate that is not ready, by name. `owned` has the cluster's objects. */
 export async function readIssuance(
   kube: KubeApi,
   namespace: string,
   owned: ReadonlyMap<string, KubeObject>,
 ): Promise<ReadonlyMap<string, string>> {
   const waiting = [...owned.values()].filter(
-    (object): object is Conditioned => object.kind === CERTIFICATE.kind && !isReady(object),
+    (object): object is ObjectWithConditions =>
+      object.kind === CERTIFICATE.kind && !isReady(object),
   );
   if (waiting.length === 0) return new Map();
   const requests = await readRequests(kube, namespace);
   return new Map(
     waiting.flatMap((certificate) => {
-      const said = messageOf(certificate, requests);
-      return said === null ? [] : [[certificate.metadata.name, said]];
+      const explanation = messageOf(certificate, requests);
+      return explanation === null ? [] : [[certificate.metadata.name, explanation]];
     }),
   );
 }
 
-function conditionOf({ status }: Conditioned, type: string, value: string): Condition | undefined {
-  return status?.conditions?.find((each) => each.type === type && each.status === value);
+function findCondition(
+  { status }: ObjectWithConditions,
+  type: string,
+  wantedStatus: string,
+): Condition | undefined {
+  return status?.conditions?.find((each) => each.type === type && each.status === wantedStatus);
 }
 
-function isReady(certificate: Conditioned): boolean {
-  return conditionOf(certificate, "Ready", "True") !== undefined;
+function isReady(certificate: ObjectWithConditions): boolean {
+  return findCondition(certificate, "Ready", "True") !== undefined;
 }
 
 /**
  * Returns cert-manager's message about a Certificate. Failures appear on the Certificate itself, but only its newest
  * CertificateRequest says what it is waiting for.
  */
-function messageOf(certificate: Conditioned, requests: readonly Conditioned[]): string | null {
+function messageOf(
+  certificate: ObjectWithConditions,
+  requests: readonly ObjectWithConditions[],
+): string | null {
   const { uid } = certificate.metadata;
   const newest = requests
     .filter(({ metadata }) => metadata.ownerReferences?.some((owner) => owner.uid === uid))
     .toSorted((a, b) => createdAt(a) - createdAt(b))
     .at(-1);
-  const request =
+  const requestCondition =
     newest === undefined
       ? undefined
-      : (conditionOf(newest, "Denied", "True") ??
-        conditionOf(newest, "InvalidRequest", "True") ??
-        conditionOf(newest, "Ready", "False"));
-  const found = request ?? conditionOf(certificate, "Issuing", "False");
-  return found?.message ?? null;
+      : (findCondition(newest, "Denied", "True") ??
+        findCondition(newest, "InvalidRequest", "True") ??
+        findCondition(newest, "Ready", "False"));
+  const condition = requestCondition ?? findCondition(certificate, "Issuing", "False");
+  return condition?.message ?? null;
 }
 
 function createdAt({ metadata }: KubeObject): number {
@@ -65,9 +73,12 @@ function createdAt({ metadata }: KubeObject): number {
 }
 
 /** Lists the CertificateRequests. Returns none if they cannot be read, since they only add detail to a message. */
-async function readRequests(kube: KubeApi, namespace: string): Promise<readonly Conditioned[]> {
+async function readRequests(
+  kube: KubeApi,
+  namespace: string,
+): Promise<readonly ObjectWithConditions[]> {
   try {
-    return (await kube.list<Conditioned>(CERTIFICATE_REQUEST, { namespace })).items;
+    return (await kube.list<ObjectWithConditions>(CERTIFICATE_REQUEST, { namespace })).items;
   } catch (thrown) {
     if (thrown instanceof KubeError) return [];
     throw thrown;

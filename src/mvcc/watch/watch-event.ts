@@ -54,6 +54,7 @@ export class WatchEvent {
     return null;
   }
 
+  /** Returns the event with prev_kv, or the plain event if the key had no previous record. `findPrevious` must have finished. */
   withPrevious(memory: EventMemory): Uint8Array {
     const previous = this.#previous;
     assert(previous !== null, "the previous record was looked up");
@@ -80,7 +81,7 @@ export class WatchEvent {
       : null;
   }
 
-  /** Drops the encoded event, whose memory will be reset. */
+  /** Drops both encoded forms. The caller is about to reuse the `EventMemory` that holds them. */
   forget(): void {
     this.#plain = null;
     this.#withPrevious = null;

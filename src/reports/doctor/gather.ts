@@ -1,7 +1,8 @@
 /**
- * Gathers the evidence from each member separately, so that `doctor` needs no quorum. A Quorate member reports its events and its
- * vitals, which are figures about its present state. etcd and older releases have neither, so their metrics are read instead.
- * Whatever cannot be read becomes a gap: a sentence in the report that says what is missing and why.
+ * Gathers the evidence, which is everything that `doctor` bases its findings on. Each member is asked separately, so no quorum is
+ * needed. A Quorate member reports its events and its vitals, which are figures about its present state. etcd and older releases
+ * have neither, so their metrics are read instead. Whatever cannot be read becomes a gap: a sentence in the report that says what
+ * is missing and why.
  */
 import { isSidelined, OTHER_HISTORY, SUSPENDED } from "../../api/boot.ts";
 import { isFreezeId } from "../../api/freeze-alarm.ts";
@@ -24,6 +25,7 @@ import { memberIdOf, readingsOf, type Scrape, scrape, statusOf } from "./metrics
 const CAUSES_BEFORE_MS = 60_000;
 /** The round trips of a younger link are ignored. It has had only a few, and they were measured while a member was starting. */
 const YOUNG_LINK_MS = 10_000;
+/** An alarm among the errors of a status, such as `memberID:12 alarm:NOSPACE`. etcd leaves out an ID of 0: `alarm:CORRUPT`. */
 const ALARM = /memberID:\s*(\d+)\s+alarm:\s*(NOSPACE|CORRUPT)|alarm:\s*(CORRUPT)/;
 
 export interface GatherOptions extends DepthOptions {
@@ -38,7 +40,7 @@ export interface Gathered extends Report {
   readonly writers: WritersReport | null;
 }
 
-/** Rejects if the members reject the user. */
+/** Gathers what it can if members are down or slow. Rejects if the members reject the user, as for a wrong password. */
 export async function gather(client: Client, options: GatherOptions): Promise<Gathered> {
   const { sinceUnixMs, signal } = options;
   let survey: Survey;
@@ -47,39 +49,45 @@ export async function gather(client: Client, options: GatherOptions): Promise<Ga
   } catch (thrown) {
     const { code } = toClientError(thrown);
     if (code !== "unavailable" && code !== "deadlineExceeded") throw thrown;
-    const isClosing = (await Promise.all(client.endpoints.map(closesAtOnce))).every(Boolean);
-    return await gatherWithoutLogin(
-      client,
-      options,
-      isClosing ? CLOSES_AT_ONCE : whyUntold(thrown),
-    );
+    // A member with too many connections closes new ones at once, which gRPC reports only as a failure to connect.
+    const allCloseAtOnce = (await Promise.all(client.endpoints.map(closesAtOnce))).every(Boolean);
+    const why = allCloseAtOnce ? CLOSES_AT_ONCE : whyUntold(thrown);
+    return await gatherWithoutLogin(client, options, why);
   }
   signal?.throwIfAborted();
   const names = new Map(
     [...survey.reached, ...survey.unreached].map(({ id, label }) => [idText(id), label]),
   );
-  const from = { sinceUnixMs: Math.max(0, sinceUnixMs - CAUSES_BEFORE_MS) };
-  const recorded = await readEvents(client, from, survey);
+  const eventsQuery = { sinceUnixMs: Math.max(0, sinceUnixMs - CAUSES_BEFORE_MS) };
+  const recorded = await readEvents(client, eventsQuery, survey);
   const gaps = [...recorded.gaps, ...gapsOfShortRecords(recorded, sinceUnixMs)];
   const reached = survey.reached.map((member) =>
     evidenceOfReached(member, recorded.vitals, names, options, gaps),
   );
   const unreached = survey.unreached.map(async ({ label, isLearner, reason, clientUrls }) => {
     const isClosing = await closesAtOnce(client.usableUrls(clientUrls)[0]);
-    return silent(label, isClosing ? CLOSES_AT_ONCE : reason, isLearner);
+    return evidenceOfSilent(label, isClosing ? CLOSES_AT_ONCE : reason, isLearner);
   });
   const members = [...(await Promise.all(reached)), ...(await Promise.all(unreached))];
   const unixMs = Date.now();
   const writers = await readWritersIfCounted(client, survey, recorded.vitals);
   const lockWaitMs = await longestLockWaitMs(client, survey, recorded.vitals, gaps);
-  const compared = await compareHashes(client, survey, members, options);
+  const hashComparison = await compareHashes(client, survey, members, options);
   signal?.throwIfAborted();
   const events = byCallersClock(recorded.events, recorded.vitals);
   const alarms = alarmsOf(survey, names);
   const growth = writers && growthOf(writers);
   const { foreignEndpoints = [] } = survey;
-  const seen = { members, foreignEndpoints, alarms, events, growth, lockWaitMs, ...compared };
-  const evidence = { unixMs, sinceUnixMs, ...seen };
+  const observations = {
+    members,
+    foreignEndpoints,
+    alarms,
+    events,
+    growth,
+    lockWaitMs,
+    ...hashComparison,
+  };
+  const evidence = { unixMs, sinceUnixMs, ...observations };
   return { evidence, writers, gaps: [...gaps, ...(writers?.gaps ?? [])] };
 }
 
@@ -118,8 +126,8 @@ async function evidenceOfReached(
 }
 
 /**
- * Returns the report on the clients that write most, or null if no member counts writes. Only releases whose vitals have `limits`
- * count them. The other members are not asked, and already have a gap in the report.
+ * Returns the report on the clients that write most, or null if no member counts writes. A member counts them if its vitals have
+ * `limits`, which those of older releases lack. The other members are not asked, and already have a gap in the report.
  */
 async function readWritersIfCounted(
   client: Client,
@@ -160,7 +168,8 @@ async function gatherWithoutLogin(
   );
   const hasNoMetrics = names.size === 0;
   const members = scrapes.map(([name, scraped]): MemberEvidence => {
-    if (typeof scraped === "string") return silent(name, hasNoMetrics ? why : scraped, false);
+    if (typeof scraped === "string")
+      return evidenceOfSilent(name, hasNoMetrics ? why : scraped, false);
     const [status, readings] = [statusOf(scraped), readingsOf(scraped, names)];
     return { name, isLearner: false, silence: null, status, readings, vitals: null };
   });
@@ -168,7 +177,7 @@ async function gatherWithoutLogin(
     `Could not get the names, alarms, and events of the members: ${why}. Only the metrics of the given endpoints were read. ` +
     "Logging in with a password needs a quorum; a client certificate or --auth-jwt-token does not.";
   const { sinceUnixMs } = options;
-  const unseen = {
+  const unavailableParts = {
     alarms: [],
     events: [],
     hashes: null,
@@ -176,7 +185,7 @@ async function gatherWithoutLogin(
     growth: null,
   };
   return {
-    evidence: { unixMs: Date.now(), sinceUnixMs, members, ...unseen },
+    evidence: { unixMs: Date.now(), sinceUnixMs, members, ...unavailableParts },
     writers: null,
     gaps: hasNoMetrics ? [] : [gap],
   };
@@ -184,20 +193,22 @@ async function gatherWithoutLogin(
 
 /** Returns a gap for each member whose events do not reach back to `sinceUnixMs`, unless they include its first start. */
 function gapsOfShortRecords({ events, vitals }: EventsReport, sinceUnixMs: number): string[] {
-  const firsts = events.filter(({ kind, cause }) => kind === "start" && cause === "first");
+  const firstStarts = events.filter(({ kind, cause }) => kind === "start" && cause === "first");
   return vitals
     .filter(({ oldestUnixMs }) => oldestUnixMs > sinceUnixMs)
-    .filter(({ memberId }) => firsts.every((first) => first.memberId !== memberId))
+    .filter(({ memberId }) => firstStarts.every((first) => first.memberId !== memberId))
     .map(({ member, unixMs, oldestUnixMs }) => {
       return `${member} has recorded only the last ${span(unixMs - oldestUnixMs)}.`;
     });
 }
 
+/** Returns the metrics of an endpoint, or a text that says why they cannot be read. */
 async function tryScrape(endpoint: string, options: GatherOptions): Promise<Scrape | string> {
   return await scrape(endpoint, options.tls, options.signal).catch(whyUntold);
 }
 
-function silent(name: string, silence: string, isLearner: boolean): MemberEvidence {
+/** Returns the evidence of a member that has not answered. `silence` says why. */
+function evidenceOfSilent(name: string, silence: string, isLearner: boolean): MemberEvidence {
   return { name, isLearner, silence, status: null, readings: null, vitals: null };
 }
 
@@ -230,6 +241,10 @@ function readingsFrom(vitals: ShownVitals): Readings {
   return { clock: clockOf(vitals), links, certificates, isDiskFull, usualWrite, totals: null };
 }
 
+/**
+ * Returns how far a member's clock is ahead of the caller's. The member read its clock at some moment between the request and the
+ * answer. The middle is assumed, so the result may be wrong by half of the round trip.
+ */
 function clockOf(vitals: ShownVitals): NonNullable<Readings["clock"]> {
   const errorMs = (vitals.answeredUnixMs - vitals.askedUnixMs) / 2;
   return { aheadMs: vitals.unixMs - vitals.askedUnixMs - errorMs, errorMs };
@@ -243,11 +258,11 @@ export function byCallersClock(
   events: readonly ShownEvent[],
   vitals: readonly ShownVitals[],
 ): ShownEvent[] {
-  const corrected = vitals.flatMap((own) => {
-    const clock = clockOf(own);
+  const corrected = vitals.flatMap((memberVitals) => {
+    const clock = clockOf(memberVitals);
     // An offset within the error of the measurement is ignored.
     let aheadMs = Math.abs(clock.aheadMs) > clock.errorMs + 1 ? Math.round(clock.aheadMs) : 0;
-    const recorded = events.filter(({ memberId }) => memberId === own.memberId);
+    const recorded = events.filter(({ memberId }) => memberId === memberVitals.memberId);
     // A time of 0 means that the event does not use the field.
     const shifted = (unixMs: number): number => (unixMs === 0 ? 0 : unixMs - aheadMs);
     // The events are visited from the newest to the oldest, so that each jump changes the offset of the events before it.
@@ -264,6 +279,7 @@ export function byCallersClock(
         return { ...event, ...times };
       });
   });
+  // The sort is stable, so reversing first keeps a member's events of the same millisecond in the order of their recording.
   return corrected.toReversed().toSorted((a, b) => a.unixMs - b.unixMs);
 }
 
@@ -273,7 +289,6 @@ function alarmsOf({ reached }: Survey, names: ReadonlyMap<string, string>): Alar
     .filter(({ status }) => !status.errors.some(isSidelined))
     .toSorted((a, b) => b.status.raftAppliedIndex - a.status.raftAppliedIndex);
   return (newest?.status.errors ?? []).flatMap((text): Alarm[] => {
-    // etcd leaves out an ID of 0.
     const [found, digits = "0", type] = ALARM.exec(text) ?? [];
     if (found === undefined) return [];
     const id = BigInt(digits);

@@ -37,18 +37,18 @@ import { NearlyFull, Writers } from "./writers.tsx";
 import "./usage.css";
 
 /** The console's server reuses a count until it is this old, so asking more often would bring nothing new. */
-const EVERY_MS = 30_000;
+const USAGE_EVERY_MS = 30_000;
 const WRITERS_EVERY_MS = 5_000;
 const OTHER_COLOR = "#8892a4";
 
-const BY: Choice<UsageBy | "auto"> = {
+const GROUP_BY: Choice<UsageBy | "auto"> = {
   parameter: "by",
   title: "Group by",
   labels: { auto: "Auto", prefix: "Prefix", resource: "Resource", namespace: "Namespace" },
   initial: "auto",
 };
 
-const GROWTH: Choice<"24h" | "7d"> = {
+const GROWTH_PERIOD: Choice<"24h" | "7d"> = {
   parameter: "since",
   title: "Growth in",
   labels: { "24h": "24 hours", "7d": "7 days" },
@@ -59,7 +59,7 @@ type Row = UsageRow & Pick<Tile, "color" | "href">;
 
 export function UsagePage({ query }: Pick<Route, "query">): VNode {
   const { prefix = "" } = query;
-  const [by, growth] = [chosen(BY, query), chosen(GROWTH, query)];
+  const [by, growth] = [chosen(GROUP_BY, query), chosen(GROWTH_PERIOD, query)];
 
   const grouping = by === "auto" ? undefined : by;
   const writers = useAnswer("writers", { prefix }, { everyMs: WRITERS_EVERY_MS, isCheap: true });
@@ -67,8 +67,9 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
   const countedByMember = useAnswer(
     "usage",
     { prefix, by: grouping },
-    { everyMs: EVERY_MS, backMs: PERIOD_MS[growth] },
+    { everyMs: USAGE_EVERY_MS, backMs: PERIOD_MS[growth] },
   );
+  // The result of a scan, if the user has run one, takes the place of the member's count.
   const usage = scan.data === undefined ? countedByMember : scan;
   const data = usage.data ?? undefined;
   const subtitle = useMemo(
@@ -86,7 +87,7 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
       <section class="card" aria-label="Sizes">
         <header>
           <Crumbs prefix={prefix} linkOf={(above) => linkWith({ prefix: above })} />
-          <Choices choice={BY} value={by} />
+          <Choices choice={GROUP_BY} value={by} />
         </header>
         <Loaded from={usage}>
           {(report) => (report === null ? <ScanOffer {...scan} /> : <Sizes {...report} />)}
@@ -95,7 +96,7 @@ export function UsagePage({ query }: Pick<Route, "query">): VNode {
       {data !== undefined && rows.length > 0 && (
         <Card
           title={`By ${data.by}`}
-          tools={data.sinceUnixMs !== null && <Choices choice={GROWTH} value={growth} />}
+          tools={data.sinceUnixMs !== null && <Choices choice={GROWTH_PERIOD} value={growth} />}
         >
           <Table
             columns={columnsOf(data.total)}
@@ -140,8 +141,8 @@ function asOfText({ revision, ageMs }: UsageReport): string {
 
 function Summary({ total, space, sinceUnixMs }: UsageReport): VNode {
   const { keys, liveBytes, historyBytes, grewBytes, writesPerSecond } = total;
-  const share = space?.quotaBytes ? space.quotaUsedBytes / space.quotaBytes : null;
-  const tone = fillTone(share ?? 0);
+  const quotaShare = space?.quotaBytes ? space.quotaUsedBytes / space.quotaBytes : null;
+  const tone = fillTone(quotaShare ?? 0);
   return (
     <dl class="stats">
       <Stat
@@ -165,29 +166,32 @@ function Summary({ total, space, sinceUnixMs }: UsageReport): VNode {
       {space !== null && (
         <Stat
           title="Whole store"
-          note={
-            share !== null &&
-            `${percent(share)} of the quota${space.fullInMs === null ? "" : `, full in ${span(space.fullInMs)}`}`
-          }
+          note={quotaShare !== null && quotaText(quotaShare, space.fullInMs)}
         >
           {bytes(space.dbBytes)}
-          {share !== null && <Meter share={share} tone={tone} />}
+          {quotaShare !== null && <Meter share={quotaShare} tone={tone} />}
         </Stat>
       )}
     </dl>
   );
 }
 
+function quotaText(share: number, fullInMs: number | null): string {
+  const forecast = fullInMs === null ? "" : `, full in ${span(fullInMs)}`;
+  return `${percent(share)} of the quota${forecast}`;
+}
+
 /** Returns the rows with their colors and links. A prefix links to its own usage, and a single key links to the keys page. */
 function rowsOf({ rows, other, prefix: { text: reportPrefix } }: UsageReport): Row[] {
   const named = rows.map((row, at): Row => {
     const { prefix, key } = row;
+    // `by: undefined` resets the grouping to "auto".
     const usageLink =
       prefix === null ? undefined : linkWith({ prefix: prefix.text, by: undefined });
     const href = key === null ? usageLink : linkTo("keys", { prefix: reportPrefix, key: key.text });
     return { ...row, color: colorAt(at), href };
   });
-  const rest = {
+  const othersRow = {
     name: "Others",
     prefix: null,
     key: null,
@@ -195,7 +199,7 @@ function rowsOf({ rows, other, prefix: { text: reportPrefix } }: UsageReport): R
     color: OTHER_COLOR,
     href: undefined,
   };
-  return other === null ? named : [...named, { ...other, ...rest }];
+  return other === null ? named : [...named, { ...other, ...othersRow }];
 }
 
 function tileOf(row: Row): Tile {
@@ -252,7 +256,7 @@ function columnsOf(total: UsageFigures): Column<Row>[] {
   ];
 }
 
-function limitColumn<Of>(limitOf: (row: Of) => ShownLimit | null): Column<Of> {
+function limitColumn<Item>(limitOf: (row: Item) => ShownLimit | null): Column<Item> {
   const shareOf = ({ usedBytes, limitBytes }: ShownLimit): number => usedBytes / limitBytes;
   return {
     title: "Limit",
