@@ -3,7 +3,7 @@
  *
  * Commas separate the limits. Whitespace and semicolons may separate them too, but release 0.2.0 took those characters as part of
  * a prefix. So that its settings keep their meaning, the value is split at those characters only if that gives valid and
- * plausible limits.
+ * plausible limits. For example, `/a/=1GiB;/b/=1GiB` is two limits, but `/q/shard=5;eu/=1GiB` is one.
  */
 import { type Key, toKey } from "../../src/base/bytes.ts";
 import { throwConfigError } from "./flag.ts";
@@ -23,7 +23,10 @@ const PLAUSIBLE_BYTES = 1_000;
  */
 const LIMIT = /^(?<prefix>.+?)\s*=\s*(?<number>\d+(?:\.\d+)?)\s*(?<unit>[kKMGT]i?)?B?$/s;
 
-/** Matches line ends, spaces, or semicolons after a size. It does not match the space between a number and its unit. */
+/**
+ * Matches the line ends, spaces, or semicolons between two limits. The lookbehind requires `=` and a size before them. The
+ * lookahead makes the match take all of them, and rules out the space between a number and its unit, as in `/jobs/=100 MiB`.
+ */
 const SEPARATOR =
   /(?<==\s*\d+(?:\.\d+)?(?:\s*(?:[kKMGT]i?B?|B))?)[\s;]+(?![\s;]|(?:[kKMGT]i?B?|B)(?:[\s;]|$))/;
 
@@ -43,10 +46,10 @@ export function prefixLimits(items: readonly string[]): readonly PrefixLimit[] {
 export function* warnOfPrefixes(limits: readonly PrefixLimit[]): Iterable<string> {
   for (const { prefix } of limits) {
     const text = Buffer.from(prefix, "latin1").toString();
-    const has = `--prefix-limits has the prefix ${JSON.stringify(text)}`;
-    if (text.includes("*")) yield `${has}, in which * matches only itself: leave it out`;
+    const opening = `--prefix-limits has the prefix ${JSON.stringify(text)}`;
+    if (text.includes("*")) yield `${opening}, in which * matches only itself: leave it out`;
     if (SEPARATOR.test(text))
-      yield `${has}, which looks like several limits: give each prefix one positive size, and separate them with commas`;
+      yield `${opening}, which looks like several limits: give each prefix one positive size, and separate them with commas`;
   }
 }
 
@@ -73,5 +76,7 @@ function readLimits(items: readonly string[]): readonly PrefixLimit[] {
 
 function bytesIn(unit: string): number {
   if (unit === "") return 1;
-  return (unit.endsWith("i") ? 1024 : 1000) ** ("KMGT".indexOf(unit.charAt(0).toUpperCase()) + 1);
+  const base = unit.endsWith("i") ? 1024 : 1000;
+  const exponent = "KMGT".indexOf(unit.charAt(0).toUpperCase()) + 1;
+  return base ** exponent;
 }

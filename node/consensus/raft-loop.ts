@@ -28,7 +28,7 @@ import { Proposals, type Proposal } from "./proposals.ts";
 import { LinearizableReads, type ReadWaiter } from "./linearizable-reads.ts";
 import { Timeline } from "../stats/log-timeline.ts";
 
-/** A turn applies entries for this long at most. */
+/** A turn stops applying entries when it reads the clock and finds that this much time has passed. */
 const TURN_APPLY_MS = 8;
 /** With more committed entries waiting to be applied, clients' proposals wait. */
 const APPLY_BACKLOG_MAX = 5_000;
@@ -87,10 +87,10 @@ export class RaftLoop {
   /** The entry at `#nextToApply` has been applied in part. */
   #isPartlyApplied = false;
   /** The disk read for which the partly applied entry waits, or null. */
-  #loading: Promise<void> | null = null;
+  #pendingLoad: Promise<void> | null = null;
   /** Start time and first index of the entries that were applied since the clock was last read. */
-  #applySinceMs = 0;
-  #applySinceIndex = 0;
+  #applyTimerStartMs = 0;
+  #applyTimerFirstIndex = 0;
   #applied: Index;
   /** The index of the last entry that was appended to the log, if it was the only entry of its disk write. Otherwise 0. */
   #loneIndex = 0;
@@ -108,7 +108,7 @@ export class RaftLoop {
    */
   #resubmitTerm = Number.POSITIVE_INFINITY;
   /** Index of the last change of the members that was applied since the start. */
-  #membersChangedAt = 0;
+  #lastMembershipIndex = 0;
 
   constructor(options: LoopOptions) {
     this.#options = options;
@@ -126,7 +126,7 @@ export class RaftLoop {
 
   /** Whether this member would know the current members after a restart. */
   get hasDurableMembers(): boolean {
-    return this.#membersChangedAt <= this.#durableCommit;
+    return this.#lastMembershipIndex <= this.#durableCommit;
   }
 
   /** Committed entries that are not yet applied. */
@@ -155,19 +155,19 @@ export class RaftLoop {
 
   /** Bytes of clients' writes that can be accepted now; not positive if they have to wait. */
   get roomBytes(): number {
-    return this.#isBehind() ? 0 : this.proposals.roomBytes;
+    return this.#isApplyOrStoreBehind() ? 0 : this.proposals.roomBytes;
   }
 
   /** The store has written data, so held proposals may continue. */
   onStored(): void {
     this.proposals.onStored();
-    this.#maybeContinue();
+    this.#maybeScheduleHeld();
   }
 
-  /** Schedules a turn if a client's held proposal can be submitted now. */
-  #maybeContinue(): void {
+  /** Schedules a turn if a client's proposal that was held back, for lack of a leader or of room, can be submitted now. */
+  #maybeScheduleHeld(): void {
     if (this.#softState.leader === NO_MEMBER) return;
-    if (this.proposals.isDue && !this.#isBehind()) this.schedule();
+    if (this.proposals.isDue && !this.#isApplyOrStoreBehind()) this.schedule();
   }
 
   /**
@@ -204,7 +204,7 @@ export class RaftLoop {
   /** Queues a command. If it is rejected, its `onFailure` is called before this returns. */
   propose(proposal: Proposal): void {
     if (!this.proposals.add(proposal, this.#options.clock.now())) return;
-    // Also true if the last proposal was not alone, because `#loneIndex` is 0 then.
+    // True for one in `LONE_PROPOSALS_PER_WAIT` lone entries, and whenever the last entry was not alone (`#loneIndex` is 0).
     const waitsForSockets = this.#loneIndex % LONE_PROPOSALS_PER_WAIT === 0;
     if (waitsForSockets) this.schedule();
     else this.#scheduleWrite();
@@ -300,14 +300,14 @@ export class RaftLoop {
     this.#drive(now);
     this.#maybeSaveCommit(now);
     this.#inTurn = false;
-    this.#maybeContinue();
+    this.#maybeScheduleHeld();
     this.#options.events.endOfTurn(this.#applied);
   };
 
   /** Submits all waiting proposals in one step, and all waiting reads as one read request. */
   #submit(now: number): void {
     if (this.#softState.leader === NO_MEMBER) return; // held until there is a leader
-    const entries = this.proposals.takeUnsent(now, !this.#isBehind(), this.#raft.term);
+    const entries = this.proposals.takeUnsent(now, !this.#isApplyOrStoreBehind(), this.#raft.term);
     if (entries.length > 0) {
       this.#options.stats.proposalsPerTurn.observe(entries.length);
       const outcome = this.#raft.step({ kind: "propose", entries });
@@ -320,7 +320,7 @@ export class RaftLoop {
   }
 
   /** Whether clients' proposals have to wait because applying or storing committed entries takes too long. */
-  #isBehind(): boolean {
+  #isApplyOrStoreBehind(): boolean {
     return this.applyBacklog > APPLY_BACKLOG_MAX || this.#options.isStoreFull();
   }
 
@@ -329,10 +329,10 @@ export class RaftLoop {
     const until = now + TURN_APPLY_MS;
     for (;;) {
       while (this.#raft.hasReady()) this.#handle(this.#raft.ready(), now);
-      const before = this.#applied;
+      const appliedBefore = this.#applied;
       const hasMoreToApply = this.#applyUntil(until);
       this.#maybeDropApplied();
-      if (this.#applied > before) this.#raft.step({ kind: "applied", index: this.#applied });
+      if (this.#applied > appliedBefore) this.#raft.step({ kind: "applied", index: this.#applied });
       this.reads.release(this.#applied, now);
       if (hasMoreToApply) {
         this.schedule();
@@ -360,8 +360,8 @@ export class RaftLoop {
     const last = this.#committed[this.#committed.length - 1];
     if (last === undefined) return;
     this.timeline.committed.add(last.index, now);
-    const appended = this.timeline.appended.passedAt(last.index);
-    if (appended !== null) this.#options.stats.commits.observe((now - appended) / 1000);
+    const appendedAtMs = this.timeline.appended.passedAt(last.index);
+    if (appendedAtMs !== null) this.#options.stats.commits.observe((now - appendedAtMs) / 1000);
   }
 
   /**
@@ -391,7 +391,7 @@ export class RaftLoop {
       }
       if (hardState !== null) this.#durableCommit = hardState.commit;
       if (sendAfterSync.length > 0) this.#options.events.send(sendAfterSync);
-      this.#afterDurable();
+      this.#turnAfterDurable();
     });
   }
 
@@ -426,13 +426,13 @@ export class RaftLoop {
     this.#options.log.afterAppends(() => {
       if (this.#stopped) return;
       this.#options.events.send(messages);
-      if (!this.#inTurn) this.#afterDurable();
+      if (!this.#inTurn) this.#turnAfterDurable();
     });
   }
 
   /** Runs the next turn before the sockets are read, so that entries that the disk write has committed get prompt replies. */
-  #afterDurable(): void {
-    if (this.#turnDue && !this.#inTurn) return;
+  #turnAfterDurable(): void {
+    if (this.#turnDue && !this.#inTurn) return; // The turn that is already scheduled does the work.
     this.#turnDue = true;
     queueMicrotask(this.#turn);
   }
@@ -446,7 +446,7 @@ export class RaftLoop {
     this.#committed = [];
     this.#nextToApply = 0;
     this.#isPartlyApplied = false;
-    this.#loading = null;
+    this.#pendingLoad = null;
     this.#options.events.installSnapshot(mark);
     this.#applied = mark.index;
     this.#lazyHardState = null;
@@ -454,7 +454,7 @@ export class RaftLoop {
       if (this.#stopped) return;
       this.#durableCommit = mark.index;
       this.#raft.step({ kind: "persisted", index: mark.index, term: mark.term });
-      this.#afterDurable();
+      this.#turnAfterDurable();
     });
     this.#raft.step({ kind: "applied", index: mark.index });
     this.proposals.failSent("leaderChanged");
@@ -483,7 +483,7 @@ export class RaftLoop {
 
   /** Applies committed entries until the clock reaches `until`. Returns true if the next turn has more to apply. */
   #applyUntil(until: number): boolean {
-    if (this.#nextToApply === this.#committed.length || this.#loading !== null) return false;
+    if (this.#nextToApply === this.#committed.length || this.#pendingLoad !== null) return false;
     const machine = this.#options.machine();
     let entriesSinceClock = 0;
     let bytesSinceClock = 0;
@@ -507,7 +507,7 @@ export class RaftLoop {
         this.#recordApplyTime(now);
         if (now >= until) break;
         if (turnBytes < TURN_APPLY_BYTES) continue;
-        if (!this.#isLagging(now)) break;
+        if (!this.#isLagging(now)) break; // A member that lags goes on beyond the limit of bytes, to catch up.
         turnBytes = 0;
       }
     }
@@ -535,11 +535,11 @@ export class RaftLoop {
   #maybeLoad(machine: LoopStateMachine): boolean {
     const loading = machine.load();
     if (loading === null) return false;
-    this.#loading = loading;
+    this.#pendingLoad = loading;
     // A snapshot or a stop may close the store during the read. The outcome of the read is ignored then.
-    const isAwaited = (): boolean => this.#loading === loading && !this.#stopped;
+    const isAwaited = (): boolean => this.#pendingLoad === loading && !this.#stopped;
     const onLoaded = (): void => {
-      if (isAwaited()) this.#loading = null;
+      if (isAwaited()) this.#pendingLoad = null;
       this.schedule();
     };
     loading.then(onLoaded, (error: unknown) => {
@@ -549,8 +549,8 @@ export class RaftLoop {
   }
 
   #startApplyTimer(now: number): void {
-    this.#applySinceMs = now;
-    this.#applySinceIndex = this.#applied + 1;
+    this.#applyTimerStartMs = now;
+    this.#applyTimerFirstIndex = this.#applied + 1;
   }
 
   /**
@@ -559,11 +559,11 @@ export class RaftLoop {
    */
   #recordApplyTime(now: number): void {
     const { stats, logger, warnApplyMs } = this.#options;
-    const tookMs = now - this.#applySinceMs;
+    const tookMs = now - this.#applyTimerStartMs;
     this.timeline.applied.add(this.#applied, now);
     if (tookMs > warnApplyMs) {
       stats.slowApplies++;
-      const entries = { first: this.#applySinceIndex, last: this.#applied };
+      const entries = { first: this.#applyTimerFirstIndex, last: this.#applied };
       const operations = stats.applies.pendingOps();
       logger.warn({ ...entries, operations, ms: Math.round(tookMs) }, "apply took too long");
     }
@@ -587,7 +587,7 @@ export class RaftLoop {
       this.proposals.resubmitBefore(entry.term);
     }
     if (entry.kind === EntryKind.membership) {
-      this.#membersChangedAt = entry.index;
+      this.#lastMembershipIndex = entry.index;
       this.#raft.step({
         kind: "membershipApplied",
         index: entry.index,

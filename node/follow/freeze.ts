@@ -46,8 +46,9 @@ export async function clearAbandonedFreeze(
     context.logger.warn({}, "a switch was interrupted: the followed cluster takes writes again");
     await proposeChange(context, { action: FollowAction.thaw, freezeId });
   }
-  // `thaws` means that the last switch was given up, so its alarm must be cleared.
-  if (context.machine.following.record.thaws) await thawSource(client, freezeId, signal);
+  // The record is read again, because the proposal above changes it.
+  const wasGivenUp = context.machine.following.record.thaws;
+  if (wasGivenUp) await thawSource(client, freezeId, signal);
 }
 
 /**
@@ -62,11 +63,12 @@ export async function findFreeze(
   client: Client,
   signal: AbortSignal,
 ): Promise<bigint | null> {
-  const { freezeId, thaws } = context.machine.following.record;
+  const { freezeId, thaws: wasGivenUp } = context.machine.following.record;
   const alarms = await client.maintenance.alarms({ signal });
   const freezes = alarms.map(({ memberId }) => memberId).filter(isFreezeId);
-  if (thaws && freezes.includes(freezeId)) await thawSource(client, freezeId, signal);
-  const own = [freezeId, context.machine.following.record.freezeId]; // a switch may have begun meanwhile
+  if (wasGivenUp && freezes.includes(freezeId)) await thawSource(client, freezeId, signal);
+  // This cluster may have begun a new switch during the calls above, so both its earlier and its current ID count as its own.
+  const own = [freezeId, context.machine.following.record.freezeId];
   const others = freezes.filter((id) => !own.includes(id));
   return others.toSorted((a, b) => Number(a - b))[0] ?? null;
 }

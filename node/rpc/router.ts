@@ -58,13 +58,16 @@ export function buildRouter(
     const method = buildMethod(context, watchdog, parts, rpc);
     const { diagnostic = false, moves } = rpc.row;
     const gated = readsState(rpc) ? context.restartGate.guard(method, diagnostic) : method;
+    // A row with `moves` is a stream that can move to a peer, such as a watch. The detours open it with this function.
     const openMoving =
-      moves && ((call: StreamCall) => watchdog.guard(call, openMoved(context, call, moves)));
+      moves &&
+      ((call: StreamCall) => watchdog.guard(call, openMovableStream(context, call, moves)));
     router.set(
       rpc.spec.path,
       rpc.isPortable ? context.detours.guard(rpc, gated, openMoving ?? null) : gated,
     );
   }
+  // Older tools call gRPC's reflection service by its v1alpha path.
   return router.set(ALPHA.path, {
     kind: "bidiStream",
     open: (call) => parts.reflection.open(call),
@@ -77,6 +80,7 @@ export function buildRouter(
  */
 function readsState({ row }: Rpc): boolean {
   if (row.proposes !== undefined) return row.proposes === "txn";
+  // `always` (unary) and `alwaysOpen` (streams) are the handlers of RPCs that are served to anyone, in any state of the member.
   return row.always === undefined && row.alwaysOpen === undefined;
 }
 
@@ -110,7 +114,7 @@ function buildMethod(
     open: (call) => (mayServe(call) ? watchdog.guard(call, open(call)) : IGNORE_ALL),
   });
   if (row.moves !== undefined)
-    return stream((call) => guard.stream(call, () => openMoved(context, call, row.moves)));
+    return stream((call) => guard.stream(call, () => openMovableStream(context, call, row.moves)));
   if (row.open !== undefined)
     return stream((call) => guard.stream(call, () => row.open(context, call, parts)));
   if (row.answer !== undefined)
@@ -127,7 +131,7 @@ function buildMethod(
 }
 
 /** Opens a stream that moves to a peer while this member cannot serve it. The client keeps its connection to this member. */
-function openMoved(
+function openMovableStream(
   context: RouterContext,
   call: StreamCall,
   moves: NonNullable<AnyRow["moves"]>,
@@ -135,18 +139,18 @@ function openMoved(
   return context.detours.openMoving(call, (position) => moves(context, call, position));
 }
 
-/** Whether the call must fail with "no leader". `isMoving` is true for a stream that can move to a peer, such as a watch. */
-function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): boolean {
+/** Whether the call must fail with "no leader". `canMove` is true for a stream that can move to a peer, such as a watch. */
+function lacksLeader(context: RpcContext, call: ServerCall, canMove: boolean): boolean {
   if (context.leader() !== NO_MEMBER || !requiresLeader(call)) return false;
-  // A forwarded call with a position is a stream that has moved here. It is accepted without a leader, because an impaired leader
-  // moves its streams while its successor is being elected.
+  // A stream that has moved here from a peer brings the position at which it continues. It is accepted without a leader, because
+  // an impaired leader moves its streams while its successor is being elected.
   if (call instanceof ForwardedCall && call.head.position !== null) return false;
-  // With "steer" and "reject", this member ends streams so that their clients try another member. etcd's Go client may come back,
+  // In some unhealthy states, this member ends streams so that their clients try another member. etcd's Go client may come back,
   // and would give up a watch after "no leader". So its stream is accepted, and the error is left to the watchdog, which ends the
   // stream if there is still no leader after a few election timeouts.
   const { calls } = context.states;
-  const isLeftToWatchdog =
-    isMoving && isGoClient(call) && (calls === "steer" || calls === "reject");
+  const sendsClientsAway = calls === "steer" || calls === "reject";
+  const isLeftToWatchdog = canMove && isGoClient(call) && sendsClientsAway;
   return !isLeftToWatchdog;
 }
 
@@ -155,7 +159,7 @@ function lacksLeader(context: RpcContext, call: ServerCall, isMoving: boolean): 
  */
 function buildServeCheck(
   context: RpcContext,
-  { spec, row: { learner, since, diagnostic, moves } }: Rpc,
+  { spec, row: { learner, since: sinceVersion, diagnostic, moves } }: Rpc,
 ): (call: ServerCall) => boolean {
   // A member that runs on a wrong disk, such as an old copy, has a `problem` and serves only unary diagnostic calls. The
   // diagnostic streams feed backups and standbys, which must not get the data of that disk.
@@ -165,8 +169,8 @@ function buildServeCheck(
     if (problem !== null && !isAlwaysSafe) call.end(Status.unavailable, problem);
     else if (learner !== "served" && context.isLearner()) fail(call, nonVoterError(context));
     else if (lacksLeader(context, call, moves !== undefined)) fail(call, API_ERRORS.noLeader);
-    else if (since === undefined || allMembersServe(context, since)) return true;
-    // The error of an etcd that does not have the method.
+    else if (sinceVersion === undefined || allMembersServe(context, sinceVersion)) return true;
+    // Not all members are known to have the method yet, so answer like an etcd that does not have it.
     else call.end(Status.unimplemented, `unknown method ${spec.name} for service ${spec.service}`);
     return false;
   };

@@ -14,6 +14,7 @@ export interface LeaseTimes {
   readonly leaseMs: number;
   /** The leader stops when it could not renew the lease for this long. */
   readonly renewDeadlineMs: number;
+  /** The pause between two attempts to acquire or renew the lease. */
   readonly retryMs: number;
 }
 
@@ -49,7 +50,7 @@ export type Lease = KubeObject & {
   };
 };
 
-/** The format of Kubernetes' MicroTime, which requires six decimals. */
+/** The format of Kubernetes' MicroTime, which requires six decimals: 12:00:00.123Z becomes 12:00:00.123000Z. */
 export function microTime(milliseconds: number): string {
   return new Date(milliseconds).toISOString().replace(/\.(\d{3})Z$/, ".$1000Z");
 }
@@ -60,7 +61,7 @@ export class Elector {
   #isLeader = false;
   #holder: string | null = null;
   /** The last seen version of the lease, and when this process first saw it. */
-  #seen: { readonly version: string; readonly at: number } | null = null;
+  #lastSeen: { readonly version: string; readonly firstSeenAt: number } | null = null;
   #loop: Promise<void> = Promise.resolve();
 
   constructor(options: ElectorOptions) {
@@ -125,12 +126,12 @@ export class Elector {
     }
   }
 
-  /** Tries to acquire or renew the lease. Resolves with false if that fails or takes longer than `milliseconds`. */
-  async #attempt(milliseconds: number): Promise<boolean> {
+  /** Tries to acquire or renew the lease. Resolves with false if that fails or takes longer than `timeoutMs`. */
+  async #attempt(timeoutMs: number): Promise<boolean> {
     const { time, logger } = this.#options;
     const timer = new AbortController();
     const doneOrStopped = AbortSignal.any([timer.signal, this.#abort.signal]);
-    const deadline = sleep(time, milliseconds, doneOrStopped).then(() => false);
+    const deadline = sleep(time, timeoutMs, doneOrStopped).then(() => false);
     const attempt = this.#acquireOrRenew().catch((thrown: unknown) => {
       const reason = thrown instanceof Error ? thrown.message : String(thrown);
       logger.warn({ reason }, "could not acquire the lease, will retry");
@@ -149,10 +150,10 @@ export class Elector {
     const found = await api.get<Lease>(LEASE, { namespace, name });
     if (found === null) {
       const lease = this.#newLease({ acquireTime: now, renewTime: now, leaseTransitions: 0 });
-      this.#record(await api.create(LEASE, lease));
+      this.#observe(await api.create(LEASE, lease));
       return true;
     }
-    this.#record(found);
+    this.#observe(found);
     const { spec = {} } = found;
     const isOurs = spec.holderIdentity === identity;
     if (!isOurs && !this.#canTakeOver(spec.holderIdentity ?? "")) return false;
@@ -168,20 +169,24 @@ export class Elector {
       },
     };
     // If another process was faster, this fails with a conflict, and the next attempt reads the new holder.
-    this.#record(await api.update<Lease>(LEASE, next));
+    this.#observe(await api.update<Lease>(LEASE, next));
     return true;
   }
 
-  #record({ metadata, spec }: Lease): void {
+  #observe({ metadata, spec }: Lease): void {
     const version = metadata.resourceVersion ?? "";
-    if (this.#seen?.version !== version) this.#seen = { version, at: this.#options.time.now() };
+    if (this.#lastSeen?.version !== version)
+      this.#lastSeen = { version, firstSeenAt: this.#options.time.now() };
     this.#holder = spec?.holderIdentity ?? "";
   }
 
   /** Whether this process may take the lease from `holder`. A lease without a holder was released, and can be taken at once. */
   #canTakeOver(holder: string): boolean {
     const { time, times } = this.#options;
-    return holder === "" || (this.#seen !== null && time.now() - this.#seen.at >= times.leaseMs);
+    return (
+      holder === "" ||
+      (this.#lastSeen !== null && time.now() - this.#lastSeen.firstSeenAt >= times.leaseMs)
+    );
   }
 
   #newLease(spec: NonNullable<Lease["spec"]>): Lease {

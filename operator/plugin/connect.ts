@@ -1,4 +1,4 @@
-/** Connects to the API server that the flags and the kubeconfig name. */
+/** Connects the kubectl plugin to the API server that its flags and the kubeconfig name. */
 import { QUORATE_VERSION } from "../../src/base/version.ts";
 import type { FlagValues } from "../../src/process/flag.ts";
 import { systemTime } from "../../src/process/time.ts";

@@ -1,7 +1,8 @@
 /**
- * Lets a command on this machine read a cluster's archive. The operator's Jobs read archives too, and `Attached` describes the
- * flags, mounted Secrets, and variables that they get. This file builds the same description, and turns it into local files and
- * variables. A store here is the bucket or folder that holds the archive, not the members' key-value store.
+ * Lets `kubectl quorate history` read a cluster's archive from the user's machine. The operator's Jobs read archives too, and
+ * `Attached` describes the flags, mounted Secrets, and variables that they get. This file builds the same description, and turns
+ * it into local files and variables. A store here is the bucket or folder that holds the archive, not the members' key-value
+ * store.
  */
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,7 +16,7 @@ import { QUORATE_BACKUP_STORE, SECRET } from "../kube/resources.ts";
 import type { Addition } from "./ctl.ts";
 import { type Session, refOf, usageError } from "./session.ts";
 
-const NONE: Addition = { args: [], env: {} };
+const NO_ARCHIVE_ACCESS: Addition = { args: [], env: {} };
 /** Unsets AWS_PROFILE, because the AWS SDK would prefer this machine's profile to the keys from the Secret. */
 const WITHOUT_PROFILE = { AWS_PROFILE: undefined };
 
@@ -26,18 +27,18 @@ const WITHOUT_PROFILE = { AWS_PROFILE: undefined };
 export async function archiveAccess(
   session: Session,
   { metadata, spec: { archive } }: QuorateCluster,
-  passed: readonly string[],
+  userArgs: readonly string[],
   folder: string,
 ): Promise<Addition> {
-  const isGiven = (flag: RegExp): boolean => passed.some((word) => flag.test(word));
+  const isGiven = (flag: RegExp): boolean => userArgs.some((word) => flag.test(word));
   // With --cluster, the user names an archive, and with --no-archive the user wants none.
-  if (archive === undefined || isGiven(/^--(cluster(=|$)|no-archive$)/)) return NONE;
+  if (archive === undefined || isGiven(/^--(cluster(=|$)|no-archive$)/)) return NO_ARCHIVE_ACCESS;
   const path = archivePath(archive.path, session.namespace);
-  const keys = archive.encryptionKeySecretRef?.name ?? null;
+  const keySecretName = archive.encryptionKeySecretRef?.name ?? null;
   try {
     const userNamesStore = isGiven(/^--(store|store-dir|\w+-bucket|azure-container)(=|$)/);
     const store = userNamesStore ? [] : [await attachStore(session, archive.storeRef?.name)];
-    const attached = [...store, ...attachArchive(path, metadata.name, keys)];
+    const attached = [...store, ...attachArchive(path, metadata.name, keySecretName)];
     const parts = await Promise.all(attached.map(async (each) => localize(session, each, folder)));
     return {
       args: parts.flatMap(({ args }) => args),
@@ -49,7 +50,7 @@ export async function archiveAccess(
   } catch (thrown) {
     const why = thrown instanceof Error ? thrown.message : String(thrown);
     session.note(`Warning: skipping the archive: ${why}`);
-    return NONE;
+    return NO_ARCHIVE_ACCESS;
   }
 }
 
@@ -58,6 +59,7 @@ export async function archiveAccess(
  * never go to an address that only an object in the cluster names.
  */
 async function attachStore(session: Session, name: string | undefined): Promise<Attached> {
+  // An archive that names no store is on a volume. The messages follow "skipping the archive:", so "it" is the archive.
   if (name === undefined)
     throw usageError("it is on a volume; specify a local copy with --store-dir");
   const ref = refOf(session, name);

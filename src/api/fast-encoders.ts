@@ -35,18 +35,18 @@ export function appendHeader(
   revision: number,
   raftTerm: number,
 ): void {
-  const before = writer.size;
+  const sizeBefore = writer.size;
   if (raftTerm !== 0) writer.int(32, raftTerm);
   if (revision !== 0) writer.int(24, revision);
   writer.raw(ids.encoded);
-  writer.wrap(HEADER_TAG, before);
+  writer.wrap(HEADER_TAG, sizeBefore);
 }
 
 /** Writes the field `header` of a response inside a TxnResponse, which has only the revision. */
 export function appendNestedHeader(writer: Writer, revision: number): void {
-  const before = writer.size;
+  const sizeBefore = writer.size;
   if (revision !== 0) writer.int(24, revision);
-  writer.wrap(HEADER_TAG, before);
+  writer.wrap(HEADER_TAG, sizeBefore);
 }
 
 /** Writes all fields of a RangeResponse except the header. `kvs` are encoded mvccpb.KeyValue messages. */

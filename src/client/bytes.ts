@@ -33,9 +33,10 @@ export const RANGE: Rule<KeyRange> = rangeRule((name) =>
 /** Checks the range of a write or delete. Rejects unknown fields: with a misspelled `end`, the range would have no end. */
 export const EXACT_RANGE: Rule<KeyRange> = rangeRule(() => true);
 
-const VIEW = rule<Uint8Array>("a Uint8Array", (value) => ArrayBuffer.isView(value));
+const BUFFER_VIEW = rule<Uint8Array>("a Uint8Array", (value) => ArrayBuffer.isView(value));
 
-const ZERO = new Uint8Array(1);
+/** As a key, the lowest possible key. As the end of a range, no end. */
+const ZERO_BYTE = new Uint8Array(1);
 
 export function toBytes(value: Bytes): Uint8Array {
   check("value", value, BYTES);
@@ -44,7 +45,7 @@ export function toBytes(value: Bytes): Uint8Array {
 
 /** Decodes UTF-8. Invalid bytes become U+FFFD. */
 export function toText(bytes: Uint8Array): string {
-  check("bytes", bytes, VIEW);
+  check("bytes", bytes, BUFFER_VIEW);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString();
 }
 
@@ -53,11 +54,11 @@ export function toWireRange(range: KeyRange): WireRange {
     return { key: toBytes(range), rangeEnd: EMPTY };
   if ("prefix" in range) {
     const key = toBytes(range.prefix);
-    return { key: key.length === 0 ? ZERO : key, rangeEnd: endOfPrefix(key) };
+    return { key: key.length === 0 ? ZERO_BYTE : key, rangeEnd: endOfPrefix(key) };
   }
   const from = toBytes(range.from);
-  const end = range.end === undefined ? ZERO : toBytes(range.end);
-  return { key: from.length === 0 ? ZERO : from, rangeEnd: end };
+  const end = range.end === undefined ? ZERO_BYTE : toBytes(range.end);
+  return { key: from.length === 0 ? ZERO_BYTE : from, rangeEnd: end };
 }
 
 /** Returns the next possible key. */
@@ -67,11 +68,11 @@ export function keyAfter(key: Uint8Array): Uint8Array {
   return next;
 }
 
-function rangeRule(matters: (name: string) => boolean): Rule<KeyRange> {
-  const prefix = object<Extract<KeyRange, { prefix: Bytes }>>({ prefix: BYTES }, matters);
+function rangeRule(rejectsUnknown: (name: string) => boolean): Rule<KeyRange> {
+  const prefix = object<Extract<KeyRange, { prefix: Bytes }>>({ prefix: BYTES }, rejectsUnknown);
   const bounds = object<Extract<KeyRange, { from: Bytes }>>(
     { from: BYTES, end: optional(BYTES) },
-    matters,
+    rejectsUnknown,
   );
   const key = rule(
     "a string, a Uint8Array, { prefix } or { from, end }",
@@ -85,5 +86,5 @@ function rangeRule(matters: (name: string) => boolean): Rule<KeyRange> {
 
 function endOfPrefix(prefix: Uint8Array): Uint8Array {
   const end = prefixEnd(toKey(prefix));
-  return end === null ? ZERO : fromKey(end);
+  return end === null ? ZERO_BYTE : fromKey(end);
 }

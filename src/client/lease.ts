@@ -63,8 +63,11 @@ const TIME_TO_LIVE_OPTIONS = object<TimeToLiveOptions>({
   ...SHARED_FIELDS,
 });
 
-/** The id must be a bigint, not a string, because renewals are matched by the id in the response. */
-const LEASE = object<GrantedLease>({
+/**
+ * Checks the argument of `hold`. The id must be a bigint, not a string, because renewals are matched by the id in the response. A
+ * rule such as `ID` returns null for a valid value.
+ */
+const GRANTED_LEASE = object<GrantedLease>({
   id: rule("a bigint of 64 bits", (value) => typeof value === "bigint" && ID(value) === null),
   ttl: SECONDS,
 });
@@ -78,8 +81,7 @@ export class KeptLease implements AsyncDisposable {
   readonly lost: AbortSignal;
   readonly #calls: Calls;
   readonly #controller: AbortController;
-  /** Stops the renewals. */
-  readonly #release: () => void;
+  readonly #stopRenewals: () => void;
   /** `REPEATABLE` if a revocation with an unknown outcome may be sent again, as a read may; otherwise "write". */
   readonly #revokeKind: CallKind;
 
@@ -87,7 +89,7 @@ export class KeptLease implements AsyncDisposable {
     calls: Calls,
     granted: GrantedLease,
     controller: AbortController,
-    release: () => void,
+    stopRenewals: () => void,
     revokeKind: CallKind,
   ) {
     this.id = granted.id;
@@ -95,7 +97,7 @@ export class KeptLease implements AsyncDisposable {
     this.lost = controller.signal;
     this.#calls = calls;
     this.#controller = controller;
-    this.#release = release;
+    this.#stopRenewals = stopRenewals;
     this.#revokeKind = revokeKind;
   }
 
@@ -118,7 +120,7 @@ export class KeptLease implements AsyncDisposable {
 
   /** Stops the renewals, so that the lease expires. */
   abandon(): void {
-    this.#release();
+    this.#stopRenewals();
     this.#controller.abort(new ClientError("cancelled", "the lease was abandoned"));
   }
 
@@ -139,7 +141,8 @@ export class Leases {
   /** Creates a lease that ends after `ttl` seconds unless it is renewed. */
   async grant(ttl: number, options: GrantOptions = {}): Promise<GrantedLease> {
     check("ttl", ttl, SECONDS);
-    // A caller may pass an earlier lease as the options to grant it again, so a `ttl` field with the same value is accepted.
+    // Unknown options are rejected, with one exception: `grant(lease.ttl, lease)` grants an earlier lease again, and so passes a
+    // `ttl` field with the same value.
     const rejectsUnknown = (name: string, value: unknown): boolean =>
       name !== "ttl" || value !== ttl;
     check("options", options, object(KEEP_FIELDS, rejectsUnknown));
@@ -170,7 +173,7 @@ export class Leases {
    * least that much time left.
    */
   hold(lease: GrantedLease, options: Pick<KeepOptions, "onLost"> = {}): KeptLease {
-    check("lease", lease, LEASE);
+    check("lease", lease, GRANTED_LEASE);
     check("options", options, HOLD_OPTIONS);
     const revokeKind: CallKind = "write";
     return this.#hold(lease, performance.now(), options, revokeKind);
@@ -187,7 +190,7 @@ export class Leases {
     check("options", options, READ_OPTIONS);
     const deadline = this.#calls.deadline(options);
     let rejections = 0;
-    // Counts a rejected token. The client logs in again after each, but only a few times.
+    // Called each time a member rejects the token. Returns whether the client may log in once more.
     const mayLogIn = (): boolean => ++rejections <= REJECTIONS_MAX;
     for (;;) {
       deadline.check(null);
@@ -234,8 +237,8 @@ export class Leases {
       // An error that the caller's function throws must not stop the renewal of other leases.
       queueMicrotask(() => options.onLost?.(error));
     });
-    const release = (): void => this.#keepAlive.remove(granted.id);
-    return new KeptLease(this.#calls, granted, controller, release, revokeKind);
+    const stopRenewals = (): void => this.#keepAlive.remove(granted.id);
+    return new KeptLease(this.#calls, granted, controller, stopRenewals, revokeKind);
   }
 
   /**
@@ -262,6 +265,7 @@ export class Leases {
     );
     let response: Renewal = null;
     try {
+      // `response` stays null if the time runs out or the call is aborted first.
       await deadline.wait(
         leftMs,
         firstResponse.promise.then((value) => (response = value)),

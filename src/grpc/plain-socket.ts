@@ -1,6 +1,6 @@
 /**
- * Writes to a socket without TLS directly, bypassing Node's streams. For a small write, the streams take about as long as the
- * kernel.
+ * A socket for connections without TLS. It can write straight to its file descriptor, bypassing Node's streams. For a small
+ * write, the streams take about as long as the kernel.
  */
 import { writeSync, writevSync } from "node:fs";
 import { Socket, type SocketConstructorOpts } from "node:net";
@@ -17,17 +17,17 @@ export class PlainSocket extends Socket {
 
   /** Gives the kernel as much of `bytes[0, size)` as it takes now, and returns how much that is. `write` must send the rest. */
   writeNow(bytes: Uint8Array, size: number): number {
-    if (!this.#isIdle) return 0;
+    if (!this.#canWriteDirectly) return 0;
     try {
       return writeSync(this.#descriptor, bytes, 0, size);
     } catch {
-      return 0; // `write` waits for a full socket, and reports a broken one.
+      return 0; // The caller falls back to `write`, which waits if the socket is full, and reports if it is broken.
     }
   }
 
   /** Like `writeNow`, for several pieces. */
   writeAllNow(pieces: readonly Uint8Array[]): number {
-    if (!this.#isIdle) return 0;
+    if (!this.#canWriteDirectly) return 0;
     try {
       return writevSync(this.#descriptor, pieces);
     } catch {
@@ -36,7 +36,7 @@ export class PlainSocket extends Socket {
   }
 
   /** Whether a direct write is safe: nothing is queued, and the socket is open. A closed socket's descriptor may be reused. */
-  get #isIdle(): boolean {
+  get #canWriteDirectly(): boolean {
     return this.#descriptor >= 0 && this.writable && this.writableLength === 0;
   }
 }

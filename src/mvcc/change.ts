@@ -1,4 +1,7 @@
-/** The interface between the store and the watchers. */
+/**
+ * The interface between the store and the watchers. As in etcd, a change is identified by two numbers: `main` is the revision
+ * that clients see, and `sub` tells apart the changes of one transaction.
+ */
 import type { ValueRead } from "../backend/backend.ts";
 import type { Key } from "../base/bytes.ts";
 import type { Revision } from "./revision.ts";
@@ -13,13 +16,13 @@ export interface UnreadRecord {
 export type EventRecord = Uint8Array | UnreadRecord;
 
 /** A change of one key: a put or a delete. */
-export interface Change<Record extends EventRecord = Uint8Array> {
+export interface Change<RecordType extends EventRecord = Uint8Array> {
   readonly key: Key;
   /**
    * The encoded mvccpb.KeyValue of a watch event: the stored record of a put, or only key and mod_revision of a delete. Shared,
    * so it must not be changed.
    */
-  readonly record: Record;
+  readonly record: RecordType;
   readonly tombstone: boolean;
   readonly main: Revision;
   /** Number of the change within `main`, from 0. */

@@ -5,7 +5,8 @@
  * ```
  * "key" | ( main, 8 bytes big-endian | '_' | sub, 8 bytes big-endian | 't' if a tombstone | mvccpb.KeyValue )*
  * ```
- * It excludes records that a compaction removes, and a tombstone at exactly the compact revision, which older versions of etcd
+ * Every record above the compact revision is included. At or below it, the hash excludes the records that a compaction removes;
+ * `keptBelow` has the exact rule. It also excludes a tombstone at exactly the compact revision, which older versions of etcd
  * remove and newer ones keep.
  */
 import { checkedPayload } from "../backend/record.ts";
@@ -37,8 +38,8 @@ export type HashOutcome =
 /** Limits of one read from the backend. */
 const ROWS_MAX = 2_048;
 const BYTES_MAX = 256 * 1024;
-/** Number of keys of the index visited in one slice. */
-const SLICE_SLOTS = 8_192;
+/** Number of keys of the index that are visited before other work gets a turn. */
+const KEYS_PER_SLICE = 8_192;
 
 /** Whether the hash includes a record at or below the compact revision. */
 export type Keeps = (payload: Uint8Array, main: number, sub: number) => boolean;
@@ -94,7 +95,10 @@ export class HistoryHasher {
     this.#crc = crc32c(payload, crc32c(etcdKeyOf(revisionKey), this.#crc));
   }
 
-  /** Whether the hash includes a record. `isKept` decides for a record at or below the compact revision; `#keeps` is not used. */
+  /**
+   * Whether the hash includes a record. For a record at or below the compact revision, the caller's `isKept` decides: `add` asks
+   * `#keeps`, but a compaction, which calls this before `addPart`, has its own answer.
+   */
   includes(
     { main, tombstone }: { readonly main: number; readonly tombstone: boolean },
     isKept: () => boolean,
@@ -153,8 +157,8 @@ export async function hashHistory(
   compactedAt = 0,
 ): Promise<HashOutcome> {
   const current = core.revision;
-  const known = revision > 0 && compactedAt === 0 ? recentHashes.find(revision) : undefined;
-  if (known !== undefined) return { kind: "hash", hash: known, current };
+  const remembered = revision > 0 && compactedAt === 0 ? recentHashes.find(revision) : undefined;
+  if (remembered !== undefined) return { kind: "hash", hash: remembered, current };
   const compactRevision =
     compactedAt === 0 ? core.compactRevision : Math.max(core.compactRevision, compactedAt);
   if (revision > 0 && revision < compactRevision) return { kind: "compacted", compactRevision };
@@ -163,22 +167,20 @@ export async function hashHistory(
     const nothing = new HistoryHasher(compactRevision, revision, null);
     return { kind: "hash", hash: nothing.finish(), current };
   }
-  const at = revision === 0 ? current : revision;
+  const hashedRevision = revision === 0 ? current : revision;
   // A compaction that is scheduled meanwhile must not remove records or index entries that this hash needs.
   const pin = core.pins.pin(Math.max(0, compactRevision));
   try {
-    const hasher = new HistoryHasher(
-      compactRevision,
-      at,
-      await keptBelow(core, compactRevision, at),
-    );
-    await scan(core, at, hasher, signal);
+    const keeps = await keptBelow(core, compactRevision, hashedRevision);
+    const hasher = new HistoryHasher(compactRevision, hashedRevision, keeps);
+    await scan(core, hashedRevision, hasher, signal);
     return { kind: "hash", hash: hasher.finish(), current };
   } finally {
     pin.release();
   }
 }
 
+/** Passes all stored records up to and including `revision` to the hasher. */
 async function scan(
   core: Core,
   revision: number,
@@ -220,8 +222,10 @@ export function recordKeyOf(main: number): Uint8Array {
 }
 
 /**
- * Returns a function that tells which records at or below `compactRevision` the hash at `revision` includes. As in etcd, these
- * are the records that are still the live version of their key at `revision`, unless no key is live there.
+ * Returns a function that tells which records at or below `compactRevision` the hash at `revision` includes. The rule is etcd's:
+ * - Normally, a record is included if it is still the live version of its key at `revision`. For example, take a key that was put
+ *   at 5 and at 12, and a compaction at 10. The hash at 11 includes the first put, but the hash at 12 does not.
+ * - If no key at all is live at `revision`, a record is included unless the compaction removes it.
  */
 export async function keptBelow(
   core: Pick<Core, "index" | "scheduler">,
@@ -229,28 +233,28 @@ export async function keptBelow(
   revision: number,
 ): Promise<Keeps> {
   const isAnyKeyLive = await anySlot(core, (leaf, slot) => leaf.isLiveAt(slot, revision));
-  return isAnyKeyLive ? keepsLive(core, revision) : keepsRetained(core, compactRevision);
+  return isAnyKeyLive ? keepsLiveVersions(core, revision) : keepsUncompacted(core, compactRevision);
 }
 
-function keepsLive(core: Pick<Core, "index">, revision: number): Keeps {
+function keepsLiveVersions(core: Pick<Core, "index">, revision: number): Keeps {
   return (payload, main, sub) => {
     const live = core.index.at(keyOf(payload), revision, SUB_MAX);
     return live !== null && live.main === main && live.sub === sub;
   };
 }
 
-/** If no key is live, etcd excludes only the records that the compaction removes. */
-function keepsRetained(core: Pick<Core, "index">, compactRevision: number): Keeps {
+function keepsUncompacted(core: Pick<Core, "index">, compactRevision: number): Keeps {
   return (payload, main, sub) => core.index.isRetained(keyOf(payload), compactRevision, main, sub);
 }
 
 /**
- * Whether `holds` is true for any key of the index. Runs in slices, so writes and compactions meanwhile must not change the
- * result: `holds` should ask about a revision that is pinned or being compacted.
+ * Whether `predicate` is true for any key of the index. It gets each key as a leaf of the index and a slot in that leaf. Runs in
+ * slices, so writes and compactions meanwhile must not change the result: `predicate` should ask about a revision that is pinned
+ * or being compacted.
  */
 export async function anySlot(
   core: Pick<Core, "index" | "scheduler">,
-  holds: (leaf: Leaf, slot: number) => boolean,
+  predicate: (leaf: Leaf, slot: number) => boolean,
 ): Promise<boolean> {
   let from: Key | null = OPEN_END; // As a start, this is the lowest key.
   while (from !== null) {
@@ -258,10 +262,10 @@ export async function anySlot(
     let visited = 0;
     let next: Key | null = null;
     core.index.visit(from, OPEN_END, (leaf, first, end) => {
-      for (let slot = first; slot < end && !found; slot++) found = holds(leaf, slot);
+      for (let slot = first; slot < end && !found; slot++) found = predicate(leaf, slot);
       visited += end - first;
       if (found) return false;
-      if (visited < SLICE_SLOTS) return true;
+      if (visited < KEYS_PER_SLICE) return true;
       next = successor(leaf.keyAt(end - 1));
       return false;
     });

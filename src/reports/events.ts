@@ -1,4 +1,7 @@
-/** Reads the recorded events and the vitals (figures about the present state) of every member that can be reached. */
+/**
+ * Reads the recorded events and the vitals (figures about the present state) of every member that can be reached. The callers are
+ * `quorate ctl events`, the doctor, and the console. The `gaps` of the report are sentences about what could not be read.
+ */
 import {
   type ClientShare,
   diskVitals,
@@ -30,24 +33,25 @@ export async function readEvents(
   const names = new Map([...reached, ...unreached].map(({ id, label }) => [id, label]));
   const nameOf: NameOf = (id) => names.get(id) ?? shownId(id);
   // Each member is asked and timed separately, so that a slow member does not blur the clock readings of the others.
-  const ask = async (some: Survey, fromUnixMs: number) => {
+  const askTimed = async (members: Survey, fromUnixMs: number) => {
     const request = { sinceUnixMs: Math.max(0, Math.floor(fromUnixMs)), limit, kinds, vitalsOnly };
     const askedUnixMs = Date.now();
-    const { answers, gaps } = await askEach(client, some, Events.list, request, "events");
+    const { answers, gaps } = await askEach(client, members, Events.list, request, "events");
     const clock = { askedUnixMs, answeredUnixMs: Date.now() };
     return { answers: answers.map(({ member, response }) => ({ member, response, clock })), gaps };
   };
   const askOne = async (member: ReachedMember) => {
     const one = { reached: [member], unreached: [] };
-    const result = await ask(one, sinceUnixMs);
+    const result = await askTimed(one, sinceUnixMs);
     const [{ clock, response } = {}] = result.answers;
     // A member filters by its own clock. If that clock is behind, the member has left out events, so it is asked again.
     const behindMs = clock && response?.vitals ? clock.askedUnixMs - response.vitals.unixMs : 0;
     const mayLackEvents = sinceUnixMs > 0 && behindMs > BEHIND_MS_MAX;
-    return mayLackEvents ? await ask(one, sinceUnixMs - behindMs) : result;
+    return mayLackEvents ? await askTimed(one, sinceUnixMs - behindMs) : result;
   };
-  // The first call sends no request. It only produces the gaps, which are sentences about the members that were not reached.
-  const results = await Promise.all([ask({ reached: [], unreached }, 0), ...reached.map(askOne)]);
+  // This sends no request. It only produces the gaps about the members that were not reached.
+  const unreachedResult = askTimed({ reached: [], unreached }, 0);
+  const results = await Promise.all([unreachedResult, ...reached.map(askOne)]);
   const answers = results.flatMap((result) => result.answers);
   const gaps = results.flatMap((result) => result.gaps);
   if (!vitalsOnly && answers.some(({ response }) => response.isRedacted))
@@ -83,17 +87,21 @@ function shownEvents(
   });
 }
 
+/**
+ * Returns the fields of an event in the form that is shown: IDs become names or text, and strings are made safe for a terminal.
+ * `detail` is left out, because members never send it.
+ */
 function factsOf(
   event: MemberEvent,
   nameOf: NameOf,
 ): Omit<ShownEvent, "member" | "memberId" | "severity" | "text"> {
   const { peer, formerLeader, leaseId, detail: _detail, ...plain } = event;
-  const texts = Object.entries(event).flatMap(([name, value]) =>
+  const printableTexts = Object.entries(event).flatMap(([name, value]) =>
     typeof value === "string" && value !== "" ? [[name, printable(value)] as const] : [],
   );
   return {
     ...plain,
-    ...Object.fromEntries(texts),
+    ...Object.fromEntries(printableTexts),
     peer: nameOf(peer),
     peerId: shownId(peer),
     formerLeader: nameOf(formerLeader),

@@ -16,7 +16,9 @@ interface Volume extends KubeObject {
   readonly spec?: { readonly nodeAffinity?: { readonly required?: NodeSelector } };
 }
 
-const HOST = "kubernetes.io/hostname";
+const HOSTNAME_LABEL = "kubernetes.io/hostname";
+/** The errors of a dry run which mean that Kubernetes rejects the change. */
+const REFUSALS: ReadonlySet<KubeErrorCode> = new Set(["forbidden", "invalid", "notFound"]);
 
 /**
  * Resolves to the names of the claims whose volumes are on nodes that no longer exist. Only the claims of pending pods are
@@ -30,6 +32,7 @@ export async function strandedClaims(
   const found = new Set<string>();
   for (const [name, claim] of claims) {
     const volume = claim.spec?.volumeName;
+    // The claim of the pod kv-0 is named data-kv-0.
     const pod = pods.get(name.slice("data-".length));
     if (volume === undefined || pod?.status?.phase !== "Pending") continue;
     try {
@@ -61,14 +64,15 @@ export async function readReach(
 /** Whether the volume's node affinity allows only certain hosts, and none of those hosts is a node any more. */
 async function isStranded(kube: KubeApi, volume: string): Promise<boolean> {
   const terms = (await readReach(kube, volume)) ?? [];
-  const hosts = terms.map(({ matchExpressions }) =>
-    matchExpressions?.find(({ key, operator }) => key === HOST && operator === "In"),
+  // A node needs to match only one of the terms, so every term must be limited to hosts that are gone.
+  const hostRequirements = terms.map(({ matchExpressions }) =>
+    matchExpressions?.find(({ key, operator }) => key === HOSTNAME_LABEL && operator === "In"),
   );
-  if (hosts.length === 0) return false;
-  for (const host of hosts) {
-    if (host === undefined) return false;
-    for (const value of host.values ?? []) {
-      const labelSelector = `${HOST}=${value}`;
+  if (hostRequirements.length === 0) return false;
+  for (const requirement of hostRequirements) {
+    if (requirement === undefined) return false;
+    for (const value of requirement.values ?? []) {
+      const labelSelector = `${HOSTNAME_LABEL}=${value}`;
       const { items } = await kube.list(NODE, { namespace: null, labelSelector });
       if (items.length > 0) return false;
     }
@@ -90,9 +94,8 @@ export async function refusedClaimChanges(
   const { namespace = "" } = cluster.metadata;
   const spec = specForClaims(cluster, journal);
   const refused = new Map<string, string>();
-  for (const change of [...claims.values()].flatMap((each) =>
-    claimChanges(each, spec, statefulSet),
-  )) {
+  const changes = [...claims.values()].flatMap((each) => claimChanges(each, spec, statefulSet));
+  for (const change of changes) {
     const ref = { namespace, name: change.name };
     try {
       const patched = await kube.mergePatch<Claim>(
@@ -101,7 +104,7 @@ export async function refusedClaimChanges(
         claimPatch(change),
         { dryRun: true },
       );
-      if (!isChanged(patched, change))
+      if (!showsChange(patched, change))
         refused.set(changeKey(change), "this Kubernetes cluster does not support the field");
     } catch (thrown) {
       // Any other error from Kubernetes, such as that of a webhook, is reported when the real change fails.
@@ -112,10 +115,11 @@ export async function refusedClaimChanges(
   return refused;
 }
 
-const REFUSALS: ReadonlySet<KubeErrorCode> = new Set(["forbidden", "invalid", "notFound"]);
-
-/** Whether the patched claim has the change. An API server silently drops fields that it does not know. */
-function isChanged({ spec }: Claim, change: ClaimChange): boolean {
+/**
+ * Whether the patched claim has the change. An API server silently drops fields that it does not know. That can happen to
+ * `volumeAttributesClassName`, but every version knows the size.
+ */
+function showsChange({ spec }: Claim, change: ClaimChange): boolean {
   return (
     change.kind === "expandClaim" || spec?.volumeAttributesClassName === change.attributesClass
   );

@@ -1,7 +1,9 @@
 /**
  * Keeps the operator and a drain from both using the one failure that a cluster tolerates (rule operator-14 in DESIGN.md). Before
  * any action stops a voter, the operator reserves that failure by raising the disruption budget's `minAvailable`. Afterward, the
- * operator releases the reservation by lowering `minAvailable` again.
+ * operator releases the reservation by lowering `minAvailable` again. With three members, it goes from 2 to 3 and back to 2.
+ *
+ * `podsKeptBy` returns the value that a budget has, and `podsToKeep` the value that it should have.
  */
 import { type Action, wait } from "../model/action.ts";
 import { isCounted, liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
@@ -29,11 +31,7 @@ export function planWithinBudget(observed: ObservedState, admit: Admit): Action 
   if (budget === null) return plan(observed, admit);
   // In a paused cluster, a reservation is still given back, since it would block drains for the whole pause. But a budget that a
   // person has edited meanwhile is left alone.
-  if (
-    cluster.spec.paused === true &&
-    differs(buildBudget(cluster, podsKeptBy(budget)).object, budget)
-  )
-    return plan(observed, admit);
+  if (cluster.spec.paused === true && isEdited(cluster, budget)) return plan(observed, admit);
   // `plan` passes each action that it wants to the callback, which puts the reservation first if the action stops a voter.
   let wantsToStopVoter = false;
   const next = plan(observed, (action) => {
@@ -43,8 +41,14 @@ export function planWithinBudget(observed: ObservedState, admit: Admit): Action 
     return planReservation(view, budget, voter, admit) ?? admit(action);
   });
   const isIdle = next.kind === "wait" || next.kind === "settled";
+  // While an action that stops a voter is only waiting, it still needs the reservation.
   if (!isIdle || wantsToStopVoter) return next;
   return planRelease(view, budget, admit) ?? next;
+}
+
+/** Whether the budget differs from the one that the operator would write for the same `minAvailable`. */
+function isEdited(cluster: ObservedState["cluster"], budget: Budget): boolean {
+  return differs(buildBudget(cluster, podsKeptBy(budget)).object, budget);
 }
 
 function stopsVoter(view: ClusterView, action: Action, { name, member }: MemberSlot): boolean {
@@ -66,7 +70,7 @@ function stopsVoter(view: ClusterView, action: Action, { name, member }: MemberS
 
 /**
  * Returns the action that raises the budget for this voter, or a wait for an eviction in progress. Returns null if the voter may
- * stop.
+ * stop, which it also may if the voters are unknown or the cluster should have no budget.
  */
 function planReservation(
   view: ClusterView,
@@ -96,12 +100,12 @@ function planReservation(
  */
 function hasUnseenEviction(view: ClusterView, { metadata, status }: Budget): boolean {
   if (status === undefined) return false;
-  // The ready pods, which are the ones that a budget counts as healthy.
-  const counted = view.slots.filter(isCounted);
-  if (counted.some(({ name }) => status.disruptedPods?.[name] !== undefined)) return true;
-  return (
-    status.observedGeneration === metadata.generation && status.currentHealthy < counted.length
-  );
+  const readySlots = view.slots.filter(isCounted);
+  // The API server lists a pod in `disruptedPods` as soon as it allows the pod's eviction.
+  if (readySlots.some(({ name }) => status.disruptedPods?.[name] !== undefined)) return true;
+  // If Kubernetes counts fewer healthy pods than the operator sees, one of them may have been evicted already.
+  const isStatusCurrent = status.observedGeneration === metadata.generation;
+  return isStatusCurrent && status.currentHealthy < readySlots.length;
 }
 
 /** Lowers the budget once its status no longer counts the pod that has stopped. */

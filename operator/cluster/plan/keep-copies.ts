@@ -20,9 +20,11 @@ import { REMEDIES } from "../model/remedies.ts";
 import { interrupt } from "./operations.ts";
 
 /**
- * Returns `step`, unless it would take away a copy that is needed. The operation is then abandoned, since waiting would hold up
- * the join that makes another copy. Checking operations is enough: only they remove members, and a disk is deleted only after its
- * member (operator-5).
+ * Returns `step`, the next step of the operation, unless it would take away a copy that is needed. The operation is then
+ * abandoned instead of kept waiting: only one operation runs at a time, so it would keep a new member from joining and making
+ * another copy.
+ *
+ * Checking operations is enough: only they remove members, and a disk is deleted only after its member (operator-5).
  */
 export function keepingCopies(view: ClusterView, operation: Operation, step: Action): Action {
   const objection = objectionTo(view, operation, step);
@@ -30,6 +32,7 @@ export function keepingCopies(view: ClusterView, operation: Operation, step: Act
   return interrupt(view, operation, "deadEnd", objection) ?? stalled("ClaimsDeleted", objection);
 }
 
+/** Returns a message that says why the step must not be taken, or null if it may be taken. */
 function objectionTo(view: ClusterView, operation: Operation, step: Action): string | null {
   // In a recovery or a restore, the administrator has acknowledged the loss of the other disks.
   if (hasTrait(operation, "discardsDisks")) return null;
@@ -45,9 +48,11 @@ function objectionTo(view: ClusterView, operation: Operation, step: Action): str
   if (operation.type !== "ReplaceMember") return unsafeWithout(view, slot);
   // Data that differs from the majority's is not a copy worth keeping.
   if (operation.reason === "Diverged") return null;
-  // A member that is down may be removed anyway, since it may be the reason why no other member can be replaced.
-  const unsafe = mayServe(view, slot) ? unsafeWithout(view, slot) : null;
-  return unsafe ?? awaitReplacement(view, slot)?.message ?? null;
+  // A member that has a safe copy and may still serve is replaced only after the voters that have none. A member that is down
+  // does not wait for them, because their replacements may in turn be waiting for it.
+  const unsafeCopyMessage = mayServe(view, slot) ? unsafeWithout(view, slot) : null;
+  // `awaitReplacement` objects while the cluster is short of a voter, or while an abandoned surge member still has its pod.
+  return unsafeCopyMessage ?? awaitReplacement(view, slot)?.message ?? null;
 }
 
 /**
@@ -59,8 +64,8 @@ export function planDeletedClaims(view: ClusterView): Action | null {
   if (waiting === null) return null;
   const { size } = view.journal;
   // If every pod already has a voter, a new member needs another pod.
-  const isFull = view.voters.length >= size;
-  return isFull && size < neededMembers(view) ? write(view, { size: size + 1 }) : waiting;
+  const needsAnotherPod = view.voters.length >= size && size < neededMembers(view);
+  return needsAnotherPod ? write(view, { size: size + 1 }) : waiting;
 }
 
 /**
@@ -72,13 +77,13 @@ export function deletedClaimsWait(view: ClusterView): Wait | null {
   if (deleted.length === 0) return null;
   const voters = view.memberList === null ? view.journal.size : view.voters.length;
   const isManual = isReplacementManual(view);
-  const first = voters === 1 ? `${REMEDIES.growToThree()}, then ` : "";
-  const next = isManual
-    ? `Repairs are manual: ${first}${REMEDIES.replaceEach()}`
+  const growFirst = voters === 1 ? `${REMEDIES.growToThree()}, then ` : "";
+  const remedy = isManual
+    ? `Repairs are manual: ${growFirst}${REMEDIES.replaceEach()}`
     : "The operator replaces these members one at a time, as long as there is a quorum and room for a new pod";
   const message =
     `the claims of ${deleted.map(({ name }) => name).join(", ")} are being deleted, and their data will be lost when their pods stop: ` +
-    `do not delete these pods or drain their nodes. ${next}`;
+    `do not delete these pods or drain their nodes. ${remedy}`;
   const isAtRisk = voters - deleted.length < quorumOf(voters);
   return isManual || isAtRisk ? stalled("ClaimsDeleted", message) : wait("ClaimsDeleted", message);
 }

@@ -2,9 +2,13 @@
  * Maps each type of operation to its next step, and to the way in which it can be interrupted. Only `interrupt` ends an operation
  * from the outside.
  *
- * An operation's `exit` names the least urgent cause to which the operation yields, or null if it yields to none. The causes, the
- * most urgent first, are "outage" (the administrator wants to recover, restore, or stop a cluster that takes no writes),
- * "deadEnd" (the operation cannot continue), and "otherWork" (a repair, a task, or a newer spec is waiting).
+ * There are three causes for an interruption, the most urgent first:
+ * - "outage": the administrator wants to recover, restore, or stop a cluster that takes no writes.
+ * - "deadEnd": the operation cannot continue.
+ * - "otherWork": a repair, a task, or a newer spec is waiting.
+ *
+ * An operation's `exit` names one cause. That cause and all more urgent ones interrupt the operation. For example,
+ * `yieldsTo("deadEnd")` allows "outage" and "deadEnd", but makes other work wait. With `yieldsTo(null)`, nothing interrupts it.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import type { OperationType } from "../../api/operations.ts";
@@ -81,7 +85,9 @@ export function interrupt<Type extends OperationType>(
 ): Action | null {
   const exit = planOf(operation).exit(view, operation);
   if (!yields(exit, cause)) return null;
-  // An undo needs the quorum.
+  // Some operations first remove what they have added, such as a member that was joining. That needs a quorum, so it is skipped
+  // in an outage.
   const undo = cause === "outage" ? undefined : exit.undo?.(why);
+  // `exit.beside` has further changes to the journal, which make the abandoned work begin again later.
   return undo ?? finish(view, "Abandoned", why, exit.beside);
 }

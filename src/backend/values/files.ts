@@ -1,6 +1,10 @@
 /**
- * Manages the value files of a store, in the order of their revisions. No two files overlap, so a revision is enough to find a
- * record. For each record in a file, LevelDB holds a short summary.
+ * Manages the value files of a store, which hold its large records outside LevelDB. For each record in a file, LevelDB holds a
+ * short summary. A record is identified by its revision: `main` is the revision that clients see, and `sub` numbers the changes
+ * within it. The files are kept in the order of their revisions. No two files overlap, so a revision is enough to find a record.
+ *
+ * A deleted record stays in its file as dead bytes, until `tidy.ts` has the file rewritten. A view is a read-only snapshot of the
+ * backend, which keeps using the files that existed when it was opened.
  */
 import { readdir, rename, rm } from "node:fs/promises";
 import { basename, join } from "node:path";
@@ -77,9 +81,12 @@ export class ValueFiles {
   all: readonly ValueFile[];
   /** The file to which new records go. */
   active: ValueFile | null = null;
-  /** The file in which a record was deleted last. A compaction deletes revisions in order, so more deletes may follow there. */
+  /**
+   * The file in which a record was deleted last. A compaction deletes revisions in order, so more deletes may follow there, and
+   * routine tidying does not rewrite this file yet.
+   */
   shrinking: ValueFile | null = null;
-  /** See `Backend.onDiskFull`. */
+  /** Called when the disk is full. Resolves to true if the write should be tried again. See `Backend.onDiskFull`. */
   waitForRoom: () => Promise<boolean> = async () => false;
   isClosing = false;
   #nextNumber: number;
@@ -95,7 +102,7 @@ export class ValueFiles {
    */
   #failure: Error | null = null;
   /** Files that have left `all`, but are not durably deleted. */
-  #leaving: readonly string[] = [];
+  #pathsToDelete: readonly string[] = [];
 
   constructor(directory: string, all: readonly ValueFile[], nextNumber: number, fileBytes: number) {
     this.directory = directory;
@@ -108,9 +115,9 @@ export class ValueFiles {
     return this.all.reduce((sum, file) => sum + file.bytes, 0);
   }
 
-  /** Whether the directory may have a value file after a crash. */
+  /** Whether the directory has a value file, or might have one after a crash, because one is being created or deleted. */
   get isUsed(): boolean {
-    return this.all.length > 0 || this.#isCreating || this.#leaving.length > 0;
+    return this.all.length > 0 || this.#isCreating || this.#pathsToDelete.length > 0;
   }
 
   /** The newest revision in any file. */
@@ -122,14 +129,15 @@ export class ValueFiles {
   /** Appends records that are newer than `last`. They are durable after `sync`. Must not overlap with itself or `sealActive`. */
   async append(rows: readonly BackendRow[]): Promise<void> {
     await this.#write(async () => {
-      // This may run again after a full disk. `#isCreating` then stays set, even if the file already exists.
+      // `#write` repeats this function after a full disk. The first attempt may have created the file without adding it to `all`,
+      // so a field remembers that the file is new.
       if (this.active === null) this.#isCreating = true;
       const file = (this.active ??= await ValueFile.create(this.#nextPath()));
       await file.append(rows);
       this.#unsynced.add(file);
       if (!this.#isCreating) return;
       this.#isCreating = false;
-      // A new file has no deleted records, so its count of dead bytes is already right.
+      // A new file has no deleted records, so its dead bytes need not be counted.
       file.isCounted = true;
       this.#hasNewName = true;
       this.all = [...this.all, file];
@@ -162,9 +170,12 @@ export class ValueFiles {
 
   /** Throws "corruption" if another program has deleted a file. Its open descriptor would hide that until the next start. */
   async checkNames(): Promise<void> {
-    const before = this.all;
+    // A file may be added or replaced while the directory is read, so only files that are in `all` before and after count.
+    const filesBefore = this.all;
     const names = new Set(await readdir(this.directory));
-    const gone = before.find((file) => !names.has(basename(file.path)) && this.all.includes(file));
+    const gone = filesBefore.find(
+      (file) => !names.has(basename(file.path)) && this.all.includes(file),
+    );
     if (gone !== undefined) throw new QuorateError("corruption", `${gone.path} is missing`);
   }
 
@@ -198,7 +209,7 @@ export class ValueFiles {
     }
     const kept = this.all.filter((file) => !old.includes(file));
     this.all = draft === null ? kept : [...kept, draft].toSorted(byRevision);
-    this.#leaving = [...this.#leaving, ...old.map(({ path }) => path)];
+    this.#pathsToDelete = [...this.#pathsToDelete, ...old.map(({ path }) => path)];
     await this.#syncs.run(async () => {
       for (const file of old) this.#unsynced.delete(file);
       await Promise.all(old.map(async (file) => file.release()));
@@ -208,8 +219,8 @@ export class ValueFiles {
 
   /** Deletes the files that `replace` has removed from `all`. Can be repeated after an error. */
   async deleteReplaced(): Promise<void> {
-    if (this.#leaving.length === 0) return;
-    for (const path of this.#leaving) {
+    if (this.#pathsToDelete.length === 0) return;
+    for (const path of this.#pathsToDelete) {
       const beganMs = performance.now();
       await rm(path, { force: true });
       const isSlow = performance.now() - beganMs > SLOW_DELETE_MS;
@@ -218,7 +229,7 @@ export class ValueFiles {
     await this.#runUnlessFailed("sync the store's directory", async () =>
       syncDirectory(this.directory),
     );
-    this.#leaving = [];
+    this.#pathsToDelete = [];
   }
 
   /** Releases all files. Those that a view holds stay open until the view is closed. */

@@ -1,7 +1,12 @@
 /**
- * Limits the reads that wait for the disk, both in the queue of the device and in libuv's thread pool. A miss is a read whose
- * bytes are not in the page cache. A request that lists many keys handles its misses in groups, called waves. The disk works on
- * all misses of a wave at the same time.
+ * Limits how many reads of value files wait for the disk at once, for `reader.ts`. A miss is a read whose bytes are not in the
+ * page cache. A request that lists many keys handles its misses in groups, called waves. The disk works on all misses of a wave
+ * at the same time.
+ *
+ * There are three limits:
+ * - `MISSES_MAX` tasks may wait for the disk. A task is either a single miss or a whole wave.
+ * - Only one of those tasks at a time runs a wave.
+ * - Within those tasks, `POOL_READS` reads may occupy a thread of libuv's pool.
  */
 
 /** Reads may use half of the thread pool. If they hang, the other half is left for logging, name lookups, and commits. */
@@ -11,6 +16,7 @@ const MISSES_MAX = 16;
 /** The most misses in one wave. */
 export const WAVE_MISSES = 12;
 
+/** A semaphore that serves waiting tasks in the order of their arrival. */
 class Slots {
   /** Oldest first. Each is called when it gets a slot. */
   readonly #waiting: Set<() => void> = new Set();
@@ -24,13 +30,17 @@ class Slots {
     return this.#free === 0;
   }
 
-  /** Runs `task` in a slot. After a wait for the slot, it calls `tryNow` first, and skips `task` if that returns true. */
-  async run(task: () => Promise<void>, tryNow: () => boolean = () => false): Promise<void> {
+  /**
+   * Runs `task` in a slot. A task that had to wait may no longer be needed, so `tryShortcut` is then called first. If it returns
+   * true, it has done the work, and `task` is skipped.
+   */
+  async run(task: () => Promise<void>, tryShortcut: () => boolean = () => false): Promise<void> {
     const mustWait = this.isFull;
     if (mustWait) await new Promise<void>((resolve) => this.#waiting.add(resolve));
     else this.#free--;
     try {
-      if (!mustWait || !tryNow()) await task();
+      const isDone = mustWait && tryShortcut();
+      if (!isDone) await task();
     } finally {
       // The slot goes directly to the task that has waited longest.
       const [next] = this.#waiting;
@@ -46,7 +56,10 @@ export class PoolReads {
   readonly #waves = new Slots(1);
   readonly #threads = new Slots(POOL_READS);
 
-  /** Whether the limit of misses is reached. Even a read that may be cached then has to wait for its turn. */
+  /**
+   * Whether `MISSES_MAX` is reached. A new read then does not even try the page cache, because a failed try makes Linux fetch the
+   * bytes, which adds a request to the queue of the device.
+   */
   get isFull(): boolean {
     return this.#misses.isFull;
   }
@@ -64,8 +77,11 @@ export class PoolReads {
     return this.#misses.run(() => this.#waves.run(task));
   }
 
-  /** Runs a read in the pool. After a wait for a thread, `tryNow` goes first: the bytes may be in the page cache by then. */
-  runRead(read: () => Promise<void>, tryNow: () => boolean): Promise<void> {
-    return this.#threads.run(read, tryNow);
+  /**
+   * Runs a read in the thread pool. If it had to wait for a thread, the bytes may be in the page cache by then. So `tryCached` is
+   * called first, and `read` is skipped if that returns true.
+   */
+  runRead(read: () => Promise<void>, tryCached: () => boolean): Promise<void> {
+    return this.#threads.run(read, tryCached);
   }
 }

@@ -1,6 +1,9 @@
 /**
  * Serves unsynced watchers: those that are behind the newest revision, and need events from the history. They take turns in
  * rounds. A round uses one slice (a run of revisions) of the history, and sends at most one response to each watcher.
+ *
+ * A watcher's `minRevision` is the next revision that it needs. Once that is beyond the newest revision, the watcher is synced,
+ * and leaves this queue.
  */
 import type { History } from "../change.ts";
 import type { Scheduler } from "../scheduler.ts";
@@ -12,7 +15,7 @@ import { WatcherGroup } from "./watcher-group.ts";
 
 /** Largest number of watchers that share a round. */
 const WATCHERS_PER_SLICE = 512;
-/** Largest number of main revisions in one response, as in etcd. */
+/** Largest number of revisions in one slice, and so in one response, as in etcd. */
 const REVISIONS_PER_SLICE = 1_000;
 
 export interface CatchUpOptions {
@@ -40,11 +43,12 @@ export class CatchUp {
   readonly #waiting = new Set<Watcher>();
   #running = false;
   #isStopped = false;
-  /** Incremented by `discardSlice`. A round that began with an older value delivers nothing. */
-  #epoch = 0;
+  /** Counts the calls of `discardSlice`. A round during which this changes delivers nothing. */
+  #discardCount = 0;
   /** The last slice, as long as a watcher may need more of it. Its records take several rounds if they are large. */
   #slice: Slice | null = null;
-  readonly #memory = new EventMemory();
+  /** Holds the encoded events of the current round. */
+  readonly #eventMemory = new EventMemory();
 
   constructor(options: CatchUpOptions) {
     this.#options = options;
@@ -70,7 +74,7 @@ export class CatchUp {
 
   /** Drops the kept slice and any round in progress. Called when a snapshot has replaced the history. */
   discardSlice(): void {
-    this.#epoch++;
+    this.#discardCount++;
     this.#slice = null;
   }
 
@@ -102,13 +106,14 @@ export class CatchUp {
   }
 
   /**
-   * Returns the watchers of the next round: the first one in turn, and others that need no earlier revision. On the way, it takes
-   * out the watchers that must be parked, whose next revision (`minRevision`) was compacted, or that have caught up.
+   * Returns the watchers of the next round. The first one in turn decides at which revision the round begins, and others join it
+   * unless they need an earlier revision. On the way, this takes watchers out of the queue if their stream is full, if their next
+   * revision was compacted, or if they have caught up.
    */
   #choose(): readonly Watcher[] {
     const { compactRevision } = this.#options.history();
     const chosen: Watcher[] = [];
-    let from = 0;
+    let roundFrom = 0;
     for (const watcher of this.#waiting) {
       if (chosen.length >= WATCHERS_PER_SLICE) break;
       if (!this.#options.isOpen(watcher)) {
@@ -119,8 +124,8 @@ export class CatchUp {
       } else if (watcher.minRevision > this.#options.revision()) {
         this.#waiting.delete(watcher);
         this.#options.onSynced(watcher);
-      } else if (chosen.length === 0 || watcher.minRevision >= from) {
-        if (chosen.length === 0) from = watcher.minRevision;
+      } else if (chosen.length === 0 || watcher.minRevision >= roundFrom) {
+        if (chosen.length === 0) roundFrom = watcher.minRevision;
         chosen.push(watcher);
       }
     }
@@ -129,36 +134,44 @@ export class CatchUp {
 
   async #round(chosen: readonly Watcher[]): Promise<void> {
     const from = chosen[0]?.minRevision ?? 0;
-    const epoch = this.#epoch;
+    const discardCount = this.#discardCount;
     const history = this.#options.history();
     const { compactRevision } = history;
-    // A new compaction at or above `from` removes records that this round has looked up, even if the changes at `from` remain.
-    const isOutdated = (): boolean =>
-      epoch !== this.#epoch ||
+    // The round is given up if its slice is discarded, or if a new compaction reaches `from`. Even a compaction at exactly `from`
+    // counts: it keeps the changes at `from`, but removes their previous records (prev_kv). The watchers stay in the queue.
+    const mustGiveUp = (): boolean =>
+      discardCount !== this.#discardCount ||
       (history.compactRevision !== compactRevision && history.compactRevision >= from);
     try {
       const slice =
-        this.#slice?.covers(from) === true ? this.#slice : await this.#read(history, from);
-      if (isOutdated()) return;
+        this.#slice?.covers(from) === true ? this.#slice : await this.#readSlice(history, from);
+      if (mustGiveUp()) return;
       this.#slice = slice;
       const group = new WatcherGroup();
       for (const watcher of chosen) if (!watcher.closed) group.add(watcher);
+      // Looks up the previous records for the watchers that want prev_kv.
       await slice.findPrevious(group, from);
-      if (isOutdated()) return;
-      this.#memory.reset();
-      const responses = slice.gather(group, from, this.#memory, this.#options.responseBytesMax);
-      await this.#memory.read(history, from);
+      if (mustGiveUp()) return;
+      this.#eventMemory.reset();
+      const responses = slice.gather(
+        group,
+        from,
+        this.#eventMemory,
+        this.#options.responseBytesMax,
+      );
+      // Fills the encoded events with the records that are still in value files.
+      await this.#eventMemory.read(history, from);
       // A compaction no longer matters here, because the events now contain all their records.
-      if (epoch !== this.#epoch) return;
+      if (discardCount !== this.#discardCount) return;
       const lowestNeeded = this.#deliver(chosen, responses);
       const isSliceUsedUp = lowestNeeded >= slice.next;
       if (isSliceUsedUp || slice.isHeavy) this.#slice = null;
     } catch (error) {
-      if (!isOutdated()) throw error;
+      if (!mustGiveUp()) throw error;
     }
   }
 
-  async #read(history: History, from: number): Promise<Slice> {
+  async #readSlice(history: History, from: number): Promise<Slice> {
     const { compactRevision } = history;
     const end = this.#options.revision() + 1;
     const read = await history.readChanges(from as Revision, end as Revision, REVISIONS_PER_SLICE);
@@ -166,7 +179,7 @@ export class CatchUp {
   }
 
   /** Delivers the responses of a round. Returns the lowest revision that one of the watchers still needs. */
-  #deliver(chosen: readonly Watcher[], { byWatcher, next }: Responses): number {
+  #deliver(chosen: readonly Watcher[], { byWatcher, next: afterRound }: Responses): number {
     let lowestNeeded = Infinity;
     for (const watcher of chosen) {
       if (watcher.closed) continue;
@@ -174,8 +187,8 @@ export class CatchUp {
       // A watcher with events whose stream is full is skipped. `#choose` parks it next, and it reads the same revisions later.
       if (response === undefined || this.#options.isOpen(watcher)) {
         if (response !== undefined) this.#options.deliver(watcher, response.events);
-        // A watcher continues after the round, unless its response was full at an earlier revision.
-        watcher.minRevision = Math.max(watcher.minRevision, response?.next ?? next);
+        // If the response was full, `response.next` is the first revision that did not fit into it.
+        watcher.minRevision = Math.max(watcher.minRevision, response?.next ?? afterRound);
         this.#waiting.delete(watcher);
         if (watcher.minRevision > this.#options.revision()) this.#options.onSynced(watcher);
         else this.#waiting.add(watcher); // At the end of the queue.

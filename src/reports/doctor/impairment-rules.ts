@@ -1,6 +1,7 @@
 /**
- * Adds the members' own judgment that they are impaired, which means much slower than their peers. The other rules usually know
- * more about the cause. So if they have found a fault that explains the impairment, that fault only gets a text about the effect.
+ * A rule of the `doctor` command, for members that report themselves as impaired, which means much slower than their peers. It
+ * runs after the other rules, which usually know more about the cause. If they have found a fault that explains the impairment,
+ * this rule only adds a text about the effect to that fault. Otherwise it reports the impairment as a fault of its own.
  */
 import { type Impairment, IMPAIRMENTS } from "../../api/impairments.ts";
 import { MEMBER_STATES, toMemberState } from "../../api/member-states.ts";
@@ -8,7 +9,7 @@ import type { Evidence } from "./evidence.ts";
 import { type Fault, type FaultKind, involves, now } from "./fault.ts";
 
 /** The faults that can explain each impairment. If none of them was found, a fault of the first kind is reported. */
-const KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> = {
+const EXPLAINING_KINDS: Readonly<Record<Impairment, readonly [FaultKind, ...FaultKind[]]>> = {
   process: ["stalled", "paused", "throttled", "memory"],
   disk: ["slowDisk", "stuck"],
   network: ["slowNetwork", "partition", "stalled", "paused", "throttled"],
@@ -25,12 +26,14 @@ function effectOf(state: string): string {
   return `counts as impaired, so it is not ready, does not lead, and ${clients} to its peers. The cluster tolerates one failure less.`;
 }
 
+/** Returns the faults that the other rules have found, with the impairments added. */
 export function withImpairments(evidence: Evidence, faults: readonly Fault[]): Fault[] {
   const all = [...faults];
   for (const { name: member, vitals } of evidence.members) {
     if (vitals === null || !Object.hasOwn(IMPAIRMENTS, vitals.impairment)) continue;
     const impairment = vitals.impairment as Impairment;
-    const kinds = KINDS[impairment];
+    const kinds = EXPLAINING_KINDS[impairment];
+    // A fault without a severity is too small to be reported by itself.
     const causes = all.filter(
       (fault) =>
         involves(fault, member) &&
@@ -38,10 +41,13 @@ export function withImpairments(evidence: Evidence, faults: readonly Fault[]): F
         fault.severity !== null &&
         kinds.includes(fault.kind),
     );
-    const known = causes.find((fault) => fault.member === member) ?? causes[0];
-    // The text follows the cause. A fault of links has no member that "It" could refer to, so the member is named.
-    const effect = `${known?.member === null ? member : "It"} ${effectOf(vitals.state)}`;
-    if (known !== undefined) all[all.indexOf(known)] = { ...known, effect: known.effect ?? effect };
+    const explanation = causes.find((fault) => fault.member === member) ?? causes[0];
+    // The report prints the effect after the cause, so "It" refers to the member that the cause names. A fault of network links
+    // belongs to no member, so the effect must name the member itself.
+    const subject = explanation?.member === null ? member : "It";
+    const effect = `${subject} ${effectOf(vitals.state)}`;
+    if (explanation !== undefined)
+      all[all.indexOf(explanation)] = { ...explanation, effect: explanation.effect ?? effect };
     else {
       const cause = `${member} is impaired: ${IMPAIRMENTS[impairment]}.`;
       all.push({ ...now(evidence), kind: kinds[0], member, severity: "warning", cause, effect });

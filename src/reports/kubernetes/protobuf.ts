@@ -1,5 +1,6 @@
 /**
- * Decodes the protobuf that kube-apiserver stores into the JSON that it serves, except that null is left out.
+ * Decodes the protobuf that kube-apiserver stores into the JSON that it serves, except that null is left out. `object.ts` uses
+ * this to show stored Kubernetes objects.
  *
  * The table `MESSAGES` has a row for each message, which lists its fields as `NUMBER NAME TYPE`. NAME is the name in JSON. It is
  * empty if the field's own fields are inlined, and followed by `?` if a zero value is omitted. `[]` before a type is a list, `{}`
@@ -16,7 +17,8 @@ import { type Fields, type Tree, fieldsAt, parseJson, textOf } from "./tree.ts";
 const VARINT = 0;
 const FIXED64 = 1;
 const SIZED = 2;
-const NO_NUMBERS: ReadonlySet<number> = new Set();
+/** For `Reader.skip`, which throws instead of skipping a field whose number is in the set. */
+const NO_KNOWN_FIELDS: ReadonlySet<number> = new Set();
 
 interface Field {
   readonly name: string;
@@ -27,7 +29,7 @@ interface Field {
 }
 
 /** Types with a special JSON form. Each has its row of fields, and a function that converts the fields to that form. */
-const LEAVES: Readonly<Record<string, readonly [string, (fields: Fields) => Tree]>> = {
+const SPECIAL_TYPES: Readonly<Record<string, readonly [string, (fields: Fields) => Tree]>> = {
   Time: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 0)],
   MicroTime: ["1 seconds int64,2 nanos int32", (time) => timeText(time, 6)],
   Duration: ["1 nanos int64", ({ nanos }) => durationText(Number(nanos ?? 0) / 1e6)],
@@ -40,7 +42,7 @@ const LEAVES: Readonly<Record<string, readonly [string, (fields: Fields) => Tree
   FieldsV1: ["1 raw json", ({ raw }) => raw ?? null],
   Strings: ["1 items []string", ({ items }) => items ?? []],
 };
-export const LEAF_TYPES: readonly string[] = Object.keys(LEAVES);
+export const LEAF_TYPES: readonly string[] = Object.keys(SPECIAL_TYPES);
 
 /**
  * The row for the envelope, Kubernetes' runtime.Unknown, which wraps each object. It follows the four bytes that mark the format.
@@ -69,7 +71,7 @@ export function decodeProtobuf(bytes: Uint8Array): DecodedProtobuf {
   let body: Uint8Array = EMPTY;
   const { apiVersion, kind, contentEncoding } = envelope.fields(ENVELOPE, "", "", (tag, reader) => {
     if (tag === OBJECT_TAG) body = reader.bytes();
-    else reader.skip(tag, NO_NUMBERS);
+    else reader.skip(tag, NO_KNOWN_FIELDS);
   });
   if (typeof apiVersion !== "string" || typeof kind !== "string" || contentEncoding !== undefined)
     throw new DecodeError("proto: not an envelope of Kubernetes");
@@ -78,14 +80,14 @@ export function decodeProtobuf(bytes: Uint8Array): DecodedProtobuf {
   const decoder = new Decoder(body);
   const content = fieldsAt(decoder.message(isKnownKind ? type : "UnknownKind", ""));
   const gaps = isKnownKind
-    ? [...decoder.unknown].map((field) => `${field} is left out: Kubernetes ${RELEASE} lacks it.`)
+    ? [...decoder.skipped].map((field) => `${field} is left out: Kubernetes ${RELEASE} lacks it.`)
     : [`Only the metadata is decoded: Kubernetes ${RELEASE} has no ${kind} in ${apiVersion}.`];
   return { object: { apiVersion, kind, ...content }, isKnownKind, gaps };
 }
 
 class Decoder {
   /** Descriptions of the fields that were skipped because their row does not list them. */
-  readonly unknown = new Set<string>();
+  readonly skipped = new Set<string>();
   readonly #reader = new Reader();
 
   constructor(bytes: Uint8Array) {
@@ -94,10 +96,10 @@ class Decoder {
 
   /** Decodes a message of this type, up to the reader's end. */
   message(type: string, path: string): Tree {
-    const leaf = LEAVES[type];
-    if (leaf !== undefined) {
-      const [leafRow, toJson] = leaf;
-      return toJson(this.fields(leafRow, "", path));
+    const special = SPECIAL_TYPES[type];
+    if (special !== undefined) {
+      const [specialRow, toJson] = special;
+      return toJson(this.fields(specialRow, "", path));
     }
     const row = MESSAGES[type] ?? OWN_MESSAGES[type] ?? "";
     const version = type.slice(0, type.lastIndexOf("."));
@@ -106,15 +108,15 @@ class Decoder {
 
   /**
    * Decodes the fields that `row` lists, up to the reader's end. `version` is the API version that a leading dot in a type stands
-   * for. `path` names the message's place in the object, for `unknown`. `onOther` must consume each field that the row lacks.
+   * for. `path` names the message's place in the object, for `skipped`. `onOther` must consume each field that the row lacks.
    */
   fields(
     row: string,
     version: string,
     path: string,
     onOther = (tag: number, reader: Reader): void => {
-      this.unknown.add(`Field ${tag >>> 3} of ${path.slice(1) || "the object"}`);
-      reader.skip(tag, NO_NUMBERS);
+      this.skipped.add(`Field ${tag >>> 3} of ${path.slice(1) || "the object"}`);
+      reader.skip(tag, NO_KNOWN_FIELDS);
     },
   ): Fields {
     const reader = this.#reader;
@@ -141,9 +143,10 @@ class Decoder {
       return;
     }
     const value = this.#value(type, path);
+    const isShown = omitsZero ? Boolean(value) : value !== null;
     if (shape === "[]") ((fields[name] ??= []) as Tree[]).push(value);
     else if (name === "") Object.assign(fields, value);
-    else if (omitsZero ? Boolean(value) : value !== null) fields[name] = value;
+    else if (isShown) fields[name] = value;
   }
 
   #value(type: string, path: string): Tree {
@@ -159,7 +162,7 @@ class Decoder {
       }
       case "float64": {
         const { at } = reader;
-        reader.skip(FIXED64, NO_NUMBERS);
+        reader.skip(FIXED64, NO_KNOWN_FIELDS);
         return Buffer.from(reader.buffer.subarray(at, at + 8)).readDoubleLE();
       }
       case "string":
@@ -191,10 +194,10 @@ function parseRow(row: string, version: string): ReadonlyMap<number, Field> {
   if (parsed !== undefined) return parsed;
   const fields = new Map<number, Field>();
   const found = row.matchAll(/(\d+) ([^ ?]*)(\??) (\[\]|\{\}|)([^,]+)/g);
-  for (const [, number, name = "", mark, shape = "", written = ""] of found) {
-    const type = written.startsWith(".") ? version + written : written;
+  for (const [, number, name = "", zeroMark, shape = "", typeText = ""] of found) {
+    const type = typeText.startsWith(".") ? version + typeText : typeText;
     const wireType = shape === "{}" ? SIZED : wireTypeOf(type);
-    fields.set(Number(number) * 8 + wireType, { name, omitsZero: mark === "?", shape, type });
+    fields.set(Number(number) * 8 + wireType, { name, omitsZero: zeroMark === "?", shape, type });
   }
   parsedRows.set(version, ofVersion.set(row, fields));
   return fields;

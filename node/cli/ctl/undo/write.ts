@@ -1,6 +1,6 @@
 /**
- * Carries out the steps of an undo plan in transactions. A step is one put or deletion, which happens only if its key is
- * unchanged since the plan was made. So sending a step twice does no harm.
+ * Carries out the plan of `quorate ctl undo` in transactions. A step of the plan is one put or deletion, which happens only if
+ * its key is unchanged since the plan was made. So sending a step twice does no harm.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { KeyValue } from "../../../../src/api/gen/mvcc.ts";
@@ -18,6 +18,7 @@ const PARALLEL_READS = 16;
 
 export interface WriteOptions {
   readonly client: Client;
+  /** `--drop-leases`: a key whose lease has ended is written without a lease, instead of being skipped. */
   readonly dropsLeases: boolean;
   /** Takes effect between transactions, so that the outcome of each is known. */
   readonly signal: AbortSignal;
@@ -46,10 +47,11 @@ export async function writeSteps(options: WriteOptions, steps: readonly Step[]):
     }
     // A comparison failed, the member was overloaded, or it is unknown whether the transaction was applied. Read the keys to find
     // out which steps remain. Any progress restarts the count of attempts.
-    const left = await reportChanged(options, pending);
-    if (left.length < pending.length) attempt = 0;
+    const remaining = await reportChanged(options, pending);
+    const hasProgressed = remaining.length < pending.length;
+    if (hasProgressed) attempt = 0;
     if (attempt === ATTEMPTS_MAX) throw failure;
-    pending = left;
+    pending = remaining;
   }
 }
 
@@ -71,7 +73,8 @@ async function isDueToSomeSteps(client: Client, error: ClientError): Promise<boo
   // "No space" has two causes. If the whole store is full, there is an alarm, and no step can succeed. If only a prefix is at its
   // size limit, there is no alarm, and deletions and writes to other prefixes still succeed.
   const status = await client.maintenance.status().catch(() => null);
-  return status?.errors.some((text) => text.includes("NOSPACE")) !== true;
+  const hasAlarm = status?.errors.some((text) => text.includes("NOSPACE")) === true;
+  return !hasAlarm;
 }
 
 /** Halves a rejected transaction until its parts are accepted, or the step that causes the error is alone. */
@@ -81,7 +84,8 @@ async function writeInHalves(
   error: ClientError,
 ): Promise<void> {
   const [step] = steps;
-  if (step === undefined || steps.length > 1) {
+  const isSingleStep = step !== undefined && steps.length === 1;
+  if (!isSingleStep) {
     const half = Math.ceil(steps.length / 2);
     await writeSteps(options, steps.slice(0, half));
     await writeSteps(options, steps.slice(half));
@@ -98,19 +102,20 @@ async function writeInHalves(
 
 /** Reports the steps whose keys have changed since the plan, and returns the others. */
 async function reportChanged(options: WriteOptions, steps: readonly Step[]): Promise<Step[]> {
-  const left: Step[] = [];
+  const unchanged: Step[] = [];
   for (let from = 0; from < steps.length; from += PARALLEL_READS) {
-    const some = steps.slice(from, from + PARALLEL_READS);
-    const rows = await Promise.all(some.map(({ key }) => options.client.kv.get(key)));
-    for (const [at, step] of some.entries()) {
+    const batch = steps.slice(from, from + PARALLEL_READS);
+    const rows = await Promise.all(batch.map(({ key }) => options.client.kv.get(key)));
+    for (const [at, step] of batch.entries()) {
       const row = rows[at] ?? null;
-      if ((row?.modRevision ?? 0) === step.modRevision) left.push(step);
+      if ((row?.modRevision ?? 0) === step.modRevision) unchanged.push(step);
       else options.onOutcome(step, isDone(step, row) ? "done" : "changedMeanwhile");
     }
   }
-  return left;
+  return unchanged;
 }
 
+/** Whether the key already is as the step would leave it. `row` is null if the key does not exist. */
 function isDone({ action, value, lease }: Step, row: KeyValue | null): boolean {
   if (action === "delete") return row === null;
   return row?.lease === lease && Buffer.compare(row.value, value) === 0;

@@ -3,10 +3,11 @@ import type { VNode } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { Icon } from "./icon.tsx";
 
-const TYPING_MS = 250;
+const TYPING_PAUSE_MS = 250;
 
 interface PrefixProps {
   readonly prefix: string;
+  /** Returns the URL of the page for another prefix. */
   readonly linkOf: (prefix: string) => string;
 }
 
@@ -20,7 +21,7 @@ export function PrefixSearch({ prefix, linkOf }: PrefixProps): VNode {
   const onInput = (typed: string): void => {
     setDraft(typed);
     clearTimeout(timer.current);
-    timer.current = window.setTimeout(() => location.replace(linkOf(typed)), TYPING_MS);
+    timer.current = window.setTimeout(() => location.replace(linkOf(typed)), TYPING_PAUSE_MS);
   };
   return (
     <label class="search">
