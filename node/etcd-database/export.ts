@@ -1,5 +1,6 @@
 /**
- * Converts a snapshot of a member's store to etcd's buckets. Checks each record, and the totals of each bucket.
+ * Converts a snapshot of a member's store to the buckets of etcd's database, for the Snapshot RPC and for going back to etcd.
+ * Checks each record, and the totals of each bucket.
  *
  * The store has buckets too. The key of a record there begins with one byte that names its bucket, and the value ends with a CRC.
  * The store also keeps totals for each bucket, such as the number and size of its records, which reveal a missing record.
@@ -94,13 +95,13 @@ export class EtcdExport {
   async *rows(name: EtcdBucket): EtcdRows {
     switch (name) {
       case EtcdBucket.key:
-        return yield* this.#copies(Bucket.keys, toEtcdRevision);
+        return yield* this.#copiedRows(Bucket.keys, toEtcdRevision);
       case EtcdBucket.auth:
-        return yield* this.#copies(Bucket.auth, toBuffer);
+        return yield* this.#copiedRows(Bucket.auth, toBuffer);
       case EtcdBucket.users:
-        return yield* this.#copies(Bucket.users, toBuffer);
+        return yield* this.#copiedRows(Bucket.users, toBuffer);
       case EtcdBucket.roles:
-        return yield* this.#copies(Bucket.roles, toBuffer);
+        return yield* this.#copiedRows(Bucket.roles, toBuffer);
       case EtcdBucket.lease:
         return yield* this.#leases();
       case EtcdBucket.alarm:
@@ -119,8 +120,8 @@ export class EtcdExport {
   }
 
   /**
-   * Like `rows`, but yields only the revision and length of a record that is in a value file. The caller gets its bytes from
-   * `read`.
+   * Like `rows`, but does not read value files. For a record that is in one, it yields the revision and length in place of the
+   * value. The caller then passes those to `read`, with its own buffers.
    */
   async *unreadRows(
     name: EtcdBucket,
@@ -146,7 +147,7 @@ export class EtcdExport {
     return this.#sealed.view.readMany(reads);
   }
 
-  async *#copies(bucket: Bucket, toKey: (key: Uint8Array) => Buffer): EtcdRows {
+  async *#copiedRows(bucket: Bucket, toKey: (key: Uint8Array) => Buffer): EtcdRows {
     for await (const rows of records(this.#sealed, bucket)) {
       yield rows.map(([key, payload]): BoltRow => [toKey(key), toBuffer(payload)]);
     }
@@ -187,8 +188,8 @@ export class EtcdExport {
     }
     // Of the store's own metadata, etcd needs only the revisions of the scheduled and the finished compaction.
     const compactionKeys = new Set<string>([MetaKey.scheduled, MetaKey.finished]);
-    for await (const own of records(this.#sealed, Bucket.meta)) {
-      for (const [key, payload] of own) {
+    for await (const metaRows of records(this.#sealed, Bucket.meta)) {
+      for (const [key, payload] of metaRows) {
         if (compactionKeys.has(toBuffer(key).toString()))
           rows.push([toBuffer(key), etcdRevisionOf(readU64(payload, 0))]);
       }
@@ -200,8 +201,8 @@ export class EtcdExport {
     if (this.#storageVersion === null) return [];
     let version: Buffer = Buffer.from(this.#storageVersion); // used if the cluster version was never set
     const rows: BoltRow[] = [];
-    for await (const own of records(this.#sealed, Bucket.meta)) {
-      for (const [key, payload] of own) {
+    for await (const metaRows of records(this.#sealed, Bucket.meta)) {
+      for (const [key, payload] of metaRows) {
         const name = toBuffer(key).toString();
         if (name === ClusterKey.version) version = toBuffer(payload);
         if (name === ClusterKey.downgrade) rows.push([toBuffer(key), downgradeValue(payload)]);
@@ -227,15 +228,15 @@ function records(sealed: SealedView, bucket: Bucket): AsyncGenerator<readonly Ba
 }
 
 /**
- * Yields the rows of a bucket, each converted by `open`. `open` must also check the row and add it to `counted`. With
- * `summaries`, records in value files are not read, and `open` gets their summaries. Rejects with "corruption" if a row is
+ * Yields the rows of a bucket, each converted by `convert`, which must also check the row and add it to `counted`. With
+ * `summaries`, records in value files are not read, and `convert` gets their summaries. Rejects with "corruption" if a row is
  * damaged, or at the end if the totals differ from those that the store has counted.
  */
 async function* checkedRows<Row>(
   { view, totals }: SealedView,
   bucket: Bucket,
   summaries: boolean,
-  open: (recordKey: Uint8Array, value: Uint8Array, counted: BucketTotals) => Row,
+  convert: (recordKey: Uint8Array, value: Uint8Array, counted: BucketTotals) => Row,
 ): AsyncGenerator<readonly Row[]> {
   const counted = new BucketTotals();
   const iterator = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1), { summaries });
@@ -243,13 +244,13 @@ async function* checkedRows<Row>(
     for (;;) {
       const part = await iterator.next(ROWS_MAX, BYTES_MAX);
       if (part.length === 0) break;
-      const opened: Row[] = [];
+      const converted: Row[] = [];
       for (const [recordKey, value] of part) {
         // The store's state record is not part of the totals.
         if (bucket === Bucket.meta && equalBytes(recordKey.subarray(1), STATE_KEY)) continue;
-        opened.push(open(recordKey, value, counted));
+        converted.push(convert(recordKey, value, counted));
       }
-      yield opened;
+      yield converted;
     }
   } finally {
     await iterator.close();

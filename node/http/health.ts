@@ -32,11 +32,11 @@ const CHECKS: Readonly<Record<string, Check>> = {
     if (context.machine.alarms.isRaised(AlarmType.corrupt))
       throw new Error("alarm activated: CORRUPT");
   },
-  serializable_read: (context) => readHere(context),
+  serializable_read: (context) => readLocalStore(context),
   linearizable_read: async (context) => {
     if (context.admission.problem !== null) throw new Error(context.admission.problem);
-    await within(linearize(context));
-    await readHere(context);
+    await withinCheckTimeout(linearize(context));
+    await readLocalStore(context);
   },
   non_learner: async (context) => {
     if (context.isLearner()) throw new Error("not supported for learner");
@@ -58,7 +58,10 @@ const READYZ: readonly string[] = [
   "non_learner",
 ];
 
-/** GET /health checks alarms, except for excluded ones, the leader, and a read. */
+/**
+ * GET /health fails if an alarm is raised (unless `?exclude` names it), if there is no leader, if the member must not hand out
+ * its data, or if a read fails. With `?serializable=true`, only the alarms and a local read are checked.
+ */
 export async function health(
   context: HealthContext,
   query: URLSearchParams,
@@ -85,8 +88,8 @@ async function unhealthyReason(context: HealthContext, query: URLSearchParams): 
   if (!serializable && context.leader() === NO_MEMBER) return "RAFT NO LEADER";
   if (!serializable && context.admission.problem !== null) return context.admission.problem;
   try {
-    if (!serializable) await within(linearize(context));
-    await readHere(context);
+    if (!serializable) await withinCheckTimeout(linearize(context));
+    await readLocalStore(context);
     return "";
   } catch (error) {
     return `RANGE ERROR:${QuorateError.from(error).message}`;
@@ -96,40 +99,44 @@ async function unhealthyReason(context: HealthContext, query: URLSearchParams): 
 /**
  * Returns the checks of /readyz: those of etcd, and `staleness` while the cluster follows another with --follow-max-staleness.
  */
-function readyzOf({ config, machine }: HealthContext): readonly string[] {
-  const isBounded = Number.isFinite(config.follow.maxStalenessMs) && machine.following.isActive;
-  return isBounded ? [...READYZ, "staleness"] : READYZ;
+function readyzChecksOf({ config, machine }: HealthContext): readonly string[] {
+  const hasStalenessLimit =
+    Number.isFinite(config.follow.maxStalenessMs) && machine.following.isActive;
+  return hasStalenessLimit ? [...READYZ, "staleness"] : READYZ;
 }
 
-/** GET /livez and /readyz, with `?verbose` and `?exclude=NAME`. `only` is the check that the path names; null for all. */
+/**
+ * GET /livez and /readyz, with `?verbose` and `?exclude=NAME`. A path such as /readyz/non_learner runs only the one check that it
+ * names, which is `singleCheck`. If that is null, all checks run.
+ */
 export async function probes(
   context: HealthContext,
   stuck: StuckWork,
   name: "livez" | "readyz",
-  only: string | null,
+  singleCheck: string | null,
   query: URLSearchParams,
 ): Promise<HttpResponse> {
-  const all = name === "livez" ? LIVEZ : readyzOf(context);
-  if (only !== null && !all.includes(only)) {
+  const all = name === "livez" ? LIVEZ : readyzChecksOf(context);
+  if (singleCheck !== null && !all.includes(singleCheck)) {
     return { status: 404, headers: TEXT, body: "404 page not found\n" };
   }
   const excluded = new Set(query.getAll("exclude"));
-  const wanted = only === null ? all : [only];
+  const wanted = singleCheck === null ? all : [singleCheck];
   const lines: string[] = [];
   let failed = false;
-  for (const each of wanted) {
-    if (excluded.has(each)) {
-      lines.push(`[+]${each} excluded: ok`);
+  for (const check of wanted) {
+    if (excluded.has(check)) {
+      lines.push(`[+]${check} excluded: ok`);
       continue;
     }
     try {
-      await CHECKS[each]?.(context, stuck);
-      context.stats.health.onCheck(name, each, true);
-      lines.push(`[+]${each} ok`);
+      await CHECKS[check]?.(context, stuck);
+      context.stats.health.onCheck(name, check, true);
+      lines.push(`[+]${check} ok`);
     } catch (error) {
       failed = true;
-      context.stats.health.onCheck(name, each, false);
-      lines.push(`[-]${each} failed: ${QuorateError.from(error).message}`);
+      context.stats.health.onCheck(name, check, false);
+      lines.push(`[-]${check} failed: ${QuorateError.from(error).message}`);
     }
   }
   if (failed)
@@ -152,10 +159,10 @@ export async function ready(context: HealthContext): Promise<HttpResponse> {
 }
 
 async function unreadyReason(context: HealthContext): Promise<string | null> {
-  const { own, reason } = context.states;
-  if (!MEMBER_STATES[own].isReady) return reason;
+  const { own: ownState, reason } = context.states;
+  if (!MEMBER_STATES[ownState].isReady) return reason;
   try {
-    await readHere(context);
+    await readLocalStore(context);
     return null;
   } catch (error) {
     return `a read failed: ${QuorateError.from(error).message}`;
@@ -163,12 +170,12 @@ async function unreadyReason(context: HealthContext): Promise<string | null> {
 }
 
 /** Reads from this member's store, which fails if it is damaged or closed. */
-async function readHere(context: HealthContext): Promise<void> {
+async function readLocalStore(context: HealthContext): Promise<void> {
   await context.machine.store.range(plainQuery(toKey(Buffer.from("health")), null));
 }
 
 /** Rejects if `work` takes longer than CHECK_TIMEOUT_MS. Clients of health checks give up sooner than a read would time out. */
-async function within(work: Promise<void>): Promise<void> {
+async function withinCheckTimeout(work: Promise<void>): Promise<void> {
   let timer: NodeJS.Timeout | null = null;
   const late = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error("context deadline exceeded")), CHECK_TIMEOUT_MS);

@@ -1,9 +1,13 @@
-/** Decides why a lease has ended. */
+/**
+ * Decides why a lease has ended: because of its client, or because an outage of the cluster kept the client from renewing it.
+ * `lease-holders.ts` asks when a lease expires or is revoked, and records the answer.
+ */
 import type { EndReason } from "../../src/api/lease-ends.ts";
 import type { Holder } from "./lease-holder.ts";
 import type { Blame, LeaseOutages } from "./lease-outages.ts";
 
 export interface Ending {
+  /** What this member knows about the client that was granted the lease or last renewed it; null if nothing. */
   readonly holder: Holder | null;
   readonly ttlMs: number;
   /** True if the leader has ended the lease, and false if a client has revoked it. */
@@ -15,26 +19,27 @@ export interface Ending {
 
 export interface Verdict {
   readonly reason: EndReason;
+  /** The outage that caused the end; null if the cluster is not to blame. */
   readonly blame: Blame | null;
 }
 
 export function judgeEnding(ending: Ending, outages: LeaseOutages): Verdict {
   const { holder, isExpired, isQueued } = ending;
-  // If the cluster is not to blame, a lease that a client has revoked always has the reason "revoked".
-  const plain = (reason: EndReason): Verdict => ({
-    reason: isExpired ? reason : "revoked",
+  // A verdict that does not blame the cluster. The given reason applies only to an expiry; a revoked lease is just "revoked".
+  const withoutBlame = (expiryReason: EndReason): Verdict => ({
+    reason: isExpired ? expiryReason : "revoked",
     blame: null,
   });
-  if (holder === null) return plain("unknown");
-  // `isKept` says that a client has tried to renew the lease.
-  if (!holder.isKept && !isQueued) return plain("neverRenewed");
-  if (holder.rejectedMs !== null) return plain("rejected");
+  if (holder === null) return withoutBlame("unknown");
+  const wasMeantToBeRenewed = holder.isKept || isQueued;
+  if (!wasMeantToBeRenewed) return withoutBlame("neverRenewed");
+  if (holder.rejectedMs !== null) return withoutBlame("rejected");
   const blame = blameCluster(ending, holder, outages);
   if (blame !== null) return { reason: blame.fault, blame };
   const { member, closedMs } = holder.connection;
-  // The client used a member with an older release, which does not report whether the client is still connected.
-  if (member === 0n) return plain("unknown");
-  return plain(closedMs === null ? "clientSilent" : "disconnected");
+  // Member ID 0 stands for a member with an older release, which does not report whether its clients are still connected.
+  if (member === 0n) return withoutBlame("unknown");
+  return withoutBlame(closedMs === null ? "clientSilent" : "disconnected");
 }
 
 /**
@@ -49,9 +54,11 @@ function blameCluster(
 ): Blame | null {
   const { member, closedMs } = holder.connection;
   const leftMs = closedMs ?? Number.POSITIVE_INFINITY;
-  const after = (fromMs: number): Blame | null =>
+  const blameInTtlFrom = (fromMs: number): Blame | null =>
     outages.blame({ fromMs, toMs: fromMs + ttlMs, member, leftMs }, isExpired);
   // A lapse is an earlier gap between two renewals that was long enough for the client to give up. Examine that gap first.
-  const lapsed = holder.lapse === null ? null : after(holder.lapse.fromMs);
-  return lapsed ?? (holder.isOverdue(ttlMs, nowMs) ? after(holder.lastMs) : null);
+  const blameForLapse = holder.lapse === null ? null : blameInTtlFrom(holder.lapse.fromMs);
+  if (blameForLapse !== null) return blameForLapse;
+  // A client whose last renewal is recent had no reason to give up.
+  return holder.isOverdue(ttlMs, nowMs) ? blameInTtlFrom(holder.lastMs) : null;
 }

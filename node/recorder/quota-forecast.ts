@@ -1,6 +1,10 @@
 /**
- * Forecasts when the store will reach its quota. Only growth that has lasted for a while and still continues counts. A busy store
- * always grows between two compactions, so its history counts only if the next compaction would come too late.
+ * Forecasts when the store will reach its quota, from the samples that `usage.ts` takes. Only growth that has lasted for a while
+ * and still continues counts.
+ *
+ * A store grows in two ways. New keys take space for good, whereas old versions of keys take space only until the next
+ * compaction. A busy store always grows between two compactions, so old versions count only if they would fill the store before
+ * the next one.
  */
 import type { Config } from "../config/config.ts";
 
@@ -12,10 +16,10 @@ const SLICE_SECONDS = [5, 60];
 const SLICES = 3;
 const SAMPLES_MAX = SLICES * Math.max(...SLICE_SECONDS) + 1;
 /**
- * A forecast looks ahead by at most this multiple of the time that it is based on. Otherwise the brief growth during a large
- * rollout would cause a warning.
+ * A forecast looks ahead by at most this multiple of the time that it is based on, so 15 seconds of growth predict at most 15
+ * minutes. Otherwise the brief growth during a large rollout would cause a warning.
  */
-const REACH = 60;
+const LOOKAHEAD_FACTOR_MAX = 60;
 /**
  * The interval of kube-apiserver's compactions, and of automatic ones by revision. It is assumed until the real interval is
  * known.
@@ -54,36 +58,39 @@ export function soonest(forecasts: readonly (Forecast | null)[]): Forecast | nul
 }
 
 export class QuotaForecast {
-  readonly #automatic: Config["autoCompaction"];
+  readonly #autoCompaction: Config["autoCompaction"];
   readonly #samples: SpaceSample[] = [];
-  #beganMs: number | null = null;
-  readonly #compactionsMs: number[] = [];
+  #firstSampleMs: number | null = null;
+  readonly #compactionTimesMs: number[] = [];
 
-  constructor(automatic: Config["autoCompaction"]) {
-    this.#automatic = automatic;
+  constructor(autoCompaction: Config["autoCompaction"]) {
+    this.#autoCompaction = autoCompaction;
   }
 
   /** Called once a second. */
   add(sample: SpaceSample): void {
     const last = this.#samples.at(-1) ?? sample;
-    this.#beganMs ??= sample.atMs;
+    this.#firstSampleMs ??= sample.atMs;
     if (this.#samples.push(sample) > SAMPLES_MAX) this.#samples.shift();
     if (sample.compactRevision <= last.compactRevision) return;
-    if (this.#compactionsMs.push(sample.atMs) > COMPACTIONS_KEPT) this.#compactionsMs.shift();
+    if (this.#compactionTimesMs.push(sample.atMs) > COMPACTIONS_KEPT)
+      this.#compactionTimesMs.shift();
   }
 
   /** Returns when `roomBytes` will be used up, or null if the store does not grow steadily. */
   of(roomBytes: number): Forecast | null {
-    return soonest(SLICE_SECONDS.map((seconds) => this.#over(seconds, Math.max(0, roomBytes))));
+    return soonest(
+      SLICE_SECONDS.map((seconds) => this.#forecastFromSlices(seconds, Math.max(0, roomBytes))),
+    );
   }
 
-  /** Returns the forecast from the slices of one length, or null if they give none. */
-  #over(sliceSeconds: number, roomBytes: number): Forecast | null {
+  /** Returns the forecast from the slices of one length. Null if samples are missing, or if the store grows too slowly. */
+  #forecastFromSlices(sliceSeconds: number, roomBytes: number): Forecast | null {
     const now = this.#samples.at(-1);
     if (now === undefined) return null;
-    // The lowest rates of all slices, in bytes per millisecond. The growth from new keys lasts, because no compaction frees it.
+    // The lowest rates of all slices, in bytes per millisecond: of all growth, and of the growth from new keys alone.
     let totalRate = Infinity;
-    let lastingRate = Infinity;
+    let newKeysRate = Infinity;
     // The slices are visited from the newest to the oldest, so `to` ends up as the oldest sample that was used.
     let to = now;
     for (let slice = 1; slice <= SLICES; slice++) {
@@ -91,31 +98,34 @@ export class QuotaForecast {
       if (from === undefined) return null;
       const ms = to.atMs - from.atMs;
       totalRate = Math.min(totalRate, (to.usedBytes - from.usedBytes) / ms);
-      lastingRate = Math.min(lastingRate, addedKeyBytes(from, to) / ms);
+      newKeysRate = Math.min(newKeysRate, addedKeyBytes(from, to) / ms);
       to = from;
     }
     const fullInMsAt = (rate: number): number =>
       rate > 0 ? Math.round(roomBytes / rate) : Infinity;
     const isFullBeforeCompaction = fullInMsAt(totalRate) < this.#nextCompactionInMs(now.atMs);
-    const fullInMs = fullInMsAt(isFullBeforeCompaction ? totalRate : lastingRate);
+    const fullInMs = fullInMsAt(isFullBeforeCompaction ? totalRate : newKeysRate);
     const growthMs = Math.round(now.atMs - to.atMs);
-    return fullInMs <= REACH * growthMs ? { fullInMs, growthMs } : null;
+    return fullInMs <= LOOKAHEAD_FACTOR_MAX * growthMs ? { fullInMs, growthMs } : null;
   }
 
   /** Returns the time within which the next compaction can be expected, with a margin. */
   #nextCompactionInMs(atMs: number): number {
-    const automatic = this.#automatic;
-    const beganMs = this.#beganMs ?? atMs;
-    const times = this.#compactionsMs;
-    const lastMs = times.at(-1) ?? beganMs;
+    const autoCompaction = this.#autoCompaction;
+    const firstSampleMs = this.#firstSampleMs ?? atMs;
+    const times = this.#compactionTimesMs;
+    const lastMs = times.at(-1) ?? firstSampleMs;
     const gaps = times.slice(1).map((ms, at) => ms - (times[at] as number));
-    const assumedMs =
-      automatic.mode === "periodic"
-        ? Math.min(automatic.periodMs, AUTOMATIC_INTERVAL_MS_MAX)
-        : Math.max(ASSUMED_INTERVAL_MS, lastMs - beganMs);
-    const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedMs;
+    // It takes two compactions to measure an interval. Until then, use the configured period. Without one, the interval is at
+    // least the usual one, and at least the time that the first compaction took to come.
+    const assumedIntervalMs =
+      autoCompaction.mode === "periodic"
+        ? Math.min(autoCompaction.periodMs, AUTOMATIC_INTERVAL_MS_MAX)
+        : Math.max(ASSUMED_INTERVAL_MS, lastMs - firstSampleMs);
+    const intervalMs = gaps.length > 0 ? Math.max(...gaps) : assumedIntervalMs;
     const dueInMs = lastMs + intervalMs - atMs;
-    const isIntervalInDoubt = -dueInMs > OVERDUE_INTERVALS_MAX * intervalMs;
+    const overdueMs = -dueInMs;
+    const isIntervalInDoubt = overdueMs > OVERDUE_INTERVALS_MAX * intervalMs;
     // Without a reliable interval, assume that the next compaction is as far in the future as the last one is in the past.
     if (isIntervalInDoubt) return atMs - lastMs;
     const marginMs = intervalMs / 2;

@@ -1,4 +1,11 @@
-/** Opens the certificates of a member. */
+/**
+ * Loads a member's certificates when it starts, and stops the start if they cannot work. That is judged by their flaws, each of
+ * which is a reason why the other end of a connection would reject them. A flaw's `fails` says which connections it breaks:
+ * - "all": every connection.
+ * - "verified": those whose other end verifies certificates as this member does.
+ * - "dated": the same ones, but only because of a certificate's dates.
+ * - "sameTrust": those whose other end trusts only this member's CAs.
+ */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Logger } from "../../src/base/ports.ts";
 import { hostUrl } from "../../src/base/urls.ts";
@@ -39,13 +46,12 @@ export async function openTls(config: Config, logger: Logger): Promise<MemberTls
       { reason: QuorateError.from(error).message },
       "ignoring TLS files that no URL uses",
     );
-    const none = { pair: null, clientPair: null, trusted: null, revocations: null };
-    return await open({ ...config.clientTls, ...none, selfSigned: null });
+    const noFiles = { pair: null, clientPair: null, trusted: null, revocations: null };
+    return await open({ ...config.clientTls, ...noFiles, selfSigned: null });
   });
-  const urls = [...config.listenClientUrls, ...config.listenClientHttpUrls];
-  // A flaw is a reason why the other end would reject the certificates. With "all", no TLS handshake succeeds at all.
+  const clientUrls = [...config.listenClientUrls, ...config.listenClientHttpUrls];
   const flaw = client.flaws.find(({ fails }) => fails === "all");
-  if (flaw !== undefined && urls.every(isSecure) && !config.clientTls.allowPlaintext) {
+  if (flaw !== undefined && clientUrls.every(isSecure) && !config.clientTls.allowPlaintext) {
     client.close();
     throw new QuorateError("configuration", `no client could connect: ${flaw.message}`);
   }
@@ -85,20 +91,21 @@ export function requirePeerCertificates(
     const urls = [...(stored?.peerUrls ?? []), ...advertised];
     return urls.every(usesTls) ? urls : [];
   };
+  // From now on, the checks for flaws include these host names, also after a reload.
   peer.hosts = () => ownUrls().map((url) => hostUrl(url).hostname);
-  const isServer = ownUrls().length > 0;
-  const others = otherVoterUrls();
+  const servesPeersWithTls = ownUrls().length > 0;
+  const otherUrls = otherVoterUrls();
   // A member that knows no other voter yet assumes that its peers use TLS if it does.
-  const peersUseTls = others.length > 0 ? others.every(usesTls) : isServer;
-  // The other members may not ask for a client certificate at all. A member that has published its client URLs has worked with
-  // them before, so a flaw in its client certificate does not stop it.
+  const peersUseTls = otherUrls.length > 0 ? otherUrls.every(usesTls) : servesPeersWithTls;
+  // A flaw in the client certificate is harmless if the peers never ask for one, which this member cannot know. So it gets the
+  // benefit of the doubt if it has worked with them before. It has if its client URLs are in the member list.
   const hasWorkedBefore = (members().get(id)?.clientUrls.length ?? 0) > 0;
-  // The roles in which the certificates must work: as a server that peers connect to, and as a client of the other voters.
-  const needs = { server: isServer, client: peersUseTls && !hasWorkedBefore };
+  // A member is the server for the peers that connect to it, and a client of the other voters.
+  const mustWorkAs = { server: servesPeersWithTls, client: peersUseTls && !hasWorkedBefore };
   // Two kinds of flaws do not stop the start. A reload or a corrected clock ends a flaw in the dates ("dated"), and the peers may
   // trust a CA that this member does not ("sameTrust").
   const flaw = peer.flaws.find(
-    ({ role, fails }) => needs[role] && (fails === "all" || fails === "verified"),
+    ({ role, fails }) => mustWorkAs[role] && (fails === "all" || fails === "verified"),
   );
   if (flaw !== undefined)
     throw new QuorateError("configuration", `members could not connect: ${flaw.message}`);

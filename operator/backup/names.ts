@@ -1,16 +1,16 @@
 /** Labels, annotations and names of the objects that belong to backups. */
 
-/** Label of backups' Jobs and pods: name of the backup. */
+/** Label of backups' Jobs and pods. Its value is the name of the backup. */
 export const BACKUP_LABEL = "quorate.io/backup";
-/** Label of the objects of an archive and their pods: name of the cluster. */
+/** Label of the objects of an archive and their pods. Its value is the name of the cluster. */
 export const ARCHIVE_LABEL = "quorate.io/archive";
-/** Label of pods with a volume that only one node can mount: digest of the claim's name. */
+/** Label of pods that use a volume which only one node can mount. Its value is a digest of the claim's name. */
 export const CLAIM_LABEL = "quorate.io/claim";
-/** Label of backups that a schedule created: name of the schedule. */
+/** Label of backups that a schedule created. Its value is the name of the schedule. */
 export const SCHEDULE_LABEL = "quorate.io/schedule";
-/** Annotation of backups that a schedule created: the scheduled time, RFC 3339. */
+/** Annotation of backups that a schedule created. Its value is the scheduled time, in RFC 3339. */
 export const SCHEDULED_AT = "quorate.io/scheduled-at";
-/** Annotation of the VolumeSnapshot of a backup: UID of the QuorateBackup. */
+/** Annotation of the VolumeSnapshot of a backup. Its value is the UID of the QuorateBackup. */
 export const BACKUP_UID = "quorate.io/backup-uid";
 /** Finalizer of a backup with `deletionPolicy: Delete`, removed after its stored file was deleted. */
 export const FILE_FINALIZER = "quorate.io/stored-file";

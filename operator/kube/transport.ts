@@ -14,6 +14,7 @@ import { errorOf } from "./status.ts";
 /** More than the largest possible page of a list. */
 const BODY_BYTES_MAX = 256 * 1024 * 1024;
 
+/** A request to the API server. */
 export interface Outgoing {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
   readonly path: string;
@@ -61,11 +62,11 @@ export class Transport {
     const deadline = new Deadline(outgoing, outgoing.timeoutMs ?? this.#options.timeoutMs);
     try {
       const response = await this.#sendAuthenticated(outgoing, deadline);
-      return parsed(response, await textOf(response.body));
+      return parseBody(response, await textOf(response.body));
     } catch (thrown) {
-      throw deadline.explain(thrown);
+      throw deadline.toKubeError(thrown);
     } finally {
-      deadline.cancel();
+      deadline.stopTimer();
     }
   }
 
@@ -79,9 +80,9 @@ export class Transport {
       const { body } = await this.#sendAuthenticated(outgoing, deadline);
       return { body };
     } catch (thrown) {
-      throw deadline.explain(thrown);
+      throw deadline.toKubeError(thrown);
     } finally {
-      deadline.cancel();
+      deadline.stopTimer();
     }
   }
 
@@ -110,9 +111,9 @@ export class Transport {
   ): Promise<Dispatcher.ResponseData> {
     const { credentials } = this.#options;
     const access = await credentials.access();
-    const first = await this.#sendWithRetry(outgoing, access, deadline);
-    if (first.statusCode !== 401) return await assertOk(first);
-    await discard(first.body);
+    const firstResponse = await this.#sendWithRetry(outgoing, access, deadline);
+    if (firstResponse.statusCode !== 401) return await assertOk(firstResponse);
+    await discard(firstResponse.body);
     credentials.onRejected(access);
     return assertOk(await this.#sendWithRetry(outgoing, await credentials.access(), deadline));
   }
@@ -129,7 +130,8 @@ export class Transport {
     try {
       return await this.#sendOnce(outgoing, access, deadline);
     } catch (thrown) {
-      if (outgoing.method !== "GET" || !isClosed(thrown) || deadline.signal.aborted) throw thrown;
+      if (outgoing.method !== "GET" || !isConnectionClosed(thrown) || deadline.signal.aborted)
+        throw thrown;
       return await this.#sendOnce(outgoing, access, deadline);
     }
   }
@@ -172,33 +174,33 @@ class Deadline {
   readonly #timeout = new AbortController();
   readonly #timer: NodeJS.Timeout;
   readonly #outgoing: Outgoing;
-  readonly #milliseconds: number;
+  readonly #timeoutMs: number;
 
-  constructor(outgoing: Outgoing, milliseconds: number) {
+  constructor(outgoing: Outgoing, timeoutMs: number) {
     this.#outgoing = outgoing;
-    this.#milliseconds = milliseconds;
-    this.#timer = setTimeout(() => this.#timeout.abort(), milliseconds);
+    this.#timeoutMs = timeoutMs;
+    this.#timer = setTimeout(() => this.#timeout.abort(), timeoutMs);
     const { signal } = this.#timeout;
     this.signal =
       outgoing.signal === undefined ? signal : AbortSignal.any([signal, outgoing.signal]);
   }
 
-  cancel(): void {
+  stopTimer(): void {
     clearTimeout(this.#timer);
   }
 
-  explain(thrown: unknown): KubeError {
+  toKubeError(thrown: unknown): KubeError {
     if (thrown instanceof KubeError) return thrown;
     const { verb, resource } = this.#outgoing;
     if (this.#timeout.signal.aborted) {
-      const text = `${verb} ${resource}: no response within ${this.#milliseconds} ms`;
+      const text = `${verb} ${resource}: no response within ${this.#timeoutMs} ms`;
       return new KubeError("timeout", text, { cause: thrown });
     }
     return unreachableError(thrown);
   }
 }
 
-function isClosed(thrown: unknown): boolean {
+function isConnectionClosed(thrown: unknown): boolean {
   if (thrown instanceof errors.SocketError) return true;
   const code = thrown instanceof Error && "code" in thrown ? thrown.code : null;
   return code === "ECONNRESET" || code === "EPIPE";
@@ -217,10 +219,10 @@ async function assertOk(response: Dispatcher.ResponseData): Promise<Dispatcher.R
   const { statusCode, headers, body } = response;
   if (statusCode >= 200 && statusCode < 300) return response;
   const text = await textOf(body);
-  throw errorOf(statusCode, maybeJson(text), secondsOf(headers["retry-after"]));
+  throw errorOf(statusCode, jsonOrText(text), secondsOf(headers["retry-after"]));
 }
 
-function parsed({ headers, statusCode }: Dispatcher.ResponseData, text: string): unknown {
+function parseBody({ headers, statusCode }: Dispatcher.ResponseData, text: string): unknown {
   const type = String(headers["content-type"] ?? "");
   if (!type.startsWith("application/json")) return text;
   try {
@@ -231,7 +233,7 @@ function parsed({ headers, statusCode }: Dispatcher.ResponseData, text: string):
   }
 }
 
-function maybeJson(text: string): unknown {
+function jsonOrText(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {

@@ -43,16 +43,23 @@ export interface EventCauses {
   /** An episode in which `count` round trips to `peer` were slow, several in a row. */
   readonly slowPeer: "";
   /**
-   * An episode without a link to `peer`. The causes mean, in their order: nothing listens at the peer's address, the peer does
-   * not answer, it rejects this member, the lookup of its name fails, or that name does not exist. `reason` says why the peer
-   * rejects this member, or else why this member rejects the peer's certificate.
+   * An episode without a link to `peer`. The causes are:
+   * - "gone": nothing listens at the peer's address.
+   * - "silent": the peer does not answer.
+   * - "rejecting": the peer rejects this member.
+   * - "dnsFailing": the lookup of the peer's name fails.
+   * - "unknownName": that name does not exist.
+   *
+   * `reason` says why the peer rejects this member, or else why this member rejects the peer's certificate.
    */
   readonly peerUnreachable: "gone" | "silent" | "rejecting" | "dnsFailing" | "unknownName";
   /**
-   * An episode of `count` failed calls. The cause is a name in `API_ERRORS`, or else the name of a gRPC status, such as "noSpace"
-   * or "deadlineExceeded". `method`, `address`, and `user` are those of the first call. If the error is not the cluster's fault,
-   * each address, user, and method has its own episode, up to a limit. A watch that the member rejects or cancels counts as a
-   * call, and so does the renewal of a lease that has ended. "gaveUpWaiting" means that a client stopped waiting for a lock.
+   * An episode of `count` failed calls. `method`, `address`, and `user` are those of the first call. If the error is not the
+   * cluster's fault, each address, user, and method has its own episode, up to a limit. A watch that the member rejects or
+   * cancels counts as a failed call, and so does the renewal of a lease that has ended.
+   *
+   * The cause is a name in `API_ERRORS` (such as "noSpace"), or else the name of a gRPC status (such as "deadlineExceeded"). The
+   * cause "gaveUpWaiting" means that a client stopped waiting for a lock.
    */
   readonly failedCalls: string;
   /**
@@ -123,8 +130,12 @@ export interface EventCauses {
 export type EventKind = keyof EventCauses;
 
 /**
- * Why the leader was lost. Another member sees that the leader's process is gone, or that the leader is silent. The leader itself
- * sees that it heard from no quorum, learned of a newer term, or transferred leadership while it was impaired.
+ * Why the leader was lost. The other members see one of the first two causes, and the leader itself sees one of the others:
+ * - "leaderGone": the leader's process is gone.
+ * - "leaderSilent": the leader is silent.
+ * - "quorumLost": it heard from no quorum.
+ * - "deposed": it learned of a newer term.
+ * - "impaired": it transferred leadership while it was impaired.
  */
 export type LeaderLoss = "leaderGone" | "leaderSilent" | "quorumLost" | "deposed" | "impaired";
 

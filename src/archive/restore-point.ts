@@ -3,8 +3,10 @@
  * snapshot. The caller reads that log one segment (file) at a time, and adds each segment to a `RestorePoint`.
  *
  * Entries have no timestamps. The decision relies on marks, each of which says that an entry was the cluster's last one at a
- * certain time. The time of a mark can be unknown, for example because a member was down or a clock was wrong. A pause is
- * a long time between two marks, which implies that nothing was written in that time.
+ * certain time. The time of a mark can be unknown, for example because a member was down or a clock was wrong.
+ *
+ * A write gets a mark within `MARK_DELAY_MS_MAX`. So if two marks are further apart than that, the cluster was idle until shortly
+ * before the second one. This file calls that a pause. With marks at 10:00 and 10:30, a restore to 10:15 ends at the first mark.
  */
 import { MARK_DELAY_MS_MAX } from "../api/log-marks.ts";
 import { timeText } from "../base/time-text.ts";
@@ -34,34 +36,33 @@ export type Shortfall =
 
 export class RestorePoint {
   readonly #target: RestoreTarget;
-  /** The index of the last entry that was added. */
-  #reached: number;
+  #lastAddedIndex: number;
   /** The highest revision that the store can have after the last entry: each entry adds at most one. */
   #revisionMax: number;
   #lastMark: Mark | null = null;
   /** The last mark that is not after the target. */
-  #before: Mark | null = null;
-  /** The first mark after the target. */
-  #after: Mark | null = null;
-  /** The last mark without a time between `#before` and `#after`. */
-  #lastUntimed: Mark | null = null;
-  /** The first mark for a later entry than the entry of `#after`. */
-  #secondAfter: Mark | null = null;
+  #markBefore: Mark | null = null;
+  /** The first mark after the target time, or the first one that has reached the target revision. */
+  #markAfter: Mark | null = null;
+  /** The last mark without a time between `#markBefore` and `#markAfter`. */
+  #lastUntimedMark: Mark | null = null;
+  /** The first mark for a later entry than the entry of `#markAfter`. */
+  #secondMarkAfter: Mark | null = null;
 
   /** `index` is the last entry in the snapshot, and `revision` its last revision. */
   constructor(target: RestoreTarget, index: number, revision: number) {
     this.#target = target;
-    this.#reached = index;
+    this.#lastAddedIndex = index;
     this.#revisionMax = revision;
   }
 
   /** Adds the next segment of the log. */
   add({ entries, marks }: Continuation): void {
-    this.#reached += entries.length;
+    this.#lastAddedIndex += entries.length;
     this.#revisionMax += entries.length;
     for (const mark of marks) {
       // A mark has the exact revision, so only the entries after the mark are still estimated.
-      this.#revisionMax = mark.revision + this.#reached - mark.index;
+      this.#revisionMax = mark.revision + this.#lastAddedIndex - mark.index;
       this.#classify(mark);
       this.#lastMark = mark;
     }
@@ -69,45 +70,45 @@ export class RestorePoint {
 
   /** Keeps the mark if it is one of those around the target. */
   #classify(mark: Mark): void {
-    if (this.#after !== null) {
-      if (mark.index > this.#after.index) this.#secondAfter ??= mark;
+    if (this.#markAfter !== null) {
+      if (mark.index > this.#markAfter.index) this.#secondMarkAfter ??= mark;
     } else if (this.#lacksTime(mark)) {
-      this.#lastUntimed = mark;
-    } else if (this.#isAfter(mark)) {
-      this.#after = mark;
+      this.#lastUntimedMark = mark;
+    } else if (this.#isAfterTarget(mark)) {
+      this.#markAfter = mark;
     } else {
-      this.#before = mark;
-      this.#lastUntimed = null;
+      this.#markBefore = mark;
+      this.#lastUntimedMark = null;
     }
   }
 
   /** Whether the log has passed the target, so that the restore applies no entry of a later segment. */
   get isPassed(): boolean {
-    return this.#after !== null;
+    return this.#markAfter !== null;
   }
 
   /**
-   * Whether later segments can no longer change `shortfall`. If the target time lies in a pause, that takes one more mark than
-   * `isPassed` does, because `#secondAfter` can show that the pause was not real. Once `isPassed` is true, a segment that is
-   * damaged or missing does not prevent the restore.
+   * Whether the caller can stop reading, because later segments cannot change `shortfall`. That is usually so once the log has
+   * passed the target. If the target time lies in a pause, it takes one more mark, which may show that the pause was not real.
+   * That mark is optional: if its segment is damaged or missing, the restore goes ahead without it.
    */
   get isSettled(): boolean {
-    return this.isPassed && (!this.#hasPause || this.#secondAfter !== null);
+    return this.isPassed && (!this.#isTargetInPause || this.#secondMarkAfter !== null);
   }
 
   /** The last mark that is not after the target; null if there is none. */
   get before(): Mark | null {
-    return this.#before;
+    return this.#markBefore;
   }
 
   get after(): Mark | null {
-    return this.#after;
+    return this.#markAfter;
   }
 
   /** The last entry to apply. For a revision it is an upper bound: the restore ends with the entry that reaches the revision. */
   get lastIndex(): number {
-    if (this.#target.kind !== "time") return this.#after?.index ?? this.#reached;
-    return this.#before?.index ?? 0;
+    if (this.#target.kind !== "time") return this.#markAfter?.index ?? this.#lastAddedIndex;
+    return this.#markBefore?.index ?? 0;
   }
 
   /**
@@ -117,34 +118,36 @@ export class RestorePoint {
   shortfall(hasGap: boolean): Shortfall | null {
     const target = this.#target;
     if (target.kind === "time") return this.#shortfallAtTime(target.unixMs);
-    const isReached =
-      target.kind === "end" ? !hasGap : this.isPassed || target.revision <= this.#revisionMax;
+    if (target.kind === "end") return hasGap ? { kind: "afterEnd" } : null;
+    const isReached = this.isPassed || target.revision <= this.#revisionMax;
     return isReached ? null : { kind: "afterEnd" };
   }
 
   #shortfallAtTime(unixMs: number): Shortfall | null {
-    const [from, to] = [this.#before, this.#after];
+    const [from, to] = [this.#markBefore, this.#markAfter];
     if (from === null) return { kind: to === null ? "afterEnd" : "beforeSnapshot" };
     if (from.unixMs === unixMs) return null;
     // Entries without a time matter only if they changed the revision. The entries of an election or a restart change no key.
-    const hasUntimedWrites = (this.#lastUntimed?.revision ?? 0) > from.revision;
+    const hasUntimedWrites = (this.#lastUntimedMark?.revision ?? 0) > from.revision;
     if (hasUntimedWrites) return { kind: "untimed", from, to };
     if (to === null) return { kind: "afterEnd" };
-    // When a clock goes back, the archiver raises the time of a mark to that of the mark before it. So if the next mark has the
-    // same time as `to`, the clock may have been ahead at `to`, and the pause before `to` may never have happened.
-    const mayHaveBeenAhead = this.#hasPause && this.#secondAfter?.unixMs === to.unixMs;
-    return mayHaveBeenAhead ? { kind: "untimed", from, to: null } : null;
+    // A clock that is ahead can fake a pause. Suppose that it jumps from 10:00 to 11:00, `to` is written, and the clock is set
+    // back. Marks never go back, so the archiver gives the next mark 11:00 too. That repeated time shows that the entries up to
+    // `to` may have been written long before 11:00, and so before the target.
+    const mayBeFalsePause = this.#isTargetInPause && this.#secondMarkAfter?.unixMs === to.unixMs;
+    return mayBeFalsePause ? { kind: "untimed", from, to: null } : null;
   }
 
   /** Whether the marks around the target time are so far apart that they imply a pause. */
-  get #hasPause(): boolean {
-    const [before, after] = [this.#before, this.#after];
+  get #isTargetInPause(): boolean {
+    const [before, after] = [this.#markBefore, this.#markAfter];
     if (this.#target.kind !== "time" || before === null || after === null) return false;
     return after.unixMs - before.unixMs > MARK_DELAY_MS_MAX;
   }
 
   /**
-   * Whether the mark's time is unknown. Earlier releases had no `isUntimed`: if a clock went back, they repeated the last time.
+   * Whether the mark's time is unknown, which matters only if the target is a time. Either the mark says so, or it repeats the
+   * time of the previous mark for a later entry. Earlier releases had no `isUntimed`, and wrote such marks if a clock went back.
    */
   #lacksTime({ index, unixMs, isUntimed }: Mark): boolean {
     if (this.#target.kind !== "time") return false;
@@ -153,7 +156,7 @@ export class RestorePoint {
     );
   }
 
-  #isAfter({ revision, unixMs }: Mark): boolean {
+  #isAfterTarget({ revision, unixMs }: Mark): boolean {
     if (this.#target.kind === "time") return unixMs > this.#target.unixMs;
     return this.#target.kind === "revision" && revision >= this.#target.revision;
   }

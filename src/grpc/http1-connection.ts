@@ -1,13 +1,13 @@
 /**
- * Adds what node:http lacks for a connection: a memory limit for all connections together, and a close that waits for pending
- * replies.
+ * Tracks one HTTP/1 connection of the server in `http1.ts`. It adds what node:http lacks: a memory limit for all connections
+ * together, and a close that waits for pending replies.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Crowding } from "./crowding.ts";
 import type { ServerSocket } from "./peer.ts";
 
 /** Each connection may hold this much even if the shared budget is used up, so that ordinary requests are always served. */
-const OWN_BYTES = 16_384;
+const GUARANTEED_BYTES = 16_384;
 
 /** Memory that the connections of a server may still take for headers, and for bodies that are collected. */
 export interface Http1Budget {
@@ -21,7 +21,7 @@ export class Http1Connection {
   #heldBytes = 0;
   /** The request whose body is arriving; null if the next bytes are headers. */
   #receiving: IncomingMessage | null = null;
-  #unanswered = 0;
+  #unansweredRequests = 0;
   /** Whether a request was answered since `#wasUnused` was last called. */
   #hasAnswered = false;
   #draining = false;
@@ -36,19 +36,22 @@ export class Http1Connection {
     crowding.watch(socket, () => this.#wasUnused());
   }
 
-  /** Counts memory until the connection's requests are answered. Returns false if that is too much, but counts it even then. */
+  /**
+   * Charges `bytes` of memory to the budget until all requests of the connection are answered. Returns false if the connection
+   * now holds more than it may. The bytes are charged even then.
+   */
   hold(bytes: number): boolean {
     this.#heldBytes += bytes;
     this.#budget.bytesLeft -= bytes;
-    return this.#heldBytes <= OWN_BYTES || this.#budget.bytesLeft >= 0;
+    return this.#heldBytes <= GUARANTEED_BYTES || this.#budget.bytesLeft >= 0;
   }
 
   onRequest(request: IncomingMessage, response: ServerResponse): void {
     this.#receiving = request;
-    this.#unanswered++;
+    this.#unansweredRequests++;
     response.on("close", () => {
       this.#hasAnswered = true;
-      if (--this.#unanswered > 0) return;
+      if (--this.#unansweredRequests > 0) return;
       this.#release();
       if (this.#draining) this.#socket.destroySoon();
     });
@@ -57,18 +60,18 @@ export class Http1Connection {
   /** The connection is a WebSocket from now on. It counts as a request that is never answered, so it is never closed as idle. */
   onUpgrade(): void {
     this.#isUpgraded = true;
-    this.#unanswered++;
+    this.#unansweredRequests++;
   }
 
   /** Closes the connection as soon as its requests are answered. */
   drain(): void {
     this.#draining = true;
-    if (this.#unanswered === 0) this.#socket.destroySoon();
+    if (this.#unansweredRequests === 0) this.#socket.destroySoon();
   }
 
   /** See `ServerCall.reconnect`. HTTP/1.1 has no GOAWAY, so the reply announces that the connection will close. */
-  reconnect(response: ServerResponse, ageMsLeast: number): boolean {
-    if (this.#draining || performance.now() - this.#openedAtMs < ageMsLeast) return false;
+  reconnect(response: ServerResponse, ageMsMin: number): boolean {
+    if (this.#draining || performance.now() - this.#openedAtMs < ageMsMin) return false;
     if (!response.headersSent) response.shouldKeepAlive = false;
     this.drain();
     return true;
@@ -76,7 +79,7 @@ export class Http1Connection {
 
   /** Whether the connection was idle since the last call. If connections are scarce, `Crowding` closes such connections. */
   #wasUnused(): boolean {
-    const wasUnused = !this.#hasAnswered && this.#unanswered === 0;
+    const wasUnused = !this.#hasAnswered && this.#unansweredRequests === 0;
     this.#hasAnswered = false;
     return wasUnused;
   }
@@ -91,6 +94,7 @@ export class Http1Connection {
       const fits = this.hold(bytes);
       if (!fits) this.#socket.destroy();
     } else if (this.#receiving.complete) {
+      // This chunk has ended the request, so the next one begins the headers of another.
       this.#receiving = null;
     }
   }

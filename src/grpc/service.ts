@@ -50,7 +50,8 @@ export interface ServerCall {
   /** Timings that the service records for the `CallObserver`. */
   trace?: unknown;
   /**
-   * For streaming calls. The `CallObserver` sets this when the call begins, to have the messages counted. Null if they are not.
+   * Where the server counts the messages of a streaming call. The `CallObserver` sets this when the call begins. While it is null
+   * or absent, the messages are not counted.
    */
   messages?: MessageCounts | null;
   /**
@@ -75,10 +76,10 @@ export interface ServerCall {
    */
   refuse?(): void;
   /**
-   * Asks the client to use a new connection from now on, if this one is at least `ageMsLeast` old. Open calls continue. Returns
+   * Asks the client to use a new connection from now on, if this one is at least `ageMsMin` old. Open calls continue. Returns
    * whether it has asked, which it does only once for each connection.
    */
-  reconnect?(ageMsLeast: number): boolean;
+  reconnect?(ageMsMin: number): boolean;
 }
 
 /** Produces a large reply one part at a time, for `UnaryCall.replyParts`. */
@@ -102,7 +103,7 @@ export interface UnaryCall extends ServerCall {
    * encode all replies into one shared buffer.
    */
   reply(message: Uint8Array): void;
-  /** Like `reply`, but without a copy. The parts of the message must not change afterwards. */
+  /** Like `reply`, but does not copy the message, which is the concatenation of `parts`. They must not change afterwards. */
   replyWhole(parts: readonly Uint8Array[]): void;
   /** Sends a reply of `size` bytes in parts, so that a large one is never in memory as a whole. */
   replyParts(size: number, source: ReplySource): void;
@@ -120,8 +121,8 @@ export interface StreamCall extends ServerCall {
   sendParts(parts: readonly Uint8Array[]): void;
   /** Bytes queued by `send` that the socket has not taken yet. The service must keep them bounded. */
   readonly queuedBytes: number;
-  /** Calls back once, as soon as `queuedBytes` is at most half of `below`, which is the caller's own limit for the queue. */
-  onDrained(below: number, callback: () => void): void;
+  /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
+  onDrained(limitBytes: number, callback: () => void): void;
 }
 
 /** Receives what the client sends on a streaming call. Nothing is called after `onClose`. */
@@ -254,11 +255,11 @@ export interface HttpStream {
    */
   beginChunk?(bytes: number): void;
   /** See `ServerCall.reconnect`. */
-  reconnect(ageMsLeast: number): boolean;
+  reconnect(ageMsMin: number): boolean;
   /** Bytes that the socket has not taken yet. */
   readonly queuedBytes: number;
-  /** Calls back once, as soon as `queuedBytes` is at most half of `below`, which is the caller's own limit for the queue. */
-  onDrained(below: number, callback: () => void): void;
+  /** Calls back once, as soon as `queuedBytes` is at most half of `limitBytes`, the caller's own limit for the queue. */
+  onDrained(limitBytes: number, callback: () => void): void;
   end(): void;
 }
 /** Receives the body of a request. Nothing is called after `onClose`. */

@@ -4,10 +4,11 @@ import type { CachedRecord } from "./value-cache.ts";
 /** A version of a key, as the index knows it. Its record may be in memory or only in the store. */
 export class Version {
   readonly key: Key;
-  /** create_revision: main revision of the first put since the key was absent. */
+  /** etcd's create_revision: the revision of the first put since the key was absent. */
   readonly create: number;
-  /** mod_revision. */
+  /** etcd's mod_revision: the revision that wrote this version. */
   readonly main: number;
+  /** The position of this change among the changes of that revision. */
   readonly sub: number;
   /** 1 for the first put since the key was absent. */
   readonly version: number;
@@ -31,8 +32,9 @@ export class Version {
   }
 
   /**
-   * The encoded KeyValue from the cache, or null. The cache may still have the record after a newer version has replaced it. The
-   * record is copied on first use, since most writes do not ask for the previous value.
+   * The encoded KeyValue, or null if the cache does not have it and it must be read from the store. A version that a newer one
+   * has replaced stays available until the cache reuses its memory. The record is copied out of the cache only on first use,
+   * since most writes do not ask for the previous value.
    */
   get record(): Uint8Array | null {
     if (this.#cached !== null) this.#record ??= this.#cached.record;

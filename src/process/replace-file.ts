@@ -6,18 +6,23 @@ import { codeOf } from "../base/errors.ts";
 import { syncDirectory, syncDirectoryNow } from "./sync-directory.ts";
 
 export interface ReplaceOptions {
-  /** A path in the same directory. Calls with the same draft must not overlap. */
+  /** Where the new content is written first, in the same directory. Calls with the same draft must not overlap. */
   readonly draft?: string;
   readonly mode?: number;
   /**
-   * Skips the sync of the directory, so a power cut may bring back the old content. Callers that ignore errors must set this. A
-   * failed sync is reported only once and may have lost the names of other files, so such a caller would hide that loss.
+   * Skips the sync of the directory, so a power cut may bring back the old content.
+   *
+   * A caller that ignores errors must set this. If the sync of a directory fails, changes to other files' names in it may be lost
+   * too, and the kernel reports the failure only once. That caller would swallow the only report.
    */
   readonly isAdvisory?: boolean;
 }
 
 const OWNER_ONLY = 0o600;
-/** A user may choose a directory that is writable but not readable, or a file system that cannot sync directories. */
+/**
+ * The errors of a directory that can never be synced, which `replaceFile` ignores. A user may choose a directory that is writable
+ * but not readable, or a file system that cannot sync directories.
+ */
 const CANNOT_SYNC: ReadonlySet<string | null> = new Set(["EACCES", "EPERM", "EINVAL", "ENOTSUP"]);
 
 /**

@@ -39,7 +39,9 @@ export interface Measured {
   readonly errors: ReadonlyMap<string, number>;
 }
 
-/** Returns the same result lines as etcdctl prints. The last line is PASS or FAIL. */
+/**
+ * Returns the same result lines as etcdctl prints, where two of the failures lack the prefix FAIL. The last line is PASS or FAIL.
+ */
 export function judge(measured: Measured, writesPerSecond: number): string[] {
   const { elapsedSeconds, writeSeconds, errors } = measured;
   const mean = (values: readonly number[]): number =>
@@ -76,7 +78,7 @@ async function connect(ctl: Context, count: number, prefix: string): Promise<Cli
 }
 
 /**
- * Writes at the rate of the load, and times each write. After a signal, still waits for the writes that were already sent.
+ * Writes at the rate of the load, and times each write. If `signal` aborts, it still waits for the writes that were already sent.
  * Otherwise, a key could appear after the cleanup.
  */
 async function measure(
@@ -89,12 +91,12 @@ async function measure(
   const errors = new Map<string, number>();
   const beganMs = performance.now();
   // All clients share one schedule. Each takes the next free time for its write.
-  let nextMs = beganMs;
-  const write = async (client: Client): Promise<void> => {
+  let nextFreeMs = beganMs;
+  const keepWriting = async (client: Client): Promise<void> => {
     for (;;) {
       // After slow writes, continue at the normal rate instead of catching up.
-      const dueMs = Math.max(nextMs, performance.now());
-      nextMs = dueMs + 1_000 / writesPerSecond;
+      const dueMs = Math.max(nextFreeMs, performance.now());
+      nextFreeMs = dueMs + 1_000 / writesPerSecond;
       if (dueMs >= beganMs + DURATION_MS) return;
       await sleep(Math.max(0, dueMs - performance.now()));
       if (signal.aborted) return;
@@ -112,7 +114,7 @@ async function measure(
       }
     }
   };
-  await Promise.all(clients.map(write));
+  await Promise.all(clients.map(keepWriting));
   return { elapsedSeconds: (performance.now() - beganMs) / 1_000, writeSeconds, errors };
 }
 

@@ -35,7 +35,7 @@ const FLAGS = {
   }),
 };
 
-type Findings = Report & { readonly findings: readonly Finding[] };
+type Diagnosis = Report & { readonly findings: readonly Finding[] };
 
 export const DOCTOR_COMMAND: CtlCommand = command({
   words: "doctor",
@@ -47,7 +47,9 @@ export const DOCTOR_COMMAND: CtlCommand = command({
     const { report: file, disk } = ctl.flags;
     if (file === "" || disk === "") throw badArgs(`--${file === "" ? "report" : "disk"} is empty`);
     if (ctl.flags.quick && ctl.flags.full) throw badArgs("use either --quick or --full");
-    const { diagnosis, shareable } = await (disk === null ? ofCluster(ctl) : ofDisk(ctl, disk));
+    const { diagnosis, shareable } = await (disk === null
+      ? examineCluster(ctl)
+      : examineDisk(ctl, disk));
     showReport(ctl, diagnosis, (width) => findingsText(diagnosis.findings, Date.now(), width));
     if (file !== null) await writeReport(file, shareable);
     const hasProblem = diagnosis.findings.some(({ severity }) => severity === "problem");
@@ -56,28 +58,33 @@ export const DOCTOR_COMMAND: CtlCommand = command({
 });
 
 interface Examined {
-  readonly diagnosis: Findings;
+  readonly diagnosis: Diagnosis;
   /** The version that --report writes, which has no keys or values. */
-  readonly shareable: Findings;
+  readonly shareable: Diagnosis;
 }
 
-async function ofCluster(ctl: Context<typeof FLAGS>): Promise<Examined> {
+async function examineCluster(ctl: Context<typeof FLAGS>): Promise<Examined> {
   const { examine } = await import("../../../src/reports/doctor.ts");
   return await examine(await ctl.client(), {
     sinceUnixMs: ctl.flags.since,
-    depth: ctl.flags.quick ? "quick" : ctl.flags.full ? "full" : "usual",
+    depth: depthOf(ctl),
     tls: tlsOf(ctl.flags, await ctl.endpoints()),
     signal: ctl.io.signal,
   });
 }
 
-async function ofDisk(ctl: Context, directory: string): Promise<Examined> {
+function depthOf({ flags }: Context<typeof FLAGS>): "quick" | "usual" | "full" {
+  if (flags.quick) return "quick";
+  return flags.full ? "full" : "usual";
+}
+
+async function examineDisk(ctl: Context, directory: string): Promise<Examined> {
   const { diagnoseDisk } = await import("../../../src/reports/doctor/disk.ts");
   const diagnosis = await diagnoseDisk(directory, ctl.io.signal);
   return { diagnosis, shareable: diagnosis };
 }
 
-async function writeReport(file: string, shareable: Findings): Promise<void> {
+async function writeReport(file: string, shareable: Diagnosis): Promise<void> {
   const text = JSON.stringify({ quorate: QUORATE_VERSION, ...shareable }, null, 1);
   await writeFile(file, `${text}\n`, { mode: 0o600 }).catch((thrown: unknown) => {
     throw new CtlError(Exit.error, `the report was not written: ${fileMessage(thrown)}`);

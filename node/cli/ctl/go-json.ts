@@ -1,4 +1,7 @@
-/** Messages in the JSON of Go's encoding/json: field names from the .proto files, no zero values, bytes in base64. */
+/**
+ * Formats responses for the JSON output of `quorate ctl`. etcdctl prints them with Go's encoding/json, so this does the same:
+ * field names come from the .proto files, zero values are left out, and bytes are in base64.
+ */
 import type { ResponseHeader } from "../../../src/api/gen/header.ts";
 import { MESSAGES } from "../../../src/api/gen/registry.ts";
 import type { FieldSpec } from "../../../src/api/method.ts";
@@ -9,13 +12,14 @@ export function messageJson(name: string, message: object): string {
   const { fields } = assertDefined(MESSAGES[name], "the message is one of the protocol's");
   const record = message as Readonly<Record<string, unknown>>;
   const parts: string[] = [];
-  const oneofs = new Set<string>();
+  // A oneof has several fields, but is written only once, at the position of the first.
+  const writtenOneofs = new Set<string>();
   for (const field of fields) {
     if (field.oneof === null) {
       const value = record[field.property];
       if (!isZero(value)) parts.push(`"${field.name}":${valueJson(field, value)}`);
-    } else if (!oneofs.has(field.oneof)) {
-      oneofs.add(field.oneof);
+    } else if (!writtenOneofs.has(field.oneof)) {
+      writtenOneofs.add(field.oneof);
       parts.push(...oneofJson(fields, field.oneof, record));
     }
   }
@@ -24,10 +28,8 @@ export function messageJson(name: string, message: object): string {
 
 /** The header's fields as JSON without braces, for responses that contain them directly. */
 export function headerJson(header: ResponseHeader | null): string {
-  return messageJson("ResponseHeader", assertDefined(header, "an answer has a header")).slice(
-    1,
-    -1,
-  );
+  const json = messageJson("ResponseHeader", assertDefined(header, "an answer has a header"));
+  return json.slice(1, -1);
 }
 
 /** Encodes a message for the output format protobuf. */

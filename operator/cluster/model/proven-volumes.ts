@@ -23,8 +23,10 @@ interface Demand {
 }
 
 /**
- * Whether the claim has the demanded class, and at most the demanded size. The smaller of the claim's capacity and request
- * counts, because providers round the capacity up, and a request that could not be met may exceed the capacity.
+ * Whether the claim has the demanded class, and at most the demanded size. Its size is the smaller of its capacity and its
+ * request, because either can be misleading:
+ * - A provider may round a request of 5Gi up to a capacity of 8Gi.
+ * - After a failed expansion, a claim may request 20Gi and still have 10Gi.
  */
 export function meets(claim: Claim, { storageClassName, size }: Demand): boolean {
   const bytes = Math.min(
@@ -37,11 +39,11 @@ export function meets(claim: Claim, { storageClassName, size }: Demand): boolean
   );
 }
 
-/** Returns the settings in `asked` that need new volumes, or null if the volumes can be changed from `before` in place. */
-function demandOf(asked: Storage, before: Storage): Demand | null {
-  const { storageClassName = before.storageClassName, size } = asked;
-  const isOtherClass = storageClassName !== before.storageClassName;
-  const isSmaller = quantityOf(size) < quantityOf(before.size);
+/** Returns the settings in `asked` that need new volumes, or null if the `current` volumes can be changed in place. */
+function demandOf(asked: Storage, current: Storage): Demand | null {
+  const { storageClassName = current.storageClassName, size } = asked;
+  const isOtherClass = storageClassName !== current.storageClassName;
+  const isSmaller = quantityOf(size) < quantityOf(current.size);
   if (!isOtherClass && !isSmaller) return null;
   return { ...(isOtherClass ? { storageClassName } : {}), ...(isSmaller ? { size } : {}) };
 }
@@ -52,30 +54,35 @@ export function awaitsProof({ observed, spec }: ClusterView): boolean {
 }
 
 /**
- * Returns the part of `asked` that can be accepted. `claims` are the claims that can prove the new settings. If no claim is
- * bound, nothing is at risk, and all of `asked` is accepted.
+ * Returns the spec to accept, given the newest spec `asked` and the `current` one. If `asked` needs new volumes and none of
+ * `claims` is such a volume yet, the result keeps the current volume settings. If no claim is bound, nothing is at risk, and all
+ * of `asked` is accepted.
  */
 export function withProvenVolumes(
   asked: DefaultedClusterSpec,
-  before: DefaultedClusterSpec,
+  current: DefaultedClusterSpec,
   claims: readonly Claim[],
   fallbackClass?: string,
 ): DefaultedClusterSpec {
   const bound = claims.filter(({ status }) => status?.phase === "Bound");
   if (bound.length === 0) return asked;
-  const demand = demandOf(asked.storage, before.storage);
+  const demand = demandOf(asked.storage, current.storage);
   // A return to the class from before a move needs no proof (see `fallbackClassOf`).
-  const isWayBack = demand?.size === undefined && demand?.storageClassName === fallbackClass;
-  if (demand !== null && !isWayBack && !bound.some((claim) => meets(claim, demand)))
-    return withEarlierVolumes(asked, before);
+  const returnsToFallbackClass =
+    demand?.size === undefined && demand?.storageClassName === fallbackClass;
+  if (demand !== null && !returnsToFallbackClass && !bound.some((claim) => meets(claim, demand)))
+    return withEarlierVolumes(asked, current);
   // The default class is not known to work, so a spec without a class keeps the current class.
-  const { storageClassName = before.storage.storageClassName } = asked.storage;
+  const { storageClassName = current.storage.storageClassName } = asked.storage;
   return { ...asked, storage: withClass(asked.storage, storageClassName) };
 }
 
 /**
- * Returns the StorageClass from before a move if a member is waiting for a volume, and otherwise undefined. That class needs no
- * proof, because its last volume may already be gone.
+ * Returns the StorageClass that a move is leaving, if a member other than the surge member is waiting for a volume. Otherwise
+ * returns undefined.
+ *
+ * This is the way back from a move that is stuck: the spec may return to that class without a proof. A proof could be impossible,
+ * because the last volume of that class may already be gone.
  */
 export function fallbackClassOf({ journal, slots }: ClusterView): string | undefined {
   const isWaiting = slots.some(
@@ -114,13 +121,16 @@ export function isMoveWanted({ journal: { volumeMove }, observed }: ClusterView)
   );
 }
 
-/** Returns the size of the database if the newest spec would lower the quota so far that space is low, and otherwise null. */
+/**
+ * Checks whether the data fits the quota that the newest spec asks for. Returns the size of the largest database if that quota is
+ * lower than a member's current one and would leave little space. Otherwise returns null.
+ */
 export function sizeOfExcessData({ observed, slots }: ClusterView): number | null {
   const quota = quotaBackendBytes(specOf(observed.cluster));
   const states = slots.flatMap(({ state }) => state ?? []);
   const bytes = Math.max(0, ...states.map(({ dbSize, disk }) => disk?.quotaUsedBytes ?? dbSize));
-  const isLowered = states.some(({ dbSizeQuota }) => dbSizeQuota > quota);
-  return isLowered && bytes >= SPACE_LOW * quota ? bytes : null;
+  const lowersQuota = states.some(({ dbSizeQuota }) => dbSizeQuota > quota);
+  return lowersQuota && bytes >= SPACE_LOW * quota ? bytes : null;
 }
 
 /**
@@ -128,13 +138,16 @@ export function sizeOfExcessData({ observed, slots }: ClusterView): number | nul
  * quota, because the log needs space too.
  */
 export function crampedMember(view: ClusterView): MemberSlot | undefined {
-  const outdated = onOutdatedVolumes(view);
-  const largest = Math.max(0, ...outdated.map(({ claim }) => (claim ? capacityOf(claim) : 0)));
+  const onOldVolumes = onOutdatedVolumes(view);
+  const largestOldBytes = Math.max(
+    0,
+    ...onOldVolumes.map(({ claim }) => (claim ? capacityOf(claim) : 0)),
+  );
   return view.slots.find((slot) => {
     const { claim, state } = slot;
-    if (claim === null || state === null || outdated.includes(slot)) return false;
+    if (claim === null || state === null || onOldVolumes.includes(slot)) return false;
     const bytes = capacityOf(claim);
-    return bytes < largest && (state.disk?.isFull === true || isDiskLow(state, bytes));
+    return bytes < largestOldBytes && (state.disk?.isFull === true || isDiskLow(state, bytes));
   });
 }
 
@@ -149,10 +162,10 @@ export function onOutdatedVolumes(view: ClusterView): MemberSlot[] {
   const cannotGrow = (claim: Claim): boolean =>
     capacityOf(claim) < quantityOf(storage.size) &&
     refusedClaimChanges.has(changeKey({ kind: "expandClaim", name: claim.metadata.name }));
-  const size = view.journal.wakeSize ?? view.journal.size;
+  const memberCount = view.journal.wakeSize ?? view.journal.size;
   return view.slots.filter(
     (slot) =>
-      slot.ordinal < size &&
+      slot.ordinal < memberCount &&
       !isSurge(view, slot) &&
       slot.claim?.status?.phase === "Bound" &&
       (!meets(slot.claim, storage) || cannotGrow(slot.claim)),

@@ -1,6 +1,9 @@
 /**
  * Lists all advice that a cluster's status and events give to users. Messages take their advice from here, and
  * test/model/operator/remedies.test.ts follows each entry from its problem to a healthy cluster.
+ *
+ * An entry is a part of a message, which first describes the problem. So words such as "it" and "that member" refer to that
+ * description, and an entry has a capital letter only if it begins a sentence there.
  */
 import { CONTAINER } from "./names.ts";
 

@@ -43,7 +43,10 @@ export interface TemplateInput {
 
 export interface StatefulSetInput extends TemplateInput {
   readonly replicas: number;
-  /** The time that `kubectl rollout restart` wrote into the template. Dropping it would create yet another revision. */
+  /**
+   * The time that `kubectl rollout restart` wrote into the existing template. It is kept, because removing it would change the
+   * template again, and so create another revision of the StatefulSet.
+   */
   readonly restartedAt?: string | null;
   /** Size in the existing claim template, which cannot be changed. */
   readonly claimSize: string | number;
@@ -72,24 +75,27 @@ export function buildStatefulSet(input: StatefulSetInput): AppliedObject {
   return { resource, object: withLiveFields(object, input) };
 }
 
-interface Rendered extends KubeObject {
+interface StatefulSetObject extends KubeObject {
   readonly spec?: { readonly template?: { readonly metadata?: Partial<ObjectMeta> } };
 }
 
 /**
- * Adds the replicas and the restart time. They come after the digest, which must not change when the cluster is scaled or
- * restarted.
+ * Adds the replicas and the restart time. `owned` has already stamped the object with a digest of its content, by which the
+ * operator recognizes a change. These two fields are added afterward, so that scaling or restarting does not change the digest.
  */
-function withLiveFields(object: Rendered, { replicas, restartedAt }: StatefulSetInput): KubeObject {
-  const { metadata, ...rest } = object.spec?.template ?? {};
+function withLiveFields(
+  object: StatefulSetObject,
+  { replicas, restartedAt }: StatefulSetInput,
+): KubeObject {
+  const { metadata, ...templateFields } = object.spec?.template ?? {};
   const restart = restartedAt == null ? {} : { [RESTART_ANNOTATION]: restartedAt };
   const annotations = { ...restart, ...metadata?.annotations };
   const template = {
     metadata: { ...metadata, ...(restartedAt == null ? {} : { annotations }) },
-    ...rest,
+    ...templateFields,
   };
   const spec = { ...object.spec, template, replicas };
-  const complete: Rendered = { ...object, spec };
+  const complete: StatefulSetObject = { ...object, spec };
   return complete;
 }
 
@@ -126,10 +132,10 @@ export function buildClaim(
 
 export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object {
   const { name, namespace } = cluster.metadata;
-  const key = { name, namespace: assertDefined(namespace, "a cluster has a namespace") };
-  // Supplied certificates are copied into these Secrets, together with the operator's CA.
+  const clusterKey = { name, namespace: assertDefined(namespace, "a cluster has a namespace") };
+  // Pods mount these Secrets even if the user supplies the certificates. The operator copies them there, together with its CA.
   const secrets = hasCertificates(pinned.transport) ? clusterNames(name) : null;
-  const followed = followVolumes(pinned.follow);
+  const forFollowing = followVolumes(pinned.follow);
   const pod = {
     serviceAccountName: name,
     automountServiceAccountToken: false,
@@ -138,7 +144,7 @@ export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object 
     securityContext: podSecurity(pinned.assignsIds === true),
     ...(spec.image.pullSecrets === undefined ? {} : { imagePullSecrets: spec.image.pullSecrets }),
     ...schedulingOf(name, spec.scheduling, pinned.layoutRevision),
-    containers: [buildContainer(key, spec, pinned)],
+    containers: [buildContainer(clusterKey, spec, pinned)],
     volumes: [
       { name: "boot", configMap: { name: clusterNames(name).boot, optional: true } },
       { name: "tmp", emptyDir: {} },
@@ -148,7 +154,7 @@ export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object 
             { name: "server-tls", secret: { secretName: secrets.serverTls, defaultMode: 0o440 } },
             { name: "peer-tls", secret: { secretName: secrets.peerTls, defaultMode: 0o440 } },
           ]),
-      ...followed.volumes,
+      ...forFollowing.volumes,
     ],
   };
   const metadata = overlayMetadata(
@@ -159,7 +165,7 @@ export function buildTemplate({ cluster, spec, pinned }: TemplateInput): object 
 }
 
 function buildContainer(
-  key: ClusterKey,
+  clusterKey: ClusterKey,
   spec: DefaultedClusterSpec,
   pinned: PinnedSettings,
 ): object {
@@ -168,7 +174,7 @@ function buildContainer(
     name: CONTAINER,
     image: imageOf(spec, pinned),
     imagePullPolicy: spec.image.pullPolicy,
-    args: buildArguments(key, spec, pinned),
+    args: buildArguments(clusterKey, spec, pinned),
     env: [{ name: "POD_NAME", valueFrom: { fieldRef: { fieldPath: "metadata.name" } } }],
     ports: [
       { name: "client", containerPort: CLIENT_PORT, protocol: "TCP" },

@@ -29,36 +29,47 @@ export function accessOf(
   const names = clusterNames(name);
   const members: MemberAddress[] = [];
   const schemes = new Set<Scheme>();
-  const template = templateOf(cluster, journal, statefulSet);
-  for (const [pod, object] of pods) {
-    const ip = object.status?.podIP;
+  const templateTransport = templateTransportOf(cluster, journal, statefulSet);
+  for (const [podName, pod] of pods) {
+    const ip = pod.status?.podIP;
     if (ip === undefined || ip === "") continue;
     const host = ip.includes(":") ? `[${ip}]` : ip;
-    // Uses TLS whenever the member serves it, because without its certificate the operator cannot log in as root.
-    const runs = transportOf(object, CONTAINER) ?? template;
+    // The transport that this pod runs with, which can differ from the template's until the pod has restarted.
+    const runs = transportOf(pod, CONTAINER) ?? templateTransport;
+    // If the pod serves both TLS and plaintext, use TLS, so that the operator's certificate can log it in as root.
     const scheme = hasCertificates(runs) ? "https" : "http";
     schemes.add(scheme);
     members.push({
-      name: pod,
+      name: podName,
       client: `${scheme}://${host}:${CLIENT_PORT}`,
       probe: `http://${host}:${PROBE_PORT}`,
     });
   }
-  const own = secrets.get(names.operatorTls);
+  const operatorSecret = secrets.get(names.operatorTls);
   const spec = journal?.document.accepted.spec;
-  const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((entry) => textOf(own, entry));
+  const [ca, cert, key] = ["ca.crt", "tls.crt", "tls.key"].map((entry) =>
+    textOf(operatorSecret, entry),
+  );
   const tls =
     !schemes.has("https") || ca == null || cert == null || key == null
       ? null
       : { ca, cert, key, serverNames: serverNamesOf(cluster.metadata, spec) };
   // The operator's certificate has the common name root. So no password is needed if all members use TLS and check client
   // certificates, which they do not in the mode `Server`.
-  const isNamed = tls !== null && !schemes.has("http") && spec?.tls?.client.mode !== "Server";
-  return { members, tls, rootPasswords: isNamed ? [] : rootPasswords(secrets, name, spec) };
+  const logsInByCertificate =
+    tls !== null && !schemes.has("http") && spec?.tls?.client.mode !== "Server";
+  return {
+    members,
+    tls,
+    rootPasswords: logsInByCertificate ? [] : rootPasswords(secrets, name, spec),
+  };
 }
 
-/** Returns the transport of the pod template or, if there is no template yet, the one that the spec asks for. */
-function templateOf(
+/**
+ * Returns the transport (TLS, plaintext, or both) that a new pod would get. The journal has it. Without a journal, it comes from
+ * the existing pod template, or else from the spec.
+ */
+function templateTransportOf(
   cluster: QuorateCluster,
   journal: StoredJournal | null,
   statefulSet: StatefulSet | null,

@@ -18,10 +18,12 @@ function schedulerMessage({ pod }: MemberSlot): string {
 }
 
 /**
- * Whether the member's pod is waiting for a cordoned node. A pod that has never had a member, such as the pod of a new surge
- * member, does not count. Such a pod has no node to return to.
+ * Whether the member's pod is waiting for a cordoned node. Two kinds of pods do not count, since they have no node to return to:
+ * - A pod that has never had a member, such as the pod of a new surge member.
+ * - A stranded pod, whose local volume is on a node that no longer exists.
  */
 export function awaitsCordonedNode(view: ClusterView, slot: MemberSlot): boolean {
+  // The journal remembers the member's ID even if the member list cannot be read.
   const hasJoined = slot.member !== null || view.journal.boot[slot.name]?.fence?.memberId != null;
   return hasJoined && schedulerMessage(slot).includes(CORDONED) && !isStranded(view, slot);
 }
@@ -37,8 +39,8 @@ export function isCordonedForLong({ observed, spec }: ClusterView, { pod }: Memb
  * one only if the volume keeps the pod from running on other nodes.
  */
 export function cordonedMessage(view: ClusterView, slot: MemberSlot): string {
-  const what = `the pod ${slot.name} cannot be scheduled while a node is cordoned: ${REMEDIES.uncordonNode()}`;
-  if (!VOLUME_ELSEWHERE.test(schedulerMessage(slot)) || !canRemove(view, slot)) return what;
+  const message = `the pod ${slot.name} cannot be scheduled while a node is cordoned: ${REMEDIES.uncordonNode()}`;
+  if (!VOLUME_ELSEWHERE.test(schedulerMessage(slot)) || !canRemove(view, slot)) return message;
   const command = REMEDIES.replaceMember(view.observed.cluster.metadata.name, slot.name);
-  return `${what}. If its volume is on a node that stays out of service, an empty member can take its place: ${command}`;
+  return `${message}. If its volume is on a node that stays out of service, an empty member can take its place: ${command}`;
 }

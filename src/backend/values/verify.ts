@@ -1,18 +1,28 @@
-/** Verifies the value files of a store in use, and distinguishes damage that has destroyed records from harmless damage. */
+/**
+ * Verifies the value files of a store in use, as the last part of `Backend.verify`.
+ *
+ * A value file also has bytes that no live record needs, such as records that were compacted away. Damage in those is harmless,
+ * since the live records can still move to a new file. Damage in a live record is a loss.
+ */
 import { QuorateError } from "../../base/errors.ts";
 import { isReadError, storageError } from "../level/errors.ts";
 import { checkRecord } from "../record.ts";
 import type { ValueFile } from "./file.ts";
 import { type Parts, rangeOf, slicesOf } from "./rewrite.ts";
 
-/** Like `Backend.verify`. A read error is thrown only after all other files were read. */
+/**
+ * Reads every value file and compares its checksums. Yields the number of bytes after each part, so that the caller sets the
+ * speed. Harmless damage goes to `onHarmless`. A loss is thrown at once, unless it is a read error of the disk, which is thrown
+ * after the other files were checked.
+ */
 export async function* verifyValues(
-  parts: Parts,
+  store: Parts,
   onHarmless: (damage: QuorateError) => void,
 ): AsyncGenerator<number, void> {
-  const { files } = parts;
-  let unreadable: QuorateError | null = null;
+  const { files } = store;
+  let firstReadError: QuorateError | null = null;
   for (const file of files.all) {
+    // While earlier files were read, the store may have begun to close, or may have dropped this file.
     if (files.isClosing || !files.all.includes(file)) continue;
     await using _ = file.hold();
     try {
@@ -21,20 +31,21 @@ export async function* verifyValues(
       const damage = storageError(`read ${file.path}`, error);
       if (damage.code !== "corruption" && !isReadError(damage)) throw damage;
       file.isFaulty = true;
-      const loss = await findLoss(parts, file);
+      const loss = await findLoss(store, file);
       if (loss === null) onHarmless(damage);
-      else if (isReadError(loss)) unreadable ??= loss;
+      else if (isReadError(loss)) firstReadError ??= loss;
       // Prefer `damage` if both errors are of the same kind, because only `damage` names the file and the offset.
       else throw loss.code === damage.code ? damage : loss;
     }
   }
-  if (unreadable !== null) throw unreadable;
+  if (firstReadError !== null) throw firstReadError;
 }
 
 /** Reads all live records of the file. Returns the first error, or null if they are intact. */
-async function findLoss(parts: Parts, file: ValueFile): Promise<QuorateError | null> {
+async function findLoss(store: Parts, file: ValueFile): Promise<QuorateError | null> {
   try {
-    for await (const slice of slicesOf(parts, rangeOf([file]), false)) {
+    // `false` asks for whole records instead of their summaries.
+    for await (const slice of slicesOf(store, rangeOf([file]), false)) {
       for (const [key, value] of slice) checkRecord(key, value);
     }
     return null;

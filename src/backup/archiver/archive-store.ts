@@ -63,8 +63,9 @@ export class ArchiveStore {
   }
 
   /**
-   * Stores a segment and reads it back. Returns false if the object store has a damaged object under this key and will not
-   * replace it.
+   * Stores a segment, and reads it back to check it. Returns true once the object has the segment's entries. Returns false if the
+   * object is damaged and a retention policy forbids replacing it. Rejects if it has other entries, or is still damaged after it
+   * was replaced.
    */
   async createSegment(
     key: string,
@@ -73,22 +74,23 @@ export class ArchiveStore {
     clocks: Clocks,
   ): Promise<boolean> {
     // Resolves with true if the object has these entries, false if it has other entries, and null if it is damaged.
-    const holds = (): Promise<boolean | null> =>
+    const readBack = (): Promise<boolean | null> =>
       this.holds(key, segment, signal).catch(nullIfDamaged);
     await this.create(key, segment.bytes, signal, clocks);
-    let isHeld = await holds();
-    if (isHeld === null) {
+    let hasOurEntries = await readBack();
+    if (hasOurEntries === null) {
+      // The object is damaged, so try once to overwrite it.
       try {
         await this.#put(key, segment.bytes, signal);
       } catch (thrown) {
         if (isRetained(thrown)) return false;
         throw thrown;
       }
-      isHeld = await holds();
+      hasOurEntries = await readBack();
     }
-    if (isHeld === true) return true;
+    if (hasOurEntries === true) return true;
     const uri = this.objects.uri(key);
-    throw isHeld === null
+    throw hasOurEntries === null
       ? new TransferError("StoreFailed", `${uri} does not match what was written to it`)
       : new TransferError(
           "StoreConflict",
@@ -97,10 +99,10 @@ export class ArchiveStore {
   }
 
   async #put(key: string, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
-    // Every object has an owner, and only that owner may overwrite it. In an archive, the owner is the name of the object's
-    // folder.
+    // `ObjectStore.put` replaces an object only if the owner is the same. Here the owner follows from the key (it is the name of
+    // the object's folder), so any archiver can replace a damaged object.
     const owner = basename(dirname(key));
-    await this.objects.put(key, once(bytes), { owner, signal });
+    await this.objects.put(key, asOneChunk(bytes), { owner, signal });
   }
 
   /** Reads the segment with this range of entries. Rejects with "SnapshotDamaged" if it is damaged. */
@@ -111,15 +113,16 @@ export class ArchiveStore {
   /** Returns the tail with the latest time for the entry `index`, or null if there is none that can be read. */
   async tail({ tails }: History, index: number, signal: AbortSignal): Promise<SegmentFile | null> {
     const lastMs = (file: SegmentFile | null): number => file?.segment.head.lastMs ?? -1;
-    let best: SegmentFile | null = null;
-    // Index 0 stands for the tail of an earlier release, whose name does not include its entry.
-    for (const named of [index, 0]) {
-      const key = tails.findLast((tail) => tail.index === named)?.key;
+    let latest: SegmentFile | null = null;
+    // There are two candidates: the last tail whose name has this index, and the tail of an earlier release. The latter has no
+    // index in its name and is listed with index 0, so only its content shows which entry it is for.
+    for (const listedIndex of [index, 0]) {
+      const key = tails.findLast((tail) => tail.index === listedIndex)?.key;
       if (key === undefined) continue;
       const file = await this.segmentFile(key, signal).catch(nullIfDamaged).catch(nullIfNotFound);
-      if (file?.segment.head.last.index === index && lastMs(file) > lastMs(best)) best = file;
+      if (file?.segment.head.last.index === index && lastMs(file) > lastMs(latest)) latest = file;
     }
-    return best;
+    return latest;
   }
 
   /** Returns the result of the last proof of a history, or null if there is none that can be read. */
@@ -199,6 +202,6 @@ export function isRetained(thrown: unknown): boolean {
   return thrown instanceof StoreError && thrown.kind === "immutable";
 }
 
-async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
+async function* asOneChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array, void, undefined> {
   yield bytes;
 }

@@ -32,8 +32,8 @@ import { WatcherGroup, type WatcherSet } from "./watcher-group.ts";
 
 /** Size of the unsent data of a stream at which its watchers must wait. */
 export const STREAM_BYTES_MAX: number = 1024 * 1024;
-/** Size of the unsent data of a connection at which the limit of each stream is `BUSY_STREAM_BYTES_MAX`. */
-const CONNECTION_BYTES = 8 * 1024 * 1024;
+/** A connection with this much unsent data is busy, which lowers the limit of its streams to `BUSY_STREAM_BYTES_MAX`. */
+const BUSY_CONNECTION_BYTES = 8 * 1024 * 1024;
 const BUSY_STREAM_BYTES_MAX = 64 * 1024;
 /** The interval between progress notifications is longer by a random share of up to this much. */
 const NOTIFY_JITTER = 0.1;
@@ -82,7 +82,7 @@ export interface WatchBacklog {
 export class WatchStore {
   #history: History;
   readonly #options: WatchStoreOptions;
-  readonly #bytesMax: number;
+  readonly #streamBytesMax: number;
   /** The newest revision that synced watchers have got. */
   #revision: number;
   readonly #synced = new WatcherGroup();
@@ -100,10 +100,10 @@ export class WatchStore {
   /** Watchers that become unsynced at the end of the current write. */
   readonly #fallingBehind: Watcher[] = [];
   /** The sets of watchers that match one change. `onChanges` reuses this array. */
-  readonly #sets: WatcherSet[] = [];
+  readonly #matchingSets: WatcherSet[] = [];
   /** For each stream whose progress notifications are due, the watchers that have not been notified yet. */
   readonly #notifying = new Map<WatchStream, Iterator<Watcher, undefined>>();
-  #watchers = 0;
+  #watcherCount = 0;
   #eventsDelivered = 0;
   /** The watcher with the highest start revision, among those that began in the future. */
   #furthestAhead: Watcher | null = null;
@@ -112,7 +112,7 @@ export class WatchStore {
     this.#options = options;
     this.#history = options.history;
     this.#revision = options.history.revision;
-    this.#bytesMax = options.streamBytesMax ?? STREAM_BYTES_MAX;
+    this.#streamBytesMax = options.streamBytesMax ?? STREAM_BYTES_MAX;
     this.#crowdWatchers = options.crowdWatchers ?? CROWD_WATCHERS;
     this.#catchUp = new CatchUp({
       scheduler: options.scheduler,
@@ -128,12 +128,12 @@ export class WatchStore {
   }
 
   get watcherCount(): number {
-    return this.#watchers;
+    return this.#watcherCount;
   }
 
   /** Number of unsynced watchers, which etcd calls slow. */
   get slowWatcherCount(): number {
-    return this.#watchers - this.#synced.size;
+    return this.#watcherCount - this.#synced.size;
   }
 
   get streamCount(): number {
@@ -154,14 +154,14 @@ export class WatchStore {
     if (this.#furthestAhead?.closed) {
       this.#furthestAhead = null;
       for (const { watchers } of this.#streams)
-        for (const watcher of watchers.values()) this.#noteStart(watcher);
+        for (const watcher of watchers.values()) this.#trackFurthestAhead(watcher);
     }
     const watcher = this.#furthestAhead;
     const revisions = (watcher?.startRevision ?? 0) - this.#revision - 1;
     return watcher !== null && revisions > 0 ? { watcher, revisions } : null;
   }
 
-  #noteStart(watcher: Watcher): void {
+  #trackFurthestAhead(watcher: Watcher): void {
     const highest = Math.max(this.#revision + 1, this.#furthestAhead?.startRevision ?? 0);
     if (watcher.startRevision > highest) this.#furthestAhead = watcher;
   }
@@ -176,17 +176,14 @@ export class WatchStore {
     return this.#memory.hasUnread;
   }
 
-  /**
-   * Returns the backlog. This visits all streams, and all watchers if some are unsynced, so only metrics and the recorder call
-   * it.
-   */
+  /** Visits all streams, and all watchers if some are unsynced, so only metrics and the recorder call it. */
   backlog(): WatchBacklog {
     let pendingEvents = 0;
     let queuedBytes = 0;
     let oldestNeeded = this.#revision + 1;
     const hasUnsynced = this.slowWatcherCount > 0;
-    for (const dirty of this.#listsWithPending())
-      for (const watcher of dirty) pendingEvents += watcher.pending?.length ?? 0;
+    for (const withPending of this.#listsWithPending())
+      for (const watcher of withPending) pendingEvents += watcher.pending?.length ?? 0;
     for (const stream of this.#streams) {
       queuedBytes += stream.sink.queuedBytes;
       if (!hasUnsynced) continue;
@@ -220,8 +217,9 @@ export class WatchStore {
     assert(!stream.closed, "a closed stream creates no watcher");
     if (request.startRevision < 0) return { kind: "compacted" };
     const { rangeEnd } = request;
-    const isRange = rangeEnd !== "" && rangeEnd !== "\0";
-    if (isRange && lowestIfEmpty(request.key) >= rangeEnd) return { kind: "emptyRange" };
+    // An empty end means a single key, and "\0" means no upper bound. Neither can make the range empty.
+    const hasUpperBound = rangeEnd !== "" && rangeEnd !== "\0";
+    if (hasUpperBound && lowestIfEmpty(request.key) >= rangeEnd) return { kind: "emptyRange" };
     if (request.watchId !== 0 && stream.watchers.has(request.watchId)) {
       return { kind: "duplicateId" };
     }
@@ -248,9 +246,9 @@ export class WatchStore {
     stream.nextId = nextId;
     for (const request of requests) {
       const watcher = new Watcher(stream, request.watchId, request);
-      // The start revision comes from `handOver`. The client does not know it, so it is unknown where the client would resume.
+      // `handOver` chose the start revision, not the client. So it is unknown (0) where the client would resume on its own.
       watcher.resumeRevision = 0;
-      // The client has received everything before the start revision, so progress may be reported one revision earlier.
+      // The client already has everything before the start revision, so progress may be reported one revision earlier.
       watcher.progressRevision--;
       this.#add(watcher);
     }
@@ -259,8 +257,8 @@ export class WatchStore {
   #add(watcher: Watcher): void {
     const { stream, startRevision } = watcher;
     stream.watchers.set(watcher.id, watcher);
-    this.#watchers++;
-    this.#noteStart(watcher);
+    this.#watcherCount++;
+    this.#trackFurthestAhead(watcher);
     if (watcher.progressNotify) stream.notifiedCount++;
     if (startRevision === 0 || startRevision > this.#revision) this.#becomeSynced(watcher);
     else this.#catchUp.add(watcher);
@@ -313,7 +311,7 @@ export class WatchStore {
     this.#revision = revision;
     if (this.#synced.size === 0) return;
     for (const change of changes) {
-      const sets = this.#sets;
+      const sets = this.#matchingSets;
       sets.length = 0;
       this.#synced.collect(change.key, sets);
       if (sets.length === 0) continue;
@@ -329,9 +327,10 @@ export class WatchStore {
    * of a crowd that rests wait for a later turn.
    */
   flush(): void {
-    this.#readPending();
+    this.#readPendingPrevKvs();
     this.#deliverPending(this.#withPending);
     if (this.#crowds.size > 0) this.#deliverRested();
+    // The pending events of a crowd that still rests are in this memory.
     if (this.#crowds.size === 0) this.#memory.reset();
   }
 
@@ -356,9 +355,9 @@ export class WatchStore {
       this.#scheduleNotify(stream, nowMs);
       if (!this.#notifying.has(stream)) this.#notifying.set(stream, stream.watchers.values());
     }
-    let left = NOTIFIED_PER_TICK;
+    let notificationsLeft = NOTIFIED_PER_TICK;
     for (const [stream, watchers] of this.#notifying) {
-      while (left > 0) {
+      while (notificationsLeft > 0) {
         const { done, value: watcher } = watchers.next();
         if (done === true) {
           this.#notifying.delete(stream);
@@ -366,9 +365,9 @@ export class WatchStore {
         }
         if (!watcher.progressNotify) continue;
         this.#notify(watcher);
-        left--;
+        notificationsLeft--;
       }
-      if (left === 0) return;
+      if (notificationsLeft === 0) return;
     }
   }
 
@@ -391,16 +390,16 @@ export class WatchStore {
    */
   replaceHistory(history: History): void {
     this.#flushAll();
-    const before = this.#revision;
+    const formerRevision = this.#revision;
     this.#history = history;
     this.#revision = history.revision;
     this.#catchUp.discardSlice();
     for (const stream of this.#streams) {
       for (const watcher of stream.watchers.values()) {
         if (!watcher.synced) continue;
-        const from = Math.max(watcher.minRevision, before + 1);
-        if (from <= this.#revision) this.#fallBehind(watcher, from);
-        else watcher.minRevision = from;
+        const firstNeeded = Math.max(watcher.minRevision, formerRevision + 1);
+        if (firstNeeded <= this.#revision) this.#fallBehind(watcher, firstNeeded);
+        else watcher.minRevision = firstNeeded;
       }
     }
   }
@@ -410,14 +409,14 @@ export class WatchStore {
    * everything up to its revision, so it must not overtake pending events.
    */
   #flushAll(): void {
-    this.#readPending();
+    this.#readPendingPrevKvs();
     this.#deliverPending(this.#withPending);
     for (const set of this.#crowds) this.#deliverCrowd(set, this.#options.scheduler.now());
     this.#memory.reset();
   }
 
   /** Completes the pending events with their prev_kv. If that would have to wait for the disk, their watchers fall behind. */
-  #readPending(): void {
+  #readPendingPrevKvs(): void {
     if (!this.#memory.hasUnread || this.#memory.readNow(this.#history)) return;
     for (const watcher of this.#listsWithPending().flat()) {
       if (watcher.prevKv && watcher.pending !== null)
@@ -431,13 +430,14 @@ export class WatchStore {
 
   #deliverCrowd(set: WatcherSet, now: number): void {
     this.#crowds.delete(set);
-    const dirty = set.dirty ?? [];
-    set.restsUntilMs = now + Math.min(dirty.length * REST_MS_PER_RESPONSE, REST_MS_MAX);
-    this.#deliverPending(dirty);
+    const withPending = set.dirty ?? [];
+    set.restsUntilMs = now + Math.min(withPending.length * REST_MS_PER_RESPONSE, REST_MS_MAX);
+    this.#deliverPending(withPending);
   }
 
-  #deliverPending(dirty: Watcher[]): void {
-    for (const watcher of dirty) {
+  /** Delivers the pending events of these watchers, and empties the list. A watcher whose stream is full falls behind instead. */
+  #deliverPending(withPending: Watcher[]): void {
+    for (const watcher of withPending) {
       const { pending } = watcher;
       if (pending === null) continue;
       if (this.#isOverLimit(watcher.stream) || this.#exceedsBusyLimit(watcher, pending)) {
@@ -445,10 +445,11 @@ export class WatchStore {
         continue;
       }
       watcher.pending = null;
+      // `resumeRevision` is a lower bound. The client resumes after its last event, which is not older than the first of these.
       watcher.resumeRevision = watcher.pendingFrom + 1;
       this.#deliverEvents(watcher, pending);
     }
-    dirty.length = 0;
+    withPending.length = 0;
   }
 
   #wakeAfter(restMs: number): void {
@@ -478,7 +479,7 @@ export class WatchStore {
     const { main, tombstone } = event.change;
     const { watchers } = set;
     const isCrowd = watchers.length >= this.#crowdWatchers;
-    const dirty = isCrowd ? (set.dirty ??= []) : this.#withPending;
+    const withPending = isCrowd ? (set.dirty ??= []) : this.#withPending;
     for (const watcher of watchers) {
       if (main < watcher.minRevision || watcher.fallsBehind) continue;
       if (tombstone ? watcher.noDelete : watcher.noPut) continue;
@@ -489,12 +490,12 @@ export class WatchStore {
       } else if (watcher.pending === null) {
         watcher.pending = [bytes];
         watcher.pendingFrom = main;
-        dirty.push(watcher);
+        withPending.push(watcher);
       } else {
         watcher.pending.push(bytes);
       }
     }
-    if (isCrowd && dirty.length > 0) this.#crowds.add(set);
+    if (isCrowd && withPending.length > 0) this.#crowds.add(set);
   }
 
   #encode(event: WatchEvent, { prevKv }: Watcher): Uint8Array | null {
@@ -529,19 +530,19 @@ export class WatchStore {
     watcher.pending = null;
     if (watcher.synced) this.#synced.remove(watcher);
     else this.#catchUp.remove(watcher);
-    this.#watchers--;
+    this.#watcherCount--;
     if (watcher.progressNotify) watcher.stream.notifiedCount--;
   }
 
   /** Limit for the unsent data of a stream. It is lower if its connection has much unsent data. */
   #bytesMaxOf({ sink }: WatchStream): number {
-    const isBusy = sink.connectionQueuedBytes >= CONNECTION_BYTES;
-    return isBusy ? Math.min(this.#bytesMax, BUSY_STREAM_BYTES_MAX) : this.#bytesMax;
+    const isBusy = sink.connectionQueuedBytes >= BUSY_CONNECTION_BYTES;
+    return isBusy ? Math.min(this.#streamBytesMax, BUSY_STREAM_BYTES_MAX) : this.#streamBytesMax;
   }
 
   /**
-   * Returns whether the unsent data of the stream has reached its limit. If so, blocks the stream until less than half of the
-   * limit is left. Its watchers then continue from the history.
+   * Returns whether the unsent data of the stream has reached its limit. If so, it also blocks the stream until the sink has
+   * drained to below half of the limit. Its watchers then continue from the history.
    */
   #isOverLimit(stream: WatchStream): boolean {
     if (stream.blocked) return true;
@@ -563,7 +564,8 @@ export class WatchStore {
    * parts.
    */
   #exceedsBusyLimit({ stream }: Watcher, events: readonly Uint8Array[]): boolean {
-    if (events.length === 1 || stream.sink.connectionQueuedBytes < CONNECTION_BYTES) return false;
+    if (events.length === 1 || stream.sink.connectionQueuedBytes < BUSY_CONNECTION_BYTES)
+      return false;
     let bytes = 0;
     for (const event of events) bytes += event.length;
     return bytes > this.#bytesMaxOf(stream);

@@ -47,6 +47,7 @@ export function FindingCount({ pulse }: { readonly pulse: Pulse }): VNode | null
   );
 }
 
+/** The card on the cluster page that lists all findings. `tools` are the card's controls, such as the choice of the period. */
 export function Findings(props: {
   readonly pulse: Pulse;
   readonly tools: ComponentChildren;
@@ -62,8 +63,9 @@ export function Findings(props: {
   }
   const isCurrent = error === null && !isStale && pulse.overview.error === null;
   // A finding with the severity "ok" is the doctor's summary. It is hidden when out of date, because it may no longer be true.
-  const passed = isCurrent ? data.findings.filter(({ severity }) => severity === "ok") : [];
-  const tone = healthOf(pulse).tone === "ok" ? "ok" : "info";
+  const summaries = isCurrent ? data.findings.filter(({ severity }) => severity === "ok") : [];
+  // The summary gets the "ok" icon only if the cluster's overall health is "ok" too.
+  const summaryTone = healthOf(pulse).tone === "ok" ? "ok" : "info";
   const note = (
     <>
       Checked at <Time unixMs={data.unixMs} />
@@ -85,10 +87,10 @@ export function Findings(props: {
           <FindingRow key={at} finding={finding} />
         ))}
         <NotChecked {...data} />
-        {passed.map(({ cause }) => (
+        {summaries.map(({ cause }) => (
           <li key={cause}>
-            <span class={tone} role="img" aria-label={tone}>
-              <Icon name={tone} />
+            <span class={summaryTone} role="img" aria-label={summaryTone}>
+              <Icon name={summaryTone} />
             </span>
             <p>{cause.replace(UNCHECKED_SENTENCES, "")}</p>
           </li>
@@ -98,8 +100,13 @@ export function Findings(props: {
   );
 }
 
+/**
+ * The row for what the doctor could not examine. Skipped checks that have the same reason share a line. `gaps` are sentences
+ * about data that the doctor could not get, for example from a member that is down.
+ */
 function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
-  const lines = [...new Set(notChecked.map(({ reason }) => reason))].map((reason) => {
+  const reasons = [...new Set(notChecked.map(({ reason }) => reason))];
+  const lines = reasons.map((reason) => {
     const subjects = notChecked
       .filter((one) => one.reason === reason)
       .map(({ subject }) => subject);
@@ -125,6 +132,7 @@ function NotChecked({ notChecked, gaps }: Answer<"findings">): VNode | null {
 
 /** Renders text between backticks as code. The doctor marks commands that way. */
 function withCode(text: string): ComponentChildren {
+  // `split` puts the captured text at the odd positions.
   return text
     .split(/`([^`]+)`/)
     .map((part, at) => (at % 2 === 0 ? part : <code key={at}>{part}</code>));
