@@ -3,9 +3,9 @@ import { boolean, type Flag } from "../../src/process/flag.ts";
 
 export interface Gate {
   readonly stage: "alpha" | "beta";
-  /** The flag with the same effect; empty if there was none. */
+  /** The flag of etcd 3.5 with the same effect; empty if there was none. */
   readonly flag: string;
-  /** The fixed value if a member ignores the gate; null if the gate has an effect. */
+  /** If Quorate ignores the gate, whether it always behaves as if the gate were on or off. Null if the gate has an effect. */
   readonly always: boolean | null;
   /** One line for the reference: the effect on a Quorate member. */
   readonly help: string;
@@ -104,6 +104,7 @@ export const GATES: ReadonlyMap<string, Gate> = new Map<string, Gate>([
   ],
 ]);
 
+/** The flags of etcd 3.5 that the gates replaced, by name. Members still accept them. */
 export const GATE_FLAGS: Readonly<Record<string, Flag<boolean>>> = Object.fromEntries(
   Array.from(GATES).flatMap(([name, { flag, always }]) =>
     flag === ""

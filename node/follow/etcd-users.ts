@@ -1,6 +1,7 @@
 /**
- * Copies the users and roles of a followed etcd. Only a snapshot has the password hashes, so a snapshot is read whenever etcd
- * reports a change. That needs etcd 3.5. With an older etcd, this cluster keeps the users from its initial snapshot.
+ * Copies etcd's users and roles during a live migration, in which this cluster follows a running etcd. Only a snapshot has the
+ * password hashes, so a snapshot is read whenever etcd reports a change. Such reports need etcd 3.5. With an older etcd, this
+ * cluster keeps the users from its initial snapshot.
  */
 import { open } from "node:fs/promises";
 import { rmSync } from "node:fs";
@@ -21,23 +22,23 @@ import type { FollowedCommand } from "./source.ts";
 export class EtcdUsers {
   readonly #context: Replica;
   readonly #client: Client;
-  /** False once the etcd has turned out to be too old. */
-  #canAsk = true;
+  /** False once etcd has turned out to be too old for the RPC `AuthStatus`. */
+  #etcdHasAuthStatus = true;
 
   constructor(context: Replica, client: Client) {
     this.#context = context;
     this.#client = client;
   }
 
-  /** Whether users, roles or permissions differ from those that are here. */
+  /** Whether etcd's users, roles, or permissions differ from this cluster's, judging by the auth revisions of the two. */
   async haveChanged(signal: AbortSignal): Promise<boolean> {
-    if (!this.#canAsk) return false;
+    if (!this.#etcdHasAuthStatus) return false;
     try {
       const { revision } = await this.#client.auth.status({ signal });
       return revision !== this.#context.machine.auth.revision;
     } catch (error) {
       if (!(error instanceof ClientError) || error.code !== "unimplemented") throw error;
-      this.#canAsk = false;
+      this.#etcdHasAuthStatus = false;
       const { logger } = this.#context;
       logger.warn(
         {},
@@ -64,15 +65,19 @@ export class EtcdUsers {
       const database = await EtcdFile.open(sourceOf(file, size));
       const records = async (bucket: EtcdBucket): Promise<readonly FollowedRecord[]> =>
         (await database.rows(bucket)).map(([key, value]) => ({ key, value }));
-      const all = followedUsers({
+      const usersAndRoles = followedUsers({
         auth: await records(EtcdBucket.auth),
         users: await records(EtcdBucket.users),
         roles: (await records(EtcdBucket.roles)).map(({ key, value }) => ({
           key,
+          // Drops permissions with an empty key, which allow nothing in etcd, but would allow keys here.
           value: importedRole(value),
         })),
       });
-      return { field: CommandField.followedUsers, body: Buffer.from(encodeFollowedUsers(all)) };
+      return {
+        field: CommandField.followedUsers,
+        body: Buffer.from(encodeFollowedUsers(usersAndRoles)),
+      };
     } finally {
       await file.close();
     }

@@ -40,11 +40,11 @@ export class Integrity {
   readonly checks: HashCheck;
   readonly #timers: Timer[] = [];
   /** How often this member, as the leader, has had each peer rebuilt. */
-  readonly #rebuilds = new Map<MemberId, number>();
+  readonly #rebuildCounts = new Map<MemberId, number>();
   #checking = false;
   /**
-   * Whether this member may be about to stop because of damage. It then rejects the peer call `Describe`, with which a damaged
-   * peer asks whether this member stays (see `#tryLeave`).
+   * Whether this member may be about to stop because of damage. It then rejects the peer call `Describe`, so that another damaged
+   * member does not rely on it for the quorum (see `#decideToLeave`).
    */
   isLeaving = false;
   /** Comparisons that found a difference. */
@@ -58,7 +58,7 @@ export class Integrity {
     this.rebuilt = rebuilt;
     this.#onFatal = onFatal;
     this.scrub = new Scrub(context, context.config.integrity.scrubMs, (damage) =>
-      this.#onScrubbed(damage),
+      this.#onScrubDamage(damage),
     );
     this.checks = new HashCheck(context);
   }
@@ -100,6 +100,7 @@ export class Integrity {
 
   start(): void {
     const { checkMs, compactHashCheckMs } = this.#context.config.integrity;
+    // The random number varies the delay of the first scrub.
     this.scrub.start(Math.random());
     this.#every(checkMs, () => this.checks.newest());
     this.#every(compactHashCheckMs, () => this.checks.compactions());
@@ -130,18 +131,18 @@ export class Integrity {
   }
 
   /** Stops this member because of the damage that the scrub found, or logs why it keeps serving. */
-  async #onScrubbed(damage: QuorateError): Promise<void> {
+  async #onScrubDamage(damage: QuorateError): Promise<void> {
     const { config, logger } = this.#context;
     let stops: boolean;
     if (isReadError(damage)) {
       // An unreadable sector: stop only if the member will be rebuilt, and the cluster can do without it.
-      stops = canRebuild(config) && (await this.#tryLeave());
+      stops = canRebuild(config) && (await this.#decideToLeave());
     } else if (damage.code === "corruption") {
       // Wrong data in the store must not be served.
       stops = true;
     } else {
       // A damaged old log file: the member can still serve, but might not start again. Stop if the cluster can do without it.
-      stops = await this.#tryLeave();
+      stops = await this.#decideToLeave();
     }
     if (stops) return this.#onFatal(damage);
     logger.error(
@@ -151,11 +152,13 @@ export class Integrity {
   }
 
   /**
-   * Resolves true if the other voters that stay form a quorum. The caller must then stop this member. Each member sets
-   * `isLeaving` before it asks its peers. So if two members ask at the same time, at least one of them does not count on the
-   * other.
+   * Decides whether this member can stop without costing the cluster its quorum. If it resolves true, the caller must stop the
+   * member.
+   *
+   * Two damaged members must not both stop because each relies on the other. So each sets `isLeaving` before it asks its peers
+   * whether they stay. If two ask at the same time, at least one of them sees that the other is leaving.
    */
-  async #tryLeave(): Promise<boolean> {
+  async #decideToLeave(): Promise<boolean> {
     const { identity, links, peers, states } = this.#context;
     const { voters } = this.#context.raftStatus().membership;
     // The connected voters in a state that a quorum can rely on.
@@ -189,7 +192,7 @@ export class Integrity {
     this.#checking = true;
     try {
       const difference = await check();
-      if (difference !== null) await this.#act(difference);
+      if (difference !== null) await this.#actOnDifference(difference);
     } catch (error) {
       const reason = QuorateError.from(error).message;
       this.#context.logger.warn({ reason }, "could not compare the members");
@@ -201,19 +204,19 @@ export class Integrity {
   /**
    * Starts a rebuild of each divergent member, this member last. Raises the alarm CORRUPT for a member that cannot be rebuilt.
    */
-  async #act(difference: Difference): Promise<void> {
+  async #actOnDifference(difference: Difference): Promise<void> {
     const { logger, identity } = this.#context;
     const { verdict, reason } = difference;
     this.differences++;
     logger.error({ reason, verdict: verdict.kind }, "the members' histories differ");
     if (verdict.kind === "split") {
       // It is unknown which members are wrong. As in etcd, the alarm names member 0, which stands for all.
-      await this.#alarm(0n as MemberId);
+      await this.#raiseCorruptAlarm(0n as MemberId);
       return;
     }
     for (const id of verdict.divergent) {
       if (id === identity.memberId) continue;
-      if (!(await this.#reportDivergence(id, difference))) await this.#alarm(id);
+      if (!(await this.#reportDivergence(id, difference))) await this.#raiseCorruptAlarm(id);
     }
     if (!verdict.divergent.includes(identity.memberId)) return;
     if (canRebuild(this.#context.config)) {
@@ -221,18 +224,18 @@ export class Integrity {
       this.#rebuildSelf(difference);
     }
     // Reached only if the rebuild did not start, because a rebuild replaces the process.
-    await this.#alarm(identity.memberId);
+    await this.#raiseCorruptAlarm(identity.memberId);
   }
 
   /** Reports to the member that it differs. Resolves true if the member will be rebuilt. */
   async #reportDivergence(id: MemberId, { verdict, reason }: Difference): Promise<boolean> {
     const { peers, identity, logger } = this.#context;
-    const times = (this.#rebuilds.get(id) ?? 0) + 1;
-    if (verdict.kind !== "minority" || times > REBUILDS_MAX) return false;
+    const rebuildCount = (this.#rebuildCounts.get(id) ?? 0) + 1;
+    if (verdict.kind !== "minority" || rebuildCount > REBUILDS_MAX) return false;
     try {
-      const rebuilds = await peers.reportDivergence(identity, id, reason, verdict.divergent);
-      if (!rebuilds) return false;
-      this.#rebuilds.set(id, times);
+      const willRebuild = await peers.reportDivergence(identity, id, reason, verdict.divergent);
+      if (!willRebuild) return false;
+      this.#rebuildCounts.set(id, rebuildCount);
       logger.warn({ peer: id }, "divergent member is being rebuilt from its peers");
       return true;
     } catch (error) {
@@ -248,10 +251,11 @@ export class Integrity {
   #rebuildSelf({ verdict, reason }: Difference): void {
     const { config, logger } = this.#context;
     const avoid = verdict.kind === "minority" ? verdict.divergent : [];
+    // `log` says whether the log is damaged too. Different hashes concern only the store.
     restartToRebuild(config, logger, { reason, log: false, avoid });
   }
 
-  async #alarm(memberId: MemberId): Promise<void> {
+  async #raiseCorruptAlarm(memberId: MemberId): Promise<void> {
     const { machine } = this.#context;
     const raised = machine.alarms.list(AlarmType.corrupt);
     if (raised.some((alarm) => alarm.memberId === memberId)) return;

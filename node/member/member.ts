@@ -99,20 +99,28 @@ export class Member implements Replica {
   readonly loop: RaftLoop;
   readonly watch: WatchStore;
   readonly leases: LeaseManager;
+  /** Tracks which client uses each lease, in order to explain why a lease has ended. */
   readonly holders: LeaseHolders;
+  /** Reads the changes of the cluster that this one follows. */
   readonly sourceReader: SourceReader = new SourceReader(this);
+  /** Stops writes here if another cluster has taken over from this one. */
   readonly successor: SuccessorWatch = new SuccessorWatch(this);
+  /** Tracks how old the data is while this cluster follows another one. */
   readonly freshness: Freshness = new Freshness(this, async () => {
     await askLeader(this, catchUp, {});
   });
+  /** Holds calls after a start, until the member has applied as much as it had before. */
   readonly restartGate: RestartGate;
   readonly health: HealthMonitor;
   readonly heartbeats: HeartbeatClock;
+  /** Determines the states of this member and of its peers, such as impaired. */
   readonly states: StateKeeper = new StateKeeper(this);
+  /** Holds, forwards, or rejects the calls of clients while this member is not healthy. */
   readonly detours: Detours;
   readonly forwarder: Forwarder = new Forwarder(this);
   readonly authenticator: Authenticator;
   readonly peers: PeerCalls;
+  /** Limits the memory for the responses to large range requests. */
   readonly responses: ResponseBudget;
   readonly diskReads: DiskReads = new DiskReads();
   readonly links: Links;
@@ -133,6 +141,7 @@ export class Member implements Replica {
   readonly stats: MemberStats;
   readonly dataDir: DataDir;
   readonly integrity: Integrity;
+  /** Protects the cluster from members that have forgotten data, because they run on an empty disk or an older copy. */
   readonly admission: Admission;
   readonly version: ClusterVersion = new ClusterVersion(this);
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
@@ -153,7 +162,7 @@ export class Member implements Replica {
   #savedPeers: string | null = null;
   readonly #publisher: AttributesPublisher = new AttributesPublisher(this);
   /** A single voter starts its election once this entry is applied. Null if no such election is pending. */
-  #campaignAt: Index | null = null;
+  #campaignAtIndex: Index | null = null;
   /** Null before `start`. */
   #clients: Pick<GrpcServer, "flush"> | null = null;
   leaderChanges = 0;
@@ -246,9 +255,10 @@ export class Member implements Replica {
     this.#periodicTasks.start();
     this.integrity.start();
     const { voters } = this.#machine.membership();
-    const alone = voters.length === 1 && voters[0] === this.identity.memberId;
-    // A single voter campaigns as soon as it can. Other members may shorten their first election timeout by all but two ticks.
-    if (alone) this.#campaignAt = this.#options.opened.hardState.commit;
+    const isOnlyVoter = voters.length === 1 && voters[0] === this.identity.memberId;
+    // A single voter campaigns as soon as it can. With --initial-election-tick-advance, any other member skips most of its first
+    // election timeout: 8 ticks if the timeout has 10.
+    if (isOnlyVoter) this.#campaignAtIndex = this.#options.opened.hardState.commit;
     else if (this.config.initialElectionTickAdvance)
       this.loop.advanceElection(this.#electionTicks() - 2);
     this.loop.schedule();
@@ -256,8 +266,8 @@ export class Member implements Replica {
 
   /** A single voter needs no votes, but Raft refuses to campaign before the committed entries are applied. */
   #maybeCampaign(applied: Index): void {
-    if (this.#campaignAt === null || applied < this.#campaignAt) return;
-    this.#campaignAt = null;
+    if (this.#campaignAtIndex === null || applied < this.#campaignAtIndex) return;
+    this.#campaignAtIndex = null;
     this.loop.campaign();
   }
 
@@ -354,7 +364,8 @@ export class Member implements Replica {
       logger: this.logger,
       electionTicks: this.#electionTicks(),
       heartbeatTicks: 1,
-      // Skipping every other heartbeat must leave five in an election timeout, which is the least that etcd accepts.
+      // The leader may skip every other heartbeat to a follower that is up to date. With 10 ticks, that still leaves 5 heartbeats
+      // in an election timeout, which is the least that etcd accepts.
       skipsHeartbeats: this.#electionTicks() >= 10,
       preVote: config.preVote,
       checkQuorum: true,
@@ -395,6 +406,7 @@ export class Member implements Replica {
       },
       logger,
       config.electionMs,
+      // Handshakes carry these URLs, so that peers can find a member that has moved. The default only names localhost.
       config.advertisePeerUrls.filter((url) => url !== DEFAULT_PEER_URL),
     );
   }
@@ -402,6 +414,7 @@ export class Member implements Replica {
   #buildLoop(): RaftLoop {
     const events: LoopEvents = {
       send: (messages) => {
+        // The messages are dropped while the check for forgotten data keeps this member out of Raft.
         if (this.admission.isAdmitted) this.links.send(messages);
       },
       onSoftState: (next, before) => this.#onSoftState(next, before),

@@ -1,4 +1,7 @@
-/** Limits the speed of an outgoing snapshot, so that clients still get their share of the main thread and of the processors. */
+/**
+ * Limits the speed of an outgoing snapshot, so that clients still get their share of the main thread and of the processors. The
+ * sender reads up to `rows` records of the store at a time, sends them in chunks, and calls `pause` after each chunk.
+ */
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 
 /**
@@ -16,28 +19,33 @@ export class TransferPace {
   rows: number = ROWS_PER_MS;
   readonly #runQueueMs: () => number;
   /** The value of `#runQueueMs` that earlier pauses have already accounted for. */
-  #countedMs: number;
+  #accountedWaitMs: number;
 
   /** `runQueueMs`: the total time that the main thread has waited for a processor. */
   constructor(runQueueMs: () => number) {
     this.#runQueueMs = runQueueMs;
-    this.#countedMs = runQueueMs();
+    this.#accountedWaitMs = runQueueMs();
   }
 
-  /** Call it after each chunk. It gives other work a turn, and sleeps if the machine is short of processors. */
+  /**
+   * Gives other work one turn of the event loop, and adapts the transfer to how long that work took, in whole milliseconds:
+   * - 0: the member is idle. The next read is short. If the main thread has had to wait for a processor, the machine is short of
+   *   them, and the transfer sleeps.
+   * - 1: the next read is short, and the transfer does not sleep.
+   * - 2 or more: the member is busy, so turns are long and few. The next read takes about as long as the other work did, such as
+   *   500 rows after 5 ms, and the transfer does not sleep. Otherwise new writes would outrun it.
+   */
   async pause(): Promise<void> {
-    // Measure how long other work runs during one turn. The time spent waiting for a processor is subtracted from both readings.
-    const beganMs = performance.now() - this.#runQueueMs();
+    // Waiting for a processor is not work, so the turn is measured by a clock that leaves out those waits.
+    const workClockBeforeMs = performance.now() - this.#runQueueMs();
     await nextTurn();
-    const totalMs = this.#runQueueMs();
-    const otherWorkMs = Math.floor(performance.now() - totalMs - beganMs);
-    // On a busy member, turns of the event loop are long and few. The transfer then reads for about as long as the other work
-    // took, and does not sleep. Otherwise new writes would outrun the transfer.
+    const totalWaitedMs = this.#runQueueMs();
+    const otherWorkMs = Math.floor(performance.now() - totalWaitedMs - workClockBeforeMs);
     this.rows = otherWorkMs > 1 ? Math.min(ROWS_MAX, ROWS_PER_MS * otherWorkMs) : ROWS_PER_MS;
-    // How long the main thread has waited for a processor since the last pause that accounted for it.
-    const waitedMs = totalMs - this.#countedMs;
-    if (waitedMs < 1) return;
-    if (otherWorkMs < 1) await sleep(Math.min(SLEEP_MS_MAX, SLEEP_PER_WAITED_MS * waitedMs));
-    this.#countedMs = this.#runQueueMs();
+    // Waits of less than a millisecond add up until a later pause.
+    const newlyWaitedMs = totalWaitedMs - this.#accountedWaitMs;
+    if (newlyWaitedMs < 1) return;
+    if (otherWorkMs < 1) await sleep(Math.min(SLEEP_MS_MAX, SLEEP_PER_WAITED_MS * newlyWaitedMs));
+    this.#accountedWaitMs = this.#runQueueMs();
   }
 }

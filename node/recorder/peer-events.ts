@@ -1,4 +1,10 @@
-/** Records slow and unreachable peers, from the probe that each link sends once a second. */
+/**
+ * Records slow and unreachable peers in the member's events. The link to each peer sends a probe once a second, and this file
+ * looks at the answers.
+ *
+ * Each finding is an episode: one event with a duration. For an unreachable peer, the episode's `cause` is a category, such as
+ * "gone" or "silent". Its `reason` is the text with which one side rejects the other, and is empty if there is none.
+ */
 import type { PeerVitals } from "../../src/api/gen/events.ts";
 import { dialHost, parseHostUrl } from "../../src/base/urls.ts";
 import { type LookupFault, lookupFaultOf } from "../../src/client/lookups.ts";
@@ -9,7 +15,7 @@ import type { RecorderContext } from "./context.ts";
 import { type EventRecord, REASON_LENGTH_MAX } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
-const SLOW_MS = 20;
+const SLOW_ROUND_TRIP_MS = 20;
 /**
  * A peer is recorded after this many slow or missing answers in a row. A single one may only have waited for either event loop.
  */
@@ -17,9 +23,8 @@ const PROBES_IN_A_ROW = 3;
 /** A peer that has never answered is recorded only after this many probes, because members do not start at the same moment. */
 const FIRST_PROBES = 5;
 /**
- * An unreachable peer is recorded as an episode: one event with a duration. Its `reason` is the text with which one side rejects
- * the other. An episode keeps its reason until this many probes in a row have failed without one. A single attempt can lack the
- * reason because it timed out, or went to another URL of the peer.
+ * An episode keeps its reason until this many probes in a row have failed without one. A single attempt can lack the reason
+ * because it timed out, or went to another URL of the peer.
  */
 const REASON_PROBES = 10;
 
@@ -68,13 +73,14 @@ class Peer {
   readonly unreachable: Condition;
   readonly #link: Link;
   readonly #record: EventRecord;
+  /** The round-trip times of the last seconds, in milliseconds. `at` returns a quantile, so `at(0.5)` is the median. */
   readonly #roundTrips = new Recent();
   /** The totals of the link's round-trip histogram at the last tick. `sum` is in seconds. */
-  #seen = { count: 0, sum: 0 };
-  #answeredMs = performance.now();
-  #missed = 0;
+  #lastTotals = { count: 0, sum: 0 };
+  #lastAnswerMs = performance.now();
+  #missedInARow = 0;
   #missedWithoutReason = 0;
-  #slow = 0;
+  #slowInARow = 0;
 
   constructor(link: Link, record: EventRecord) {
     this.#link = link;
@@ -84,11 +90,11 @@ class Peer {
 
   tick(peerUrls: readonly string[]): void {
     const { count, sum } = this.#link.roundTrips;
-    const seen = this.#seen;
-    this.#seen = { count, sum };
-    const isMissed = count === seen.count || this.#link.activeSinceMs === null;
+    const previous = this.#lastTotals;
+    this.#lastTotals = { count, sum };
+    const isMissed = count === previous.count || this.#link.activeSinceMs === null;
     if (isMissed) this.#onMissed(peerUrls);
-    else this.#onAnswer((1000 * (sum - seen.sum)) / (count - seen.count));
+    else this.#onAnswer((1000 * (sum - previous.sum)) / (count - previous.count));
   }
 
   vitals(): Omit<PeerVitals, "lagEntries"> {
@@ -96,7 +102,7 @@ class Peer {
     return {
       id: peer,
       isConnected: activeSinceMs !== null,
-      stateMs: Math.round(performance.now() - (activeSinceMs ?? this.#answeredMs)),
+      stateMs: Math.round(performance.now() - (activeSinceMs ?? this.#lastAnswerMs)),
       isRejecting: refusal !== "",
       roundTripMicros: Math.round(1000 * this.#roundTrips.at(0.5)),
       roundTripLeastMicros: Math.round(1000 * this.#roundTrips.at(0)),
@@ -104,32 +110,38 @@ class Peer {
   }
 
   #onAnswer(ms: number): void {
-    this.#answeredMs = performance.now();
-    this.#missed = 0;
+    this.#lastAnswerMs = performance.now();
+    this.#missedInARow = 0;
     this.#missedWithoutReason = 0;
     this.unreachable.end();
     this.#roundTrips.push(ms);
-    this.#slow = ms >= SLOW_MS ? this.#slow + 1 : 0;
-    if (this.#slow < PROBES_IN_A_ROW) return;
+    this.#slowInARow = ms >= SLOW_ROUND_TRIP_MS ? this.#slowInARow + 1 : 0;
+    if (this.#slowInARow < PROBES_IN_A_ROW) return;
     const fields = { kind: "slowPeer", cause: "", peer: this.#link.peer } as const;
-    this.#record.tally(this.#record.episode(fields, PROBES_IN_A_ROW * 1000), 1, ms, ms);
+    // A new episode is dated back to the first slow probe. This probe counts as one occurrence, with `ms` as its total and worst.
+    const episode = this.#record.episode(fields, PROBES_IN_A_ROW * 1000);
+    this.#record.tally(episode, 1, ms, ms);
   }
 
   #onMissed(peerUrls: readonly string[]): void {
     const { peer, isGone, refusal, protocolMax, connectError } = this.#link;
+    // The link learns the peer's protocol version when it first connects.
     const wasEverConnected = protocolMax !== 0;
-    this.#missed++;
-    if (this.#missed < missesToRecord(wasEverConnected, isGone)) return;
+    this.#missedInARow++;
+    if (this.#missedInARow < missesToRecord(wasEverConnected, isGone)) return;
     this.#roundTrips.clear();
-    this.#slow = 0;
+    this.#slowInARow = 0;
     const causeIfUnanswered = isGone ? "gone" : (nameFaultOf(peerUrls) ?? "silent");
     const cause = refusal === "" ? causeIfUnanswered : "rejecting";
     // The peer rejects this member with `refusal`, or a certificate was rejected while connecting.
     const reason = refusal || (isAboutCertificate(connectError) ? connectError : "");
     const fields = { kind: "peerUnreachable", cause, peer, reason } as const;
-    let episode = this.unreachable.holds(fields, performance.now() - this.#answeredMs);
-    // An episode has one reason for its whole duration. So a long time without a reason gets its own episode, which begins when
-    // the reason has been missing for long enough, and ends when there is a reason again.
+    // Extends the current episode, or begins one that is dated back to the last answer.
+    let episode = this.unreachable.holds(fields, performance.now() - this.#lastAnswerMs);
+    // An episode shows one reason for its whole duration, so a long time without a reason gets its own episode. After
+    // `REASON_PROBES` failures in a row without a reason, a new episode begins in two cases:
+    // - The current episode has a reason, but this probe again has none.
+    // - The current episode has no reason, but this probe has one.
     const hasReason = reason !== "";
     const episodeHasReason = episode.reason !== "";
     if (this.#missedWithoutReason >= REASON_PROBES && hasReason !== episodeHasReason) {

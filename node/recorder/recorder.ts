@@ -28,21 +28,22 @@ export interface LastEnd {
   readonly rebuilt: boolean;
 }
 
-/** The parts that belong to the process instead of the member. */
+/** What the recorder needs from the servers, which `node/serve.ts` creates after the member and passes to `attach`. */
 export interface Serving extends Listeners {
+  /** Describes the work of the member that is stuck, or returns null if none is. */
   readonly stuck: () => string | null;
   readonly connectionsMax: number;
   readonly clientOfWatcher: ClientOfWatcher;
 }
 
 /**
- * A member is at rest while its heartbeats are cheap and on time. It then reads its Linux control group only once in this many
- * seconds, because that takes a dozen files, and the member lacks neither CPU time nor memory. The files' counters are totals, so
- * nothing is lost.
+ * Reading the member's Linux control group (cgroup) takes a dozen files. A member at rest is not short of CPU time or memory, so
+ * it reads them only once in this many seconds, instead of every second. Nothing is lost, because the counters are totals.
  */
 const REST_SECONDS = 10;
-/** A heartbeat is cheap if the event loop has used at most this share of its interval. */
+/** A member is at rest while its heartbeats are on time, and its event loop uses at most this share of a CPU between them. */
 const REST_CPU_SHARE = 1 / 20;
+/** A heartbeat is on time if it is late by at most this much. */
 const REST_LATE_MS = 10;
 
 export class Recorder {
@@ -53,19 +54,20 @@ export class Recorder {
   readonly #peers: PeerEvents;
   readonly #process: ProcessEvents;
   readonly #space: SpaceEvents;
+  /** Records states that need an administrator if they last, such as a backlog or an invalid certificate. */
   readonly #standing: StandingEvents;
   /** Both are null until `attach`. */
   #serving: Serving | null = null;
   #calls: CallEvents | null = null;
-  #secondsUntilGroupRead = 0;
+  #secondsUntilCgroupRead = 0;
 
   constructor(context: RecorderContext) {
-    const group = new ControlGroup();
+    const cgroup = new ControlGroup();
     this.#context = context;
-    this.#delays = new DelayEvents(context, group);
+    this.#delays = new DelayEvents(context, cgroup);
     this.#leader = new LeaderEvents(context);
     this.#peers = new PeerEvents(context);
-    this.#process = new ProcessEvents(context.events, group);
+    this.#process = new ProcessEvents(context.events, cgroup);
     this.#space = new SpaceEvents(context);
     this.#standing = new StandingEvents(context);
   }
@@ -75,9 +77,9 @@ export class Recorder {
     this.#calls = new CallEvents(this.#context, serving);
   }
 
-  start(last: LastEnd): void {
+  start(previousRun: LastEnd): void {
     this.#delays.start();
-    void this.#recordStart(last);
+    void this.#recordStart(previousRun);
   }
 
   async stop(): Promise<void> {
@@ -88,19 +90,20 @@ export class Recorder {
     await events.close();
   }
 
+  /** `lateMs` is how late the heartbeat timer has fired. `cpuMs` is the event loop's CPU time since the previous heartbeat. */
   onHeartbeat(lateMs: number, cpuMs: number): void {
     this.#delays.onHeartbeat(lateMs, cpuMs);
     const isBusy = cpuMs > REST_CPU_SHARE * this.#context.config.heartbeatMs;
-    if (isBusy || lateMs > REST_LATE_MS) this.#secondsUntilGroupRead = 0;
+    if (isBusy || lateMs > REST_LATE_MS) this.#secondsUntilCgroupRead = 0;
     this.#leader.tick();
   }
 
   onSecond(): void {
-    const readsGroup = --this.#secondsUntilGroupRead <= 0;
-    if (readsGroup) this.#secondsUntilGroupRead = REST_SECONDS;
-    this.#delays.tick(readsGroup);
+    const readsCgroup = --this.#secondsUntilCgroupRead <= 0;
+    if (readsCgroup) this.#secondsUntilCgroupRead = REST_SECONDS;
+    this.#delays.tick(readsCgroup);
     this.#peers.tick();
-    this.#process.tick(readsGroup);
+    this.#process.tick(readsCgroup);
     this.#space.tick();
     this.#standing.tick(this.#serving);
     this.#calls?.tick();
@@ -158,15 +161,15 @@ export class Recorder {
   async #recordStart({ wasShutDown, isBlank, rebuilt }: LastEnd): Promise<void> {
     const { events, logTimes } = this.#context;
     const unixMs = this.#startedUnixMs;
-    const markUnixMs = logTimes.last?.unixMs ?? 0;
+    const lastAppliedUnixMs = logTimes.last?.unixMs ?? 0;
     await events.load();
     // The last sign of life of the previous run: the latest time before this start at which it applied an entry or had an event.
-    const lastSeenUnixMs = [markUnixMs, ...events.list().map(endOf)].reduce(
+    const lastSeenUnixMs = [lastAppliedUnixMs, ...events.list().map(endOf)].reduce(
       (last, end) => (end < unixMs ? Math.max(last, end) : last),
       0,
     );
-    const orderly = isBlank && lastSeenUnixMs === 0 ? "first" : "clean";
-    const cause = wasShutDown ? orderly : "unclean";
+    const causeIfShutDown = isBlank && lastSeenUnixMs === 0 ? "first" : "clean";
+    const cause = wasShutDown ? causeIfShutDown : "unclean";
     events.add({ kind: "start", cause, unixMs, lastSeenUnixMs, version: QUORATE_VERSION });
     if (rebuilt) events.add({ kind: "dataReplaced", cause: "damaged", unixMs });
   }

@@ -3,6 +3,9 @@
  *
  * Each method declares a `check`. With "none", any call passes. With "token", a call needs no user, but a token that it sends
  * must be valid. "user" needs any user, and "root" needs the role root. A function checks the permissions for a given request.
+ *
+ * A token is ahead if it is newer than the entries that this member has applied, for example because another member has just
+ * issued it. This member can check such a token only after it has caught up, which `linearize` waits for.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import { copyBytes } from "../../src/base/bytes.ts";
@@ -40,7 +43,7 @@ export class Guard<Request> {
   readonly #check: Access<Request>["check"];
   readonly #decode: (message: Uint8Array) => Request;
   /** May have `validate`, which finds invalid requests, and `needsNoUser`, which finds those that need no user. */
-  readonly #admission: Admission<Request>;
+  readonly #requestRules: Admission<Request>;
 
   constructor(
     context: RpcContext,
@@ -51,16 +54,16 @@ export class Guard<Request> {
     this.#context = context;
     this.#check = check;
     this.#decode = decode;
-    this.#admission = admission;
+    this.#requestRules = admission;
   }
 
   /** Runs the handler if the caller has the permission. Ends the call with any error that is thrown. */
   request<Call extends ServerCall>(call: Call, message: Uint8Array, run: Unary<Call>): void {
     const context = this.#context;
     try {
-      // Authentication may be on already if the token is newer than the entries applied here.
-      const mayBeOn = context.machine.auth.enabled || isTokenAhead(context, call);
-      if (mayBeOn && this.#check !== "none") this.#runIfPermitted(call, message, run);
+      // If the token is ahead, the cluster may have turned authentication on in an entry that is not applied here yet.
+      const mayAuthBeOn = context.machine.auth.enabled || isTokenAhead(context, call);
+      if (mayAuthBeOn && this.#check !== "none") this.#runIfPermitted(call, message, run);
       else run(context, call, message, null);
     } catch (error) {
       failWith(call, error);
@@ -104,16 +107,18 @@ export class Guard<Request> {
       // Without a leader, this member cannot know whether it is behind. Do not deny the call, which other members may permit.
       fail(call, API_ERRORS.noLeader);
     } else {
-      const kept = copyBytes(message);
+      // The received bytes are only borrowed, and would not outlast the wait.
+      const messageCopy = copyBytes(message);
       linearize(context)
         .then(() => {
           if (!context.machine.auth.enabled) {
-            run(context, call, kept, null);
+            run(context, call, messageCopy, null);
             return;
           }
-          const again = this.#checkAccess(call, kept);
-          if (again.kind === "allowed") run(context, call, kept, again.principal);
-          else fail(call, again.error);
+          const afterCatchUp = this.#checkAccess(call, messageCopy);
+          if (afterCatchUp.kind === "allowed")
+            run(context, call, messageCopy, afterCatchUp.principal);
+          else fail(call, afterCatchUp.error);
         })
         .catch((error: unknown) => failWith(call, error));
     }
@@ -121,25 +126,26 @@ export class Guard<Request> {
 
   /** Checks against the users and roles that this member has applied. Decodes the message at most once, and only if needed. */
   #checkAccess(call: ServerCall, message: Uint8Array): AccessResult {
-    const { validate, needsNoUser } = this.#admission;
+    const { validate, needsNoUser } = this.#requestRules;
     let request: Request | null = null;
     if (validate !== undefined) {
       request = this.#decode(message);
       const error = validate(request, this.#context);
       if (error !== null) return { kind: "invalid", error };
     }
-    const found = identify(this.#context, call);
-    // A public call may lack a user. It is still denied if it has an invalid token.
+    const caller = identify(this.#context, call);
+    // A call is public if its method needs no user, or if this particular request needs none. It is still denied if it has an
+    // invalid token.
     const isPublic =
       this.#check === "token" || needsNoUser?.((request ??= this.#decode(message))) === true;
-    if (found.kind === "denied") {
-      const isAnonymous = found.error === API_ERRORS.userEmpty;
-      return isPublic && isAnonymous ? { kind: "allowed", principal: null } : found;
+    if (caller.kind === "denied") {
+      const isAnonymous = caller.error === API_ERRORS.userEmpty;
+      return isPublic && isAnonymous ? { kind: "allowed", principal: null } : caller;
     }
     if (typeof this.#check === "function") request ??= this.#decode(message);
-    const error = isPublic ? null : this.permissionError(found.principal, request);
+    const error = isPublic ? null : this.permissionError(caller.principal, request);
     return error === null
-      ? { kind: "allowed", principal: found.principal }
+      ? { kind: "allowed", principal: caller.principal }
       : { kind: "denied", error };
   }
 
@@ -147,14 +153,14 @@ export class Guard<Request> {
     if (this.#check === "none") return open();
     let principal: Principal | null = null;
     if (this.#context.machine.auth.enabled) {
-      const found = identify(this.#context, call);
+      const caller = identify(this.#context, call);
       const error =
-        found.kind === "denied" ? found.error : this.permissionError(found.principal, null);
+        caller.kind === "denied" ? caller.error : this.permissionError(caller.principal, null);
       if (error !== null) {
         fail(call, error);
         return IGNORE_ALL;
       }
-      if (found.kind === "known") ({ principal } = found);
+      if (caller.kind === "known") ({ principal } = caller);
     }
     return new GuardedStream(this.#context, call, this, principal, open());
   }
@@ -203,6 +209,7 @@ class GuardedStream implements StreamReceiver, RecheckedStream {
     if (!this.#context.machine.auth.enabled) return;
     // A stream that was opened while authentication was off has no principal yet.
     this.#principal ??= identityOf(this.#context, this.#call);
+    // The identity is lost if the stream has no user, or if the user of its token was deleted or has another password now.
     let error = lostIdentity(this.#context, this.#principal);
     if (error === null && this.#principal !== null) {
       const atCurrentRevision = renewed(this.#context, this.#principal);

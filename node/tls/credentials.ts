@@ -4,7 +4,7 @@
  * the old certificates.
  *
  * The material is the parsed content of the files. A flaw is a reason why a peer or a client would reject certificates that can
- * be parsed. `Flaw` in `trial.ts` says which connections fail.
+ * be parsed. Most flaws are found by a trial: a handshake of the member with itself (`trial.ts`).
  */
 import { X509Certificate } from "node:crypto";
 import type { Duplex } from "node:stream";
@@ -59,19 +59,20 @@ export class Credentials {
   #trialFlaws: readonly Flaw[] = [];
   #stopWatching: () => void = () => {};
   #settleTimer: NodeJS.Timeout | null = null;
-  #checking = false;
-  #checkAgain = false;
+  #isReloading = false;
+  #needsAnotherReload = false;
   /** Why the current files cannot be used, and since when; null if they can. */
   #invalid: { readonly reason: string; readonly sinceMs: number; logged: boolean } | null = null;
-  #loggingSinceMs = Number.NEGATIVE_INFINITY;
-  #logged = 0;
+  #logWindowStartMs = Number.NEGATIVE_INFINITY;
+  #rejectionsInLogWindow = 0;
   #rejectedCertificates = new Map<string, RejectedCertificates>();
   /** Plaintext connections to listeners that also accept TLS. */
   readonly plaintext: PlaintextUse;
   /** Failed handshakes, and clients whose certificate was not accepted. */
   rejectedConnections = 0;
-  /** How often changed files were loaded, and how often they were invalid. */
+  /** How often changed files were loaded. */
   reloads = 0;
+  /** How often changed files were invalid. */
   failures = 0;
   /** Returns the member's host names. The certificate must be valid for one of them, unless the list is empty. */
   hosts: () => readonly string[] = () => [];
@@ -82,7 +83,7 @@ export class Credentials {
     const material = buildMaterial(settings, files, new Date());
     const credentials = new Credentials(settings, logger, material, files);
     credentials.#trialFlaws = await findFlaws(settings, material);
-    credentials.#warn();
+    credentials.#logWarnings();
     const paths = filesOf(settings).map(({ path }) => path);
     if (paths.length > 0) {
       credentials.#stopWatching = watchFiles(paths, () => credentials.#onMaybeChanged());
@@ -113,6 +114,7 @@ export class Credentials {
   #nameFlaws({ leaf }: Material): Flaw[] {
     const { pair, selfSigned } = this.settings;
     if (pair === null || leaf === null || selfSigned !== null) return [];
+    // For each host, why the certificate is not valid for it, or null if it is valid. Without hosts, there is no flaw.
     const reasons = this.hosts().map((host) => findNameError(leaf, host));
     const [firstReason = null] = reasons;
     const isValidForSomeHost = reasons.includes(null);
@@ -120,7 +122,7 @@ export class Credentials {
     return [flawOf(pair.certificate, "server", "verified", firstReason)];
   }
 
-  #warn(): void {
+  #logWarnings(): void {
     const flaws = this.#trialFlaws.map(({ message }) => message);
     for (const text of new Set([...this.#material.warnings, ...flaws])) this.#logger.warn({}, text);
   }
@@ -136,15 +138,16 @@ export class Credentials {
       throw new QuorateError("configuration", `the ${settings.side} side has no certificate`);
     }
     this.#servers.add(server);
-    const proof = { requestCert: true, rejectUnauthorized: true };
+    const requireClientCertificate = { requestCert: true, rejectUnauthorized: true };
     return {
-      options: { ...context, ...(settings.clientsMustProve ? proof : {}) },
+      options: { ...context, ...(settings.clientsMustProve ? requireClientCertificate : {}) },
       checkClient: settings.clientsMustProve
         ? (socket) => checkClient(settings, this.#material.revoked, socket)
         : null,
       onRejected: (remoteAddress, reason) => {
         this.rejectedConnections++;
-        if (isAboutCertificate(reason)) this.#noteCertificate(withoutPort(remoteAddress), reason);
+        if (isAboutCertificate(reason))
+          this.#countRejectedCertificate(withoutPort(remoteAddress), reason);
         if (!this.#mayLog()) return;
         const fields = { side: settings.side, remoteAddress, reason };
         this.#logger.warn(fields, "rejected a TLS connection");
@@ -164,7 +167,7 @@ export class Credentials {
     return taken;
   }
 
-  #noteCertificate(host: string, reason: string): void {
+  #countRejectedCertificate(host: string, reason: string): void {
     const count = this.#rejectedCertificates.get(host)?.count ?? 0;
     if (count > 0 || this.#rejectedCertificates.size < REJECTED_HOSTS_MAX)
       this.#rejectedCertificates.set(host, { count: count + 1, reason });
@@ -174,16 +177,16 @@ export class Credentials {
   connect(host: string, socket: Duplex): Promise<TLSSocket> {
     const { settings } = this;
     const { client, trusted, revoked } = this.#material;
-    const bare = dialHost(host);
+    const bareHost = dialHost(host);
     const context = client ?? createSecureContext({ ...settings.protocol });
-    return shakeHands(socket, bare, context, (secure) => {
+    return shakeHands(socket, bareHost, context, (secure) => {
       // With --peer-auto-tls each member makes its own certificate. As in etcd, that encrypts but proves no identity.
       if (settings.selfSigned !== null) return null;
       const rejection = findRejection(secure, trusted, "server");
       if (rejection !== null) return rejection.reason;
       const leaf = secure.getPeerCertificate(true);
       return (
-        findNameError(new X509Certificate(leaf.raw), bare) ??
+        findNameError(new X509Certificate(leaf.raw), bareHost) ??
         findCertificateError(settings, revoked, leaf)
       );
     });
@@ -198,34 +201,34 @@ export class Credentials {
   /** Whether another rejection may be logged. The limit keeps a port scan or a client in a loop from filling the log. */
   #mayLog(): boolean {
     const nowMs = performance.now();
-    if (nowMs - this.#loggingSinceMs >= LOG_WINDOW_MS) {
-      this.#loggingSinceMs = nowMs;
-      this.#logged = 0;
+    if (nowMs - this.#logWindowStartMs >= LOG_WINDOW_MS) {
+      this.#logWindowStartMs = nowMs;
+      this.#rejectionsInLogWindow = 0;
     }
-    return ++this.#logged <= LOGGED_MAX;
+    return ++this.#rejectionsInLogWindow <= LOGGED_MAX;
   }
 
   #onMaybeChanged(): void {
     this.#settleTimer ??= setTimeout(() => {
       this.#settleTimer = null;
-      void this.#check();
+      void this.#reloadOneAtATime();
     }, SETTLE_MS).unref();
   }
 
   /** Reloads the files, one reload at a time. If they may have changed during a reload, another reload follows. */
-  async #check(): Promise<void> {
-    if (this.#checking) {
-      this.#checkAgain = true;
+  async #reloadOneAtATime(): Promise<void> {
+    if (this.#isReloading) {
+      this.#needsAnotherReload = true;
       return;
     }
-    this.#checking = true;
+    this.#isReloading = true;
     try {
       await this.#reload();
     } finally {
-      this.#checking = false;
+      this.#isReloading = false;
     }
-    if (!this.#checkAgain) return;
-    this.#checkAgain = false;
+    if (!this.#needsAnotherReload) return;
+    this.#needsAnotherReload = false;
     this.#onMaybeChanged();
   }
 
@@ -253,11 +256,14 @@ export class Credentials {
   }
 
   /**
-   * Throws if the new certificates would break connections that work now. Removing a CA is always allowed, since its key may have
-   * been stolen.
+   * Throws if the new certificates would break connections that work now. That depends on which connections a new flaw breaks:
+   * - Every connection ("all"): throws, unless every connection fails already.
+   * - Those whose other end trusts only this member's CAs ("sameTrust"): does not throw, because the other end may trust more. So
+   *   a CA can always be removed, which is necessary if its key was stolen.
+   * - Those whose other end verifies certificates: throws, unless the member already fails in that role, or the certificate that
+   *   clients see has not changed.
    */
   #rejectIfWorse(material: Material, trialFlaws: readonly Flaw[]): void {
-    // A "sameTrust" flaw may be harmless, because the other end may trust more CAs than this member does.
     const isCertain = ({ fails }: Flaw): boolean => fails !== "sameTrust";
     // The roles, server or client, in which the current certificates already fail.
     const failingRoles = new Set(this.flaws.filter(isCertain).map(({ role }) => role));
@@ -265,9 +271,9 @@ export class Credentials {
     const isUnchangedForClients =
       this.settings.side === "client" &&
       material.inUse?.certificate === this.#material.inUse?.certificate;
-    const failsAllAlready = this.#trialFlaws.some(({ fails }) => fails === "all");
+    const allConnectionsFailAlready = this.#trialFlaws.some(({ fails }) => fails === "all");
     const breaksWhatWorks = (flaw: Flaw): boolean => {
-      if (flaw.fails === "all") return !failsAllAlready;
+      if (flaw.fails === "all") return !allConnectionsFailAlready;
       return isCertain(flaw) && !isUnchangedForClients && !failingRoles.has(flaw.role);
     };
     const worse = [...trialFlaws, ...this.#nameFlaws(material)].find(breaksWhatWorks);
@@ -280,7 +286,7 @@ export class Credentials {
     this.#material = material;
     this.#trialFlaws = trialFlaws;
     this.reloads++;
-    this.#warn();
+    this.#logWarnings();
     for (const { use, path, serial, notAfter } of material.loaded) {
       this.#logger.info(
         { use, path, serial, notAfter: notAfter.toISOString() },

@@ -1,6 +1,6 @@
 /**
- * Caches which key prefix takes the most space in a cluster's store. Counting can take seconds, so it runs in the background, and
- * a reconcile uses the latest result.
+ * Caches which key prefix takes the most space in a cluster's store, so that the operator can name it when space is low. Counting
+ * can take seconds, so it runs in the background, and a reconcile uses the latest result.
  */
 import { UsageKind, type UsageResponse } from "../../src/api/gen/usage.ts";
 import { printable } from "../../src/reports/report.ts";
@@ -10,27 +10,33 @@ import type { LargestPrefix } from "./port.ts";
 export const RECOUNT_MS = 300_000;
 /** The wait after a failed count. A count always fails on members of older releases, which lack this call. */
 const RETRY_MS = 30_000;
+/** A result of this age is no longer reported. */
 const STALE_MS = 3 * RECOUNT_MS;
 const NAME_BYTES_MAX = 120;
 
 export class LargestPrefixCache {
-  #found: { readonly largest: LargestPrefix | null; readonly atMs: number } | null = null;
-  #dueMs = 0;
+  #latest: { readonly largest: LargestPrefix | null; readonly atMs: number } | null = null;
+  #nextCountMs = 0;
 
-  /** Returns the latest result, or null if there is no recent one. Starts a new `count` if one is due, without waiting for it. */
-  read(nowMs: number, count: () => Promise<UsageResponse>): LargestPrefix | null {
-    if (nowMs >= this.#dueMs) {
-      this.#dueMs = nowMs + RECOUNT_MS;
-      count().then(
-        (answer) => (this.#found = { largest: largestOf(answer), atMs: nowMs }),
-        () => (this.#dueMs = nowMs + RETRY_MS),
+  /** Returns the latest result, or null if there is no recent one. If a count is due, starts it without waiting for it. */
+  read(nowMs: number, requestCount: () => Promise<UsageResponse>): LargestPrefix | null {
+    if (nowMs >= this.#nextCountMs) {
+      this.#nextCountMs = nowMs + RECOUNT_MS;
+      requestCount().then(
+        (answer) => (this.#latest = { largest: largestOf(answer), atMs: nowMs }),
+        () => (this.#nextCountMs = nowMs + RETRY_MS),
       );
     }
-    return this.#found !== null && nowMs - this.#found.atMs < STALE_MS ? this.#found.largest : null;
+    return this.#latest !== null && nowMs - this.#latest.atMs < STALE_MS
+      ? this.#latest.largest
+      : null;
   }
 }
 
-/** Returns the largest prefix. It is never a whole key, because more people may read the cluster's status than its keys. */
+/**
+ * Returns the largest prefix. The count lists the largest rows first. Rows for single keys are skipped, because the name goes
+ * into the cluster's status, which more people may read than the keys.
+ */
 function largestOf({ count }: UsageResponse): LargestPrefix | null {
   const row = count?.rows.find(({ kind }) => kind === UsageKind.keysWithPrefix);
   if (row === undefined || count?.total == null) return null;

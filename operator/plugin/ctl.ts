@@ -1,7 +1,7 @@
 /**
- * Implements `ctl`, which runs `quorate ctl` on this machine and connects it to the members through a local proxy and the API
- * server. Files, pipes, prompts, Ctrl-C, and exit codes therefore work as for any local command, and the command uses none of a
- * member's memory.
+ * Implements `kubectl quorate ctl`, which runs `quorate ctl` on this machine and connects it to the members through a local proxy
+ * and the API server. Files, pipes, prompts, Ctrl-C, and exit codes therefore work as for any local command, and the command uses
+ * none of a member's memory.
  *
  * If the cluster has authentication, the command logs in as root unless its flags or variables name a user. The certificates and
  * root's password come from the cluster's Secrets.
@@ -24,7 +24,7 @@ import { type Session, clusterOf, refOf, usageError } from "./session.ts";
 
 /** The launcher of `quorate`. The path works in the sources and in dist/bin, since both put this module two folders deep. */
 const PROGRAM = fileURLToPath(new URL("../../node/bin/quorate.js", import.meta.url));
-const FORWARDED = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+const FORWARDED_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -67,7 +67,10 @@ export async function programOutput(args: readonly string[]): Promise<string> {
   return (await promisify(execFile)(process.execPath, [PROGRAM, ...args])).stdout;
 }
 
-/** Runs `quorate ctl` on the cluster `name`, and passes its exit code or signal to `session.endAs`. */
+/**
+ * Runs `quorate ctl` on the cluster `name`, and passes its exit code or signal to `session.endAs`. Here and below, `passed` has
+ * the arguments for `quorate ctl`, such as `["get", "greeting"]`.
+ */
 export async function runCtl(
   session: Session,
   name: string,
@@ -84,7 +87,7 @@ export async function runCtl(
   const { clientTls, operatorTls } = clusterNames(name);
   const folder = await mkdtemp(join(tmpdir(), "kubectl-quorate-"));
   const proxy = new MemberProxy(session, name);
-  let ended: number | NodeJS.Signals;
+  let codeOrSignal: number | NodeJS.Signals;
   try {
     const secret = usesRootCertificate ? operatorTls : clientTls;
     const certificates = isTls ? await writeCertificates(session, secret, folder) : {};
@@ -92,7 +95,7 @@ export async function runCtl(
     await proxy.start();
     // The added flags go right after the command's name, before the user's flags, because the last of a repeated flag counts.
     const args = passed.toSpliced(1, 0, ...(added?.args ?? []));
-    ended = await runLoggedIn(args, logins, stdio, {
+    codeOrSignal = await runLoggedIn(args, logins, stdio, {
       ...withoutConnection(process.env),
       ...env,
       ...added?.env,
@@ -108,8 +111,9 @@ export async function runCtl(
     proxy.close();
     await rm(folder, { recursive: true, force: true });
   }
-  if (ended !== 0 && proxy.problem !== null) session.note(`kubectl-quorate: ${proxy.problem}`);
-  session.endAs(ended);
+  if (codeOrSignal !== 0 && proxy.problem !== null)
+    session.note(`kubectl-quorate: ${proxy.problem}`);
+  session.endAs(codeOrSignal);
 }
 
 /** Removes the variables of `quorate ctl` that would connect it to another cluster. Flags can still override the connection. */
@@ -180,22 +184,24 @@ async function runLoggedIn(
   env: Environment,
 ): Promise<number | NodeJS.Signals> {
   // A single login needs no trial.
-  for (const login of logins.length > 1 ? logins : []) {
-    const tried = await runProgram(["auth", "status"], { ...env, ...login }, "ignore");
-    if (tried === 0) return await runProgram(passed, { ...env, ...login }, stdio);
+  const loginsToTry = logins.length > 1 ? logins : [];
+  for (const login of loginsToTry) {
+    const trialExit = await runProgram(["auth", "status"], { ...env, ...login }, "ignore");
+    if (trialExit === 0) return await runProgram(passed, { ...env, ...login }, stdio);
     // A signal, such as Ctrl-C, has ended the trial.
-    if (typeof tried === "string") return tried;
+    if (typeof trialExit === "string") return trialExit;
   }
   return await runProgram(passed, { ...env, ...logins[0] }, stdio);
 }
 
+/** Whether the command brings its own login: a user or a token, in a flag or in a variable. */
 function namesUser(passed: readonly string[], environment: Environment): boolean {
   const end = passed.indexOf("--");
   const flags = end < 0 ? passed : passed.slice(0, end);
-  const names = ["USER", "AUTH_JWT_TOKEN"];
+  const variableSuffixes = ["USER", "AUTH_JWT_TOKEN"];
   return (
     flags.some((flag) => /^--(user|auth-jwt-token)(=|$)/.test(flag)) ||
-    names.some(
+    variableSuffixes.some(
       (each) => (environment[`QUORATECTL_${each}`] ?? environment[`ETCDCTL_${each}`] ?? "") !== "",
     )
   );
@@ -209,12 +215,12 @@ async function runProgram(
 ): Promise<number | NodeJS.Signals> {
   const child = spawn(process.execPath, [PROGRAM, "ctl", ...args], { stdio, env });
   const forward = (signal: NodeJS.Signals): void => void child.kill(signal);
-  for (const signal of FORWARDED) process.on(signal, forward);
+  for (const signal of FORWARDED_SIGNALS) process.on(signal, forward);
   try {
     return await new Promise((resolve, reject) => {
       child.once("error", reject).once("exit", (code, signal) => resolve(signal ?? code ?? 1));
     });
   } finally {
-    for (const signal of FORWARDED) process.off(signal, forward);
+    for (const signal of FORWARDED_SIGNALS) process.off(signal, forward);
   }
 }

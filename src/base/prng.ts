@@ -21,8 +21,10 @@ function hashName(name: string): number {
 }
 
 export class Prng implements Random {
-  readonly #low: number;
-  readonly #high: number;
+  /** The lower 32 and the upper 21 bits of the seed, which `fork` needs. */
+  readonly #seedLow: number;
+  readonly #seedHigh: number;
+  /** The state of xoshiro128**, in four words of 32 bits. */
   #a: number;
   #b: number;
   #c: number;
@@ -31,10 +33,10 @@ export class Prng implements Random {
   /** `seed` is a safe integer, zero or more. Equal seeds give equal numbers. */
   constructor(seed: number) {
     assert(Number.isSafeInteger(seed) && seed >= 0, "a seed is a safe integer, zero or more");
-    this.#low = seed >>> 0;
-    this.#high = Math.floor(seed / 0x1_0000_0000);
-    this.#a = mix(this.#low);
-    this.#b = mix(this.#a ^ this.#high);
+    this.#seedLow = seed >>> 0;
+    this.#seedHigh = Math.floor(seed / 0x1_0000_0000);
+    this.#a = mix(this.#seedLow);
+    this.#b = mix(this.#a ^ this.#seedHigh);
     this.#c = mix(this.#b);
     // The state must not be all zeros.
     this.#d = mix(this.#c) | 1;
@@ -46,8 +48,9 @@ export class Prng implements Random {
    */
   fork(name: string): Prng {
     const hash = hashName(name);
-    const low = mix(this.#low ^ hash);
-    const high = mix(mix(this.#high + 1) ^ low ^ mix(hash)) & 0x1f_ffff;
+    const low = mix(this.#seedLow ^ hash);
+    // Only 21 bits are kept, so that the new seed has at most 53 and is a safe integer.
+    const high = mix(mix(this.#seedHigh + 1) ^ low ^ mix(hash)) & 0x1f_ffff;
     return new Prng(high * 0x1_0000_0000 + low);
   }
 
@@ -72,7 +75,7 @@ export class Prng implements Random {
     return (high * 0x400_0000 + low) / 0x20_0000_0000_0000;
   }
 
-  /** Uniform integer in [from, end); the bias is below 2^-53 times the width. */
+  /** A uniform integer in [from, end). The bias is below (end - from) / 2^53. */
   between(from: number, end: number): number {
     assert(from < end, "an interval to draw from is not empty");
     return from + Math.floor(this.next() * (end - from));

@@ -8,10 +8,12 @@
  * keys       = 1 | key*    key = length | bytes | lease | number of generations | generation*, the oldest first
  * end        = 2 | number of keys
  * lease      = 0 none | 1 and 8 bytes of its id | 2 must be read from the record
- * generation = create | version | flags (1 ended, 2 subs) | n | n times main, as difference | with subs: n times sub
+ * generation = create revision | version | flags | n | n main revisions | n sub revisions, only with the flag `subs`
+ * flags      = 1 `ended`: the last revision deletes the key, plus 2 `subs`: without it, all sub revisions are 0
  * ```
- * A generation is the life of a key from its creation to its deletion (`key-index.ts`). A key whose only revision is the put that
- * created it has 0 generations, followed by the main and the sub revision of that put.
+ * As in etcd, a main revision numbers a write, and a sub revision numbers the changes within that write. A generation is the life
+ * of a key from its creation to its deletion (`key-index.ts`). Its main revisions are stored as differences: 7, 9, 12 as 7, 2, 3.
+ * A key whose only revision is the put that created it has 0 generations, followed by the main and the sub revision of that put.
  *
  * The checkpoint contains the state at the main revision in its header. It is written in slices of a few milliseconds while the
  * store serves requests, and leaves out newer changes. A compaction meanwhile makes it invalid.
@@ -39,6 +41,7 @@ const PAUSE_MS = 10;
 export interface CheckpointHeader {
   /** Index of the last log entry that was applied. */
   readonly appliedIndex: number;
+  /** The store's revision. Later changes are not in the checkpoint. */
   readonly main: number;
   /** -1 if there was no compaction. */
   readonly compactRevision: number;
@@ -85,15 +88,16 @@ export async function writeCheckpoint(
   return header;
 }
 
+/** Encodes the blocks of one checkpoint. `header`, `take`, and `end` each return a finished block. */
 class BlockWriter {
-  readonly #main: number;
+  readonly #checkpointRevision: number;
   readonly #leaseOf: (key: Key) => bigint;
   #bytes = Buffer.allocUnsafeSlow(2 * BLOCK_BYTES);
   #at = FRAME_BYTES;
-  #keys = 0;
+  #keyCount = 0;
 
   constructor(main: number, leaseOf: (key: Key) => bigint) {
-    this.#main = main;
+    this.#checkpointRevision = main;
     this.#leaseOf = leaseOf;
   }
 
@@ -102,47 +106,50 @@ class BlockWriter {
   }
 
   header(header: CheckpointHeader): Uint8Array {
-    this.#byte(Block.header);
-    this.#number(CHECKPOINT_FORMAT);
-    this.#number(header.appliedIndex);
-    this.#number(header.main);
-    this.#number(header.compactRevision + 1);
-    return this.#frame();
+    this.#writeByte(Block.header);
+    this.#writeVarint(CHECKPOINT_FORMAT);
+    this.#writeVarint(header.appliedIndex);
+    this.#writeVarint(header.main);
+    this.#writeVarint(header.compactRevision + 1);
+    return this.#finishBlock();
   }
 
   end(): Uint8Array {
-    this.#byte(Block.end);
-    this.#number(this.#keys);
-    return this.#frame();
+    this.#writeByte(Block.end);
+    this.#writeVarint(this.#keyCount);
+    return this.#finishBlock();
   }
 
   /** A block with the keys added since the last call; null if there are none. */
   take(): Uint8Array | null {
-    return this.#at === FRAME_BYTES ? null : this.#frame();
+    return this.#at === FRAME_BYTES ? null : this.#finishBlock();
   }
 
+  /** Adds the key in this slot of the index, as it was at the checkpoint's revision. Skips a key that is newer. */
   add(leaf: Leaf, slot: number): void {
     const key = leaf.keyAt(slot);
-    const newest = leaf.mains[slot] as number;
-    const isCreatingPut = leaf.createAt(slot) === newest && leaf.versionAt(slot) === 1;
-    // The form with 0 generations has no create revision and version. So a key needs a generation if a compaction has removed its
-    // first put, even if it has only one revision left.
+    const newestRevision = leaf.mains[slot] as number;
+    const isCreatingPut = leaf.createAt(slot) === newestRevision && leaf.versionAt(slot) === 1;
+    // The index has no history for a key whose only revision is a put. If that put created the key, the form with 0 generations
+    // is enough. If a compaction has removed earlier puts, the create revision and the version must be stored too, so the key
+    // gets a generation.
     const history = leaf.historyAt(slot) ?? (isCreatingPut ? null : onlyPut(leaf, slot));
-    if (history !== null) this.#addWithHistory(key, history, newest);
-    else if (newest <= this.#main) this.#addCreated(key, newest, leaf.subs[slot] as number);
+    if (history !== null) this.#addWithHistory(key, history, newestRevision);
+    else if (newestRevision <= this.#checkpointRevision)
+      this.#addCreated(key, newestRevision, leaf.subs[slot] as number);
   }
 
   /** Writes a key whose only revision is the put that created it. */
   #addCreated(key: Key, main: number, sub: number): void {
     const isLeaseUnknown = false;
-    this.#key(key, this.#leaseOf(key), isLeaseUnknown);
-    this.#number(0); // The number of generations.
-    this.#number(main);
-    this.#number(sub);
+    this.#writeKey(key, this.#leaseOf(key), isLeaseUnknown);
+    this.#writeVarint(0); // The number of generations.
+    this.#writeVarint(main);
+    this.#writeVarint(sub);
   }
 
-  /** Writes a key with its generations, unless all of them began after the checkpoint. `newest` is the key's newest revision. */
-  #addWithHistory(key: Key, history: Generation, newest: number): void {
+  /** Writes a key with its generations, unless all of them began after the checkpoint. `newestRevision` may be after it too. */
+  #addWithHistory(key: Key, history: Generation, newestRevision: number): void {
     // The generations that began by the checkpoint's revision, the newest first.
     const generations: Generation[] = [];
     for (
@@ -150,60 +157,62 @@ class BlockWriter {
       generation !== null;
       generation = generation.older
     ) {
-      if ((generation.mains[0] as number) <= this.#main) generations.push(generation);
+      if ((generation.mains[0] as number) <= this.#checkpointRevision) generations.push(generation);
     }
-    const [last] = generations;
-    if (last === undefined) return;
+    const [newestGeneration] = generations;
+    if (newestGeneration === undefined) return;
     // `leaseOf` knows only the current lease. If the key was live at the checkpoint's revision and has changed since, its lease
     // at that revision is unknown.
-    const hasChangedSince = newest > this.#main;
-    const wasLive = !last.ended || (last.mains.at(-1) as number) > this.#main;
+    const hasChangedSince = newestRevision > this.#checkpointRevision;
+    const wasLive =
+      !newestGeneration.ended ||
+      (newestGeneration.mains.at(-1) as number) > this.#checkpointRevision;
     const isLeaseUnknown = hasChangedSince && wasLive;
-    this.#key(key, wasLive ? this.#leaseOf(key) : 0n, isLeaseUnknown);
-    this.#number(generations.length);
+    this.#writeKey(key, wasLive ? this.#leaseOf(key) : 0n, isLeaseUnknown);
+    this.#writeVarint(generations.length);
     for (let at = generations.length - 1; at >= 0; at--) {
-      this.#generation(generations[at] as Generation);
+      this.#writeGeneration(generations[at] as Generation);
     }
   }
 
-  #key(key: Key, lease: bigint, isLeaseUnknown: boolean): void {
-    if (this.#at === FRAME_BYTES) this.#byte(Block.keys);
-    this.#keys++;
-    this.#number(key.length);
+  #writeKey(key: Key, lease: bigint, isLeaseUnknown: boolean): void {
+    if (this.#at === FRAME_BYTES) this.#writeByte(Block.keys);
+    this.#keyCount++;
+    this.#writeVarint(key.length);
     this.#reserve(key.length + 16); // With room for the lease.
     this.#at += this.#bytes.write(key, this.#at, "latin1");
-    if (isLeaseUnknown) this.#byte(LeaseTag.unknown);
-    else if (lease === 0n) this.#byte(LeaseTag.none);
+    if (isLeaseUnknown) this.#writeByte(LeaseTag.unknown);
+    else if (lease === 0n) this.#writeByte(LeaseTag.none);
     else {
-      this.#byte(LeaseTag.known);
+      this.#writeByte(LeaseTag.known);
       this.#at = this.#bytes.writeBigInt64LE(lease, this.#at);
     }
   }
 
   /** Writes a generation without revisions that are newer than the checkpoint. */
-  #generation(generation: Generation): void {
+  #writeGeneration(generation: Generation): void {
     const { mains, subs } = generation;
-    const count = generation.search(this.#main, SUB_MAX) + 1;
+    const count = generation.search(this.#checkpointRevision, SUB_MAX) + 1;
     const ended = generation.ended && count === mains.length;
-    this.#number(generation.create);
-    this.#number(ended ? generation.version : generation.versionAt(count - 1));
-    this.#byte((ended ? GenerationFlag.ended : 0) | (subs === null ? 0 : GenerationFlag.subs));
-    this.#number(count);
-    let before = 0;
+    this.#writeVarint(generation.create);
+    this.#writeVarint(ended ? generation.version : generation.versionAt(count - 1));
+    this.#writeByte((ended ? GenerationFlag.ended : 0) | (subs === null ? 0 : GenerationFlag.subs));
+    this.#writeVarint(count);
+    let previousMain = 0;
     for (let at = 0; at < count; at++) {
       const main = mains[at] as number;
-      this.#number(main - before);
-      before = main;
+      this.#writeVarint(main - previousMain);
+      previousMain = main;
     }
-    if (subs !== null) for (let at = 0; at < count; at++) this.#number(subs[at] as number);
+    if (subs !== null) for (let at = 0; at < count; at++) this.#writeVarint(subs[at] as number);
   }
 
-  #byte(value: number): void {
+  #writeByte(value: number): void {
     this.#reserve(1);
     this.#bytes[this.#at++] = value;
   }
 
-  #number(value: number): void {
+  #writeVarint(value: number): void {
     this.#reserve(varintSize(value));
     this.#at = writeVarint(this.#bytes, this.#at, value);
   }
@@ -216,7 +225,7 @@ class BlockWriter {
   }
 
   /** Ends the block. The next one begins in a new buffer. */
-  #frame(): Uint8Array {
+  #finishBlock(): Uint8Array {
     const block = this.#bytes.subarray(0, this.#at);
     block.writeUInt32LE(this.#at - FRAME_BYTES, 0);
     block.writeUInt32LE(crc32c(block.subarray(FRAME_BYTES)), 4);

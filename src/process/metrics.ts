@@ -5,7 +5,7 @@
 import type { Metric, MetricValueWithName, Registry } from "prom-client";
 
 export type Labels = Readonly<Record<string, string>>;
-type Read = () => number | null;
+type ReadValue = () => number | null;
 export type Sample = readonly [labels: Labels, value: number];
 
 export interface HistogramValues {
@@ -17,6 +17,7 @@ export interface HistogramValues {
   readonly count: number;
 }
 
+/** What all samples of one metric have in common. Prometheus calls this a metric family. */
 export interface Family {
   readonly name: string;
   readonly help: string;
@@ -41,7 +42,7 @@ export function expose(
   type: "gauge" | "counter",
   name: string,
   help: string,
-  read: Read,
+  read: ReadValue,
 ): void {
   exposeLabeled(registry, type, name, help, [], () => {
     const value = read();
@@ -50,10 +51,12 @@ export function expose(
 }
 
 type Expose<Source> = (name: string, help: string, source: Source) => void;
-type Prefixed = Record<"gauge" | "counter", Expose<Read>> & { histogram: Expose<HistogramValues> };
+type PrefixedExposers = Record<"gauge" | "counter", Expose<ReadValue>> & {
+  histogram: Expose<HistogramValues>;
+};
 
 /** Returns functions that add metrics without labels, and put `prefix` before their names. */
-export function prefixed(registry: Registry, prefix: string): Prefixed {
+export function prefixed(registry: Registry, prefix: string): PrefixedExposers {
   return {
     gauge: (name, help, read) => expose(registry, "gauge", prefix + name, help, read),
     counter: (name, help, read) => expose(registry, "counter", prefix + name, help, read),

@@ -1,4 +1,7 @@
-/** Downloads the files of packages that npm would install only on another processor architecture. */
+/**
+ * Gets files such as Node's binary for the standalone executable. The executable can be built for another processor architecture,
+ * whose packages npm does not install on this machine.
+ */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -20,26 +23,31 @@ export function readLocked<Key extends string>(
   const { packages } = JSON.parse(readFileSync("package-lock.json", "utf8")) as Lock;
   const locked = packages[`node_modules/${name}`];
   if (locked === undefined) throw new Error(`package-lock.json has no ${name}`);
-  const wanted = `${name}@${locked.version}`;
-  const work = mkdtempSync(join(tmpdir(), "quorate-"));
+  const nameAtVersion = `${name}@${locked.version}`;
+  const tempDir = mkdtempSync(join(tmpdir(), "quorate-"));
   try {
-    const flags = ["--prefer-offline", "--loglevel=error", `--pack-destination=${work}`];
-    execFileSync("npm", ["pack", wanted, ...flags], { stdio: ["ignore", "ignore", "inherit"] });
-    const archive = join(work, `${name.replace("@", "").replace("/", "-")}-${locked.version}.tgz`);
-    // npm compares the archive only with what the registry says.
+    const flags = ["--prefer-offline", "--loglevel=error", `--pack-destination=${tempDir}`];
+    execFileSync("npm", ["pack", nameAtVersion, ...flags], {
+      stdio: ["ignore", "ignore", "inherit"],
+    });
+    const archive = join(
+      tempDir,
+      `${name.replace("@", "").replace("/", "-")}-${locked.version}.tgz`,
+    );
+    // `npm pack` checks the archive only against the registry's own checksum, so check it against the lock file here.
     const actual = `sha512-${createHash("sha512").update(readFileSync(archive)).digest("base64")}`;
     if (actual !== locked.integrity)
       throw new Error(
-        `the registry's ${wanted} has the checksum ${actual}, but package-lock.json has ${locked.integrity}`,
+        `the registry's ${nameAtVersion} has the checksum ${actual}, but package-lock.json has ${locked.integrity}`,
       );
     const archivePaths = Object.values<string>(paths).map((path) => `package/${path}`);
-    execFileSync("tar", ["-xzf", archive, "-C", work, "--no-same-owner", ...archivePaths]);
+    execFileSync("tar", ["-xzf", archive, "-C", tempDir, "--no-same-owner", ...archivePaths]);
     const files = Object.entries<string>(paths).map(([key, path]) => [
       key,
-      readFileSync(join(work, "package", path)),
+      readFileSync(join(tempDir, "package", path)),
     ]);
     return Object.fromEntries(files) as Record<Key, Buffer>;
   } finally {
-    rmSync(work, { recursive: true, force: true });
+    rmSync(tempDir, { recursive: true, force: true });
   }
 }

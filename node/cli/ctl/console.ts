@@ -21,6 +21,7 @@ export const CONSOLE_COMMAND = command({
     }),
     "show-secrets": flag.boolean(false, "show the contents of Kubernetes Secrets"),
   },
+  // Ctrl-C is the normal way to end the command.
   atSignal: "completes",
   async run(ctl) {
     const { port, "show-secrets": showsSecrets } = ctl.flags;
@@ -33,14 +34,12 @@ export const CONSOLE_COMMAND = command({
     const undoCommand = (key: string, revision: number, overwrites: boolean): string => {
       const undo = ["undo", `--revision=${revision}`, ...(overwrites ? ["--overwrite"] : [])];
       const operands = key.startsWith("-") ? ["--", key] : [key];
-      return pluginCall === undefined
-        ? commandLine([
-            "ctl",
-            ...connectionFlags(ctl.flags, client.endpoints),
-            ...undo,
-            ...operands,
-          ])
-        : [...(JSON.parse(pluginCall) as string[]), ...undo, ...operands].map(shellWord).join(" ");
+      if (pluginCall === undefined) {
+        const connection = connectionFlags(ctl.flags, client.endpoints);
+        return commandLine(["ctl", ...connection, ...undo, ...operands]);
+      }
+      const pluginWords = JSON.parse(pluginCall) as string[];
+      return [...pluginWords, ...undo, ...operands].map(shellWord).join(" ");
     };
     const viewer = { client, tls, user: userOf(ctl.flags), showsSecrets, undoCommand };
     await using server = await ConsoleServer.start(viewer, port).catch((thrown: unknown) => {

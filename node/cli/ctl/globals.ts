@@ -98,6 +98,7 @@ export async function openClient(
   }
 }
 
+/** Returns the client's TLS options, or undefined if neither the flags nor the endpoints ask for TLS. */
 export function tlsOf(flags: Globals, endpoints: readonly string[]): TlsOptions | undefined {
   const [cert, key, ca] = (["cert", "key", "cacert"] as const).map((name) => {
     const file = flags[name];
@@ -105,13 +106,15 @@ export function tlsOf(flags: Globals, endpoints: readonly string[]): TlsOptions 
     return file === null ? undefined : { file };
   });
   const insecureSkipVerify = flags["insecure-skip-tls-verify"];
-  const isRequired = !flags["insecure-transport"] || endpoints.some((one) => /^https:/i.test(one));
-  if (!isRequired && ca === undefined && cert === undefined && key === undefined) return undefined;
-  // With secure discovery, certificates must name the domain. A forged SRV record could name any host, so a certificate for that
-  // host would prove nothing.
+  const isTlsRequired =
+    !flags["insecure-transport"] || endpoints.some((one) => /^https:/i.test(one));
+  if (!isTlsRequired && ca === undefined && cert === undefined && key === undefined)
+    return undefined;
+  // With --insecure-discovery=false, certificates must name the domain of --discovery-srv. A forged SRV record could name any
+  // host, so a certificate for that host would prove nothing.
   const domain = flags["insecure-discovery"] ? "" : flags["discovery-srv"];
-  const named = domain === "" ? {} : { serverName: domain };
-  return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify, ...named };
+  const serverNameOption = domain === "" ? {} : { serverName: domain };
+  return { ca: ca ?? machineAuthorities(), cert, key, insecureSkipVerify, ...serverNameOption };
 }
 
 async function userOf(

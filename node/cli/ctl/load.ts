@@ -10,7 +10,7 @@ import { badArgs } from "./exit.ts";
 import { isTooLarge } from "./too-large.ts";
 
 /** How many puts run at the same time. */
-const PARALLEL = 32;
+const PARALLEL_PUTS = 32;
 const PIPE_BYTES_MAX = 1024 ** 3;
 
 interface NumberedLine extends KeyLine {
@@ -26,20 +26,20 @@ interface Failure {
  * Reads standard input or a pipe into memory, because the command needs the content twice. Returns null for a regular file, which
  * can be read again. No temporary file is used, since values may be secrets.
  */
-async function keepPiped(
+async function readIfPiped(
   ctl: Context,
   path: string,
-  where: string,
+  inputName: string,
 ): Promise<readonly Buffer[] | null> {
-  const isInput = descriptorOf(path) === 0;
-  if (!isInput && !isPipe(path)) return null;
+  const isStandardInput = descriptorOf(path) === 0;
+  if (!isStandardInput && !isPipe(path)) return null;
   const pieces: Buffer[] = [];
   let bytes = 0;
-  for await (const piece of isInput ? ctl.input.pieces() : streamUserBytes(path)) {
+  for await (const piece of isStandardInput ? ctl.input.pieces() : streamUserBytes(path)) {
     bytes += piece.length;
     if (bytes > PIPE_BYTES_MAX)
       throw badArgs(
-        `${where} has more than 1 GiB, which is not kept in memory: name a file instead`,
+        `${inputName} has more than 1 GiB, which is not kept in memory: name a file instead`,
       );
     pieces.push(Buffer.from(piece));
   }
@@ -47,14 +47,14 @@ async function keepPiped(
 }
 
 async function* keysOf(
-  where: string,
+  inputName: string,
   pieces: AsyncIterable<Buffer> | Iterable<Buffer>,
 ): AsyncGenerator<NumberedLine, void, undefined> {
   let number = 0;
   try {
-    for await (const text of decodeLines(where, pieces)) {
+    for await (const text of decodeLines(inputName, pieces)) {
       number++;
-      if (text.trim() !== "") yield { ...parseKeyLine(text, where, number), number };
+      if (text.trim() !== "") yield { ...parseKeyLine(text, inputName, number), number };
     }
   } catch (thrown) {
     // An error with a cause comes from reading the file. An invalid line gives an error without a cause.
@@ -69,7 +69,7 @@ async function* batchesOf(
 ): AsyncGenerator<readonly NumberedLine[], void, undefined> {
   let batch: NumberedLine[] = [];
   for await (const line of lines) {
-    if (batch.length === PARALLEL || batch.some(({ key }) => key.equals(line.key))) {
+    if (batch.length === PARALLEL_PUTS || batch.some(({ key }) => key.equals(line.key))) {
       yield batch;
       batch = [];
     }
@@ -80,22 +80,22 @@ async function* batchesOf(
 
 /** Describes how far a failed load got, and what to do. `failures` must be in the order of their lines. */
 function failureText(
-  where: string,
+  inputName: string,
   written: number,
   total: number,
   failures: readonly Failure[],
 ): string {
   // A put that was too large is certain to have failed, even if the client reports its outcome as unknown.
-  const unknown = failures.filter(
+  const maybeWritten = failures.filter(
     ({ thrown }) => thrown instanceof ClientError && thrown.outcomeUnknown && !isTooLarge(thrown),
   ).length;
-  const count = `${written} of ${total} keys were written${unknown > 0 ? `, and ${unknown} more may have been` : ""}.`;
+  const progress = `${written} of ${total} keys were written${maybeWritten > 0 ? `, and ${maybeWritten} more may have been` : ""}.`;
   const [first] = failures;
-  if (first === undefined) return `${count} The command can be repeated.`;
-  const line = `line ${first.line.number} of ${where}, with the key ${printable(first.line.key)}`;
+  if (first === undefined) return `${progress} The command can be repeated.`;
+  const line = `line ${first.line.number} of ${inputName}, with the key ${printable(first.line.key)}`;
   return isTooLarge(first.thrown)
-    ? `${count} The member's --max-request-bytes is too small for ${line}. Raise it or remove the line, and repeat the command.`
-    : `${count} The first error was at ${line}. The command can be repeated.`;
+    ? `${progress} The member's --max-request-bytes is too small for ${line}. Raise it or remove the line, and repeat the command.`
+    : `${progress} The first error was at ${line}. The command can be repeated.`;
 }
 
 export const LOAD_COMMAND = command({
@@ -104,13 +104,14 @@ export const LOAD_COMMAND = command({
   help: "writes keys from the output of 'snapshot extract' or 'archive extract'; if FILE is -, reads standard input",
   misuse: "load needs one argument, the file with the keys, or - for standard input",
   async run(ctl, [path]) {
-    const where = descriptorOf(path) === 0 ? "standard input" : path;
-    const kept = await keepPiped(ctl, path, where);
-    const keys = (): AsyncIterable<NumberedLine> => keysOf(where, kept ?? streamUserBytes(path));
+    const inputName = descriptorOf(path) === 0 ? "standard input" : path;
+    const pipedBytes = await readIfPiped(ctl, path, inputName);
+    const keys = (): AsyncIterable<NumberedLine> =>
+      keysOf(inputName, pipedBytes ?? streamUserBytes(path));
     // The whole input is parsed first, so that a mistake in it is found before anything is written.
     let total = 0;
     for await (const _ of keys()) total++;
-    if (total === 0) throw new QuorateError("configuration", `${where} has no keys`);
+    if (total === 0) throw new QuorateError("configuration", `${inputName} has no keys`);
     const client = await ctl.client();
     let written = 0;
     const failures: Failure[] = [];
@@ -129,9 +130,9 @@ export const LOAD_COMMAND = command({
         if (first !== undefined) throw first.thrown;
       }
       if (written !== total)
-        throw new QuorateError("aborted", `${where} changed while it was read`);
+        throw new QuorateError("aborted", `${inputName} changed while it was read`);
     } catch (thrown) {
-      ctl.warn(failureText(where, written, total, failures));
+      ctl.warn(failureText(inputName, written, total, failures));
       throw thrown;
     }
     ctl.print(`${written} keys written\n`);

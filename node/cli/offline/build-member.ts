@@ -1,4 +1,4 @@
-/** Creates the data directory of a member from a snapshot, or from the data of another member. */
+/** Creates a member's data directory for `quorate snapshot restore`, from a snapshot or from the data of another member. */
 import { existsSync, readdirSync, rmSync } from "node:fs";
 import { join, resolve } from "node:path";
 import { QuorateError } from "../../../src/base/errors.ts";
@@ -13,7 +13,7 @@ import { quietOptions } from "../../boot/quiet-options.ts";
 
 /** The data of a new member. */
 export interface MemberSource {
-  /** Sources with different data have different digests. */
+  /** The IDs of the new cluster and its members are derived from this. Sources with different data have different digests. */
   readonly digest: Buffer;
   /**
    * The format of the store, if `fill` copies an existing store. Format 1 keeps all records in LevelDB, and format 2 also has
@@ -32,6 +32,7 @@ export interface BuildOptions {
   readonly source: MemberSource;
   readonly config: Config;
   readonly bootstrap: Bootstrap;
+  /** The number to add to the last revision. */
   readonly bump: number;
 }
 
@@ -41,25 +42,27 @@ export interface BuildOptions {
 export async function buildMember(options: BuildOptions): Promise<number> {
   const { source, config, bootstrap, bump } = options;
   const dataDir = new DataDir(config.dataDir, config.walDir);
-  // The directories must be empty, unless they hold what an interrupted restore left behind, which is deleted below. `unfinished`
-  // is the WAL directory of that restore, or null if no restore was interrupted.
-  const unfinished = unfinishedLog(dataDir);
-  if (unfinished === null) assertEmpty("data-dir", dataDir.root);
-  if (config.walDir !== null && unfinished !== resolve(config.walDir))
+  // The directories must be empty, unless they hold what an interrupted restore left behind, which is deleted below.
+  // `interruptedWalDir` is null if no restore was interrupted.
+  const interruptedWalDir = unfinishedLog(dataDir);
+  if (interruptedWalDir === null) assertEmpty("data-dir", dataDir.root);
+  if (config.walDir !== null && interruptedWalDir !== resolve(config.walDir))
     assertEmpty("wal-dir", config.walDir);
-  const created = [dataDir.root, dataDir.wal, dataDir.member].filter((path) => !existsSync(path));
+  const newDirectories = [dataDir.root, dataDir.wal, dataDir.member].filter(
+    (path) => !existsSync(path),
+  );
   try {
     dataDir.prepare(silentLogger);
     const lock = await takeLock(dataDir);
     try {
-      if (unfinished !== null) dataDir.dropUnfinished();
+      if (interruptedWalDir !== null) dataDir.dropUnfinished();
       beginRestore(dataDir);
       dataDir.writeStoreFormat(source.storeFormat ?? 1);
       await source.fill(dataDir.storePath(), bootstrap.members ?? [], bump);
       // `failed` rejects if the disk fails in the background.
-      const { options: quiet, failed } = quietOptions(config);
+      const { options: openOptions, failed } = quietOptions(config);
       const revision = await Promise.race([
-        createMember(quiet, dataDir, bootstrap.identity),
+        createMember(openOptions, dataDir, bootstrap.identity),
         failed,
       ]);
       endRestore(dataDir);
@@ -68,7 +71,7 @@ export async function buildMember(options: BuildOptions): Promise<number> {
       await lock.close();
     }
   } catch (error) {
-    for (const path of created) rmSync(path, { recursive: true, force: true });
+    for (const path of newDirectories) rmSync(path, { recursive: true, force: true });
     throw error;
   }
 }

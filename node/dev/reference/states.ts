@@ -6,7 +6,7 @@ import { code, GENERATED, page, table } from "./markdown.ts";
 const INTRODUCTION = `A running member is in one of these states. \`/boot\` and the metric \`quorate_server_state\` show which one.
 [Troubleshooting](../troubleshooting.md#when-one-member-is-slow) explains what clients notice.`;
 
-const COLUMNS = `A sick leader hands over only if the members that *vote* form a quorum without it. A member that does not *count* is left out when a
+const COLUMNS_EXPLANATION = `A sick leader hands over only if the members that *vote* form a quorum without it. A member that does not *count* is left out when a
 membership change or the operator checks that a quorum remains. Leadership goes to a member that *may lead* whenever there is one.`;
 
 function yesOrNo(value: boolean): string {
@@ -16,6 +16,7 @@ function yesOrNo(value: boolean): string {
 export function statesPage(): string {
   // An RPC is portable if every member gives the same answer. A member's state affects only those RPCs.
   const portable = ALL_RPCS.filter(({ isPortable }) => isPortable);
+  // The names of the services without their package: "etcdserverpb.KV" becomes "KV".
   const services = new Set(portable.map(({ spec }) => code(spec.service.replace(/^.*\./, ""))));
   return page(
     "# States of a member",
@@ -30,7 +31,7 @@ export function statesPage(): string {
         ...[traits.isReady, traits.votes, traits.counts, traits.mayLead].map(yesOrNo),
       ]),
     ),
-    COLUMNS,
+    COLUMNS_EXPLANATION,
     "## Calls",
     `The column applies to the calls and streams of the services ${new Intl.ListFormat("en-US").format(services)}, also from the JSON API, and to the
 steps of locks and elections. All other calls, and health checks, are about the member itself and are never forwarded.`,

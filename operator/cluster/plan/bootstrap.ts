@@ -2,13 +2,14 @@
  * Runs the operation `Bootstrap`, which creates a cluster. The first member gets the only boot ticket that lets an empty disk
  * start a cluster. The ticket is revoked before other members join.
  *
- * Prior claims, which are claims that existed before the operation, are examined first. They may be left from an earlier cluster
- * or from a lost journal, or they may be copies from another namespace (`copyOf`). If they hold data, no cluster is created, and
- * the journal is rebuilt from the running members. If those members have no quorum, a recovery or a restore takes the place of
- * this operation.
+ * First, the operation examines the prior claims: the PersistentVolumeClaims that existed before it began. They may be left from
+ * an earlier cluster or from a lost journal, or they may be copies from another namespace, which `operation.copyOf` then names.
+ * If they hold data, no cluster is created, and the journal is rebuilt from the running members. If those members have no quorum,
+ * a recovery or a restore takes the place of this operation.
  *
- * A slot's `boot` is the member's report about its disk. The journal's `boot` has each member's boot file, with the ticket and
- * the fence. A fence says which disk the member may run with.
+ * A slot is one ordinal of the StatefulSet, with its pod, claim, and member. Two fields are called `boot`:
+ * - A slot's `boot` is the member's report about its disk. Its `memberId` is set if the disk has data.
+ * - The journal's `boot` has each member's boot file, with the ticket and the fence, which says which disk it may run with.
  */
 import type { BootFile } from "../../../src/api/boot.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -40,20 +41,20 @@ export function planBootstrapStep(view: ClusterView, operation: Operation<"Boots
   const prior = view.slots.filter(
     ({ claim }) => claim !== null && operation.priorClaims.includes(claim.metadata.uid ?? ""),
   );
-  const examining =
+  const priorClaimsAction =
     planCopiedPodDeletion(view) ??
     planUnboundClaims(view, prior) ??
     planPriorClaims(view, operation, prior);
-  if (examining !== null) return examining;
+  if (priorClaimsAction !== null) return priorClaimsAction;
   if (first.boot?.phase !== "AwaitingTicket")
     return wait(
       "AwaitSeed",
       `${first.name} is not ready to start the cluster yet: ${describePod(view, first)}`,
     );
-  const source = firstSource(view.observed.cluster);
-  if (source === null) return issueFirstTicket(view, operation, first);
+  const initialData = firstSource(view.observed.cluster);
+  if (initialData === null) return issueFirstTicket(view, operation, first);
   // All prior claims are empty, so the initial data can be restored. The pods stop, because the restore's Job needs the disk.
-  return begin(view, firstRestore(view.observed, source, view.journal.size), { size: 0 });
+  return begin(view, firstRestore(view.observed, initialData, view.journal.size), { size: 0 });
 }
 
 /** Decides what to do about the prior claims. Returns null if all of them are empty and none is a copy. */
@@ -63,34 +64,37 @@ function planPriorClaims(
   prior: readonly MemberSlot[],
 ): Action | null {
   const { copyOf } = operation;
-  const withData = prior.filter(({ boot }) => boot !== null && boot.memberId !== null);
-  const hasData = withData.length > 0;
-  const names = withData.map(({ name }) => name).join(", ");
+  const slotsWithData = prior.filter(({ boot }) => boot !== null && boot.memberId !== null);
+  const hasData = slotsWithData.length > 0;
+  const names = slotsWithData.map(({ name }) => name).join(", ");
+  // The member list is read linearizably, so having it shows that the members have a quorum.
   const hasQuorum = view.memberList !== null && view.memberList.length > 0;
   if (hasData && hasQuorum) {
-    // Copies are listed with the peer URLs of the original cluster, which belong to no pod here.
+    // A listed member is unknown if its peer URL belongs to no pod here. If all are unknown, the disks are copies that still
+    // have the peer URLs of the original cluster.
     const isAnyPodListed = view.unknownMembers.length < (view.memberList?.length ?? 0);
     return isAnyPodListed && copyOf === undefined
       ? planJournalRebuild(view, names)
       : wait("AwaitPriorClaims", `the members ${names} are copies, and have not been fenced yet`);
   }
   // A member that has not reported yet whether its disk has data.
-  const silent = prior.find(
+  const unreported = prior.find(
     ({ boot }) => boot === null || (boot.memberId === null && boot.phase !== "AwaitingTicket"),
   );
-  if (!hasData && silent === undefined && copyOf === undefined) return null;
+  if (!hasData && unreported === undefined && copyOf === undefined) return null;
   // Records the incarnation of the disks, because a restore, like a recovery, must begin a later one.
   const incarnation = incarnationReached(view);
   if (incarnation > view.journal.incarnation) return write(view, { incarnation });
   const recovery = planRecoveryTask(view) ?? (copyOf === undefined ? null : planCopyRecovery(view));
   if (recovery !== null) return recovery;
-  // A copy recovers on its own once all members have reported. So it waits for them until the deadline, even if data was found.
+  // As long as no data was found, wait for every member's report. A copy recovers on its own once all members have reported, so
+  // it also waits after data was found, but only until the operation's deadline.
   const isCopyStarting = copyOf !== undefined && !isLate(view, operation);
-  if (silent !== undefined && (!hasData || isCopyStarting)) {
-    const claim = silent.claim?.metadata.name ?? "";
+  if (unreported !== undefined && (!hasData || isCopyStarting)) {
+    const claim = unreported.claim?.metadata.name ?? "";
     return wait(
       "AwaitPriorClaims",
-      `the claim ${claim} is older than the cluster, and the operator does not know yet whether it contains data: ${describePod(view, silent)}`,
+      `the claim ${claim} is older than the cluster, and the operator does not know yet whether it contains data: ${describePod(view, unreported)}`,
     );
   }
   if (!hasData && copyOf !== undefined) return emptyCopy(view, copyOf);
@@ -142,8 +146,8 @@ function planFirstMember(
     const { incarnation } = view.journal;
     const { clusterId, memberId } = boot;
     const file: BootFile = { ticket: null, fence: { incarnation, clusterId, memberId } };
-    const taken = { clusterId, boot: withBootFile(view.journal, first.name, file) };
-    return proceed(view, operation, { step: "AwaitSeed" }, taken);
+    const journalChanges = { clusterId, boot: withBootFile(view.journal, first.name, file) };
+    return proceed(view, operation, { step: "AwaitSeed" }, journalChanges);
   }
   if (!first.isHealthy)
     return wait(
@@ -153,7 +157,7 @@ function planFirstMember(
   return finish(view, "Done", `${first.name} started cluster ${view.journal.clusterId}`);
 }
 
-/** Rebuilds the journal from running members, which must have a quorum. */
+/** Rebuilds the journal from running members, which must have a quorum. `names` lists those with data, for messages. */
 function planJournalRebuild(view: ClusterView, names: string): Action {
   const rebuilt = rebuildFromMembers(view);
   if (rebuilt === null)

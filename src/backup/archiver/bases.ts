@@ -2,6 +2,9 @@
  * Stores snapshots in an archive, so that no restore has to replay much of the log. The code calls such a snapshot a base, and
  * the folder with one cluster's snapshots and log a history. Also deletes what is older than the window, the period that must
  * stay restorable.
+ *
+ * The archiver's `upkeep.ts` asks `isDue`, and then calls `make`. Each parameter `monotonicMs` is the current time by the
+ * monotonic clock.
  */
 import { randomBytes } from "node:crypto";
 import { encodeManifest, manifestKey } from "../layout.ts";
@@ -19,13 +22,14 @@ import { firstMark } from "./restorable.ts";
 import { type Anchor, type Batch, anchorsOf, planRemoval } from "./window.ts";
 
 /** A new snapshot is due after this many entries, which take some minutes to replay. */
-const ENTRIES_MAX = 5_000_000;
+const REPLAY_ENTRIES_MAX = 5_000_000;
 
 export interface BasesOptions {
   readonly archive: ArchiveStore;
   /** Name of the cluster. */
   readonly cluster: string;
   readonly source: Omit<SourceOptions, "signal">;
+  /** The time between two snapshots. */
   readonly everyMs: number;
   readonly windowMs: number;
   readonly signal: AbortSignal;
@@ -34,69 +38,72 @@ export interface BasesOptions {
   readonly log: (line: string) => void;
 }
 
-/** The last entry of a snapshot, and when the snapshot was created. */
-interface Last {
+interface LastSnapshot {
+  /** The index of the last log entry that the snapshot contains. */
   readonly index: number;
-  readonly createdMs: number;
+  /** When the snapshot was created, in milliseconds since 1970. */
+  readonly createdUnixMs: number;
   /** The same moment by the monotonic clock. */
-  readonly atMs: number;
+  readonly createdMonotonicMs: number;
 }
 
 export class Bases {
   readonly #options: BasesOptions;
-  /** The last snapshot after which no log is missing; null if there is none. */
-  #last: Last | null = null;
-  /** Counts the calls of `replace`. If it changes while a snapshot is being stored, yet another snapshot is due. */
-  #replaceCalls = 0;
+  /** The newest snapshot that the archived log continues without a gap. While this is null, a new snapshot is due. */
+  #last: LastSnapshot | null = null;
+  /** How often a new snapshot was made due. If that happens while a snapshot is being stored, yet another one is due. */
+  #snapshotRequests = 0;
 
   constructor(options: BasesOptions) {
     this.#options = options;
   }
 
   /**
-   * Finds the history's last snapshot that contains the entry before `firstIndex` or a later one. Here and below, `atMs` is the
-   * current time by the monotonic clock.
+   * Called when archiving starts or resumes. The archived log has no gap from `firstIndex` on, so it continues any snapshot that
+   * ends at `firstIndex - 1` or later. Looks for the newest such snapshot in `history`. Without one, a new snapshot is due.
    */
-  async open(history: History | null, firstIndex: number, atMs: number): Promise<void> {
+  async open(history: History | null, firstIndex: number, monotonicMs: number): Promise<void> {
     const { archive, signal, now } = this.#options;
     this.replace();
     const base = history?.bases.findLast((each) => each.isComplete && each.index >= firstIndex - 1);
     if (base === undefined) return;
     const manifest = await readManifest(archive.objects, base.folder, signal).catch(nullIfDamaged);
-    const createdMs = Date.parse(manifest?.created ?? "");
-    const ageMs = now() - createdMs;
+    const createdUnixMs = Date.parse(manifest?.created ?? "");
+    const ageMs = now() - createdUnixMs;
     // A snapshot that is dated in the future is ignored, because its age is unknown. So is one without a readable manifest, whose
     // age is NaN.
-    if (ageMs >= -SKEW_MS_MAX) this.#last = { index: base.index, createdMs, atMs: atMs - ageMs };
+    if (ageMs >= -SKEW_MS_MAX)
+      this.#last = { index: base.index, createdUnixMs, createdMonotonicMs: monotonicMs - ageMs };
   }
 
   /** Whether a new snapshot is due, after the log was stored up to `index`. */
-  isDue(index: number, atMs: number): boolean {
+  isDue(index: number, monotonicMs: number): boolean {
     if (this.#last === null) return true;
     return (
-      index - this.#last.index >= ENTRIES_MAX || atMs - this.#last.atMs >= this.#options.everyMs
+      index - this.#last.index >= REPLAY_ENTRIES_MAX ||
+      monotonicMs - this.#last.createdMonotonicMs >= this.#options.everyMs
     );
   }
 
-  /** Makes a new snapshot due. */
+  /** Makes a new snapshot due. The stored snapshots stay in the archive. */
   replace(): void {
     this.#last = null;
-    this.#replaceCalls++;
+    this.#snapshotRequests++;
   }
 
   /** Makes a new snapshot due if the last one was created at or before `unixMs`. Returns whether it did. */
   replaceOlder(unixMs: number): boolean {
-    if (this.#last === null || this.#last.createdMs > unixMs) return false;
+    if (this.#last === null || this.#last.createdUnixMs > unixMs) return false;
     this.replace();
     return true;
   }
 
   /** Stores a snapshot of the cluster, and reads it back. Resolves with the index of the snapshot's last entry. */
-  async make(history: string, clusterId: bigint, atMs: number): Promise<number> {
+  async make(historyFolder: string, clusterId: bigint, monotonicMs: number): Promise<number> {
     const { archive, cluster, signal, now, log } = this.#options;
     const store = archive.objects;
-    const createdMs = now();
-    const replaceCallsAtStart = this.#replaceCalls;
+    const createdUnixMs = now();
+    const requestsAtStart = this.#snapshotRequests;
     const source = await openSource({ ...this.#options.source, signal });
     try {
       if (source.clusterId !== clusterId.toString(16))
@@ -108,7 +115,7 @@ export class Bases {
           `${source.member.name} does not report which log entries its snapshot includes: upgrade it`,
         );
       const uid = randomBytes(4).toString("hex");
-      const folder = baseFolder(history, index, uid);
+      const folder = baseFolder(historyFolder, index, uid);
       const manifest = await storeSnapshot(source, folder, {
         store,
         backup: { namespace: "", name: hex16(index), uid },
@@ -122,8 +129,8 @@ export class Bases {
       const expected = { sha256: manifest.storedSha256, plainSha256: manifest.sha256 };
       await verifyUpload(store, `${folder}/${manifest.file}`, expected, signal, log);
       await archive.create(manifestKey(folder), encodeManifest(manifest), signal);
-      const isAnotherDue = this.#replaceCalls !== replaceCallsAtStart;
-      if (!isAnotherDue) this.#last = { index, createdMs, atMs };
+      const isAnotherDue = this.#snapshotRequests !== requestsAtStart;
+      if (!isAnotherDue) this.#last = { index, createdUnixMs, createdMonotonicMs: monotonicMs };
       return index;
     } finally {
       source.close();
@@ -138,7 +145,7 @@ export class Bases {
     // Nothing is deleted until this cluster has such a period itself.
     const lineage = await lineageOf(archive, histories, clusterId, signal);
     if (lineage.at(-1)?.history.clusterId !== clusterId) return 0;
-    // An anchor is a snapshot from before the window. Take the newest one that is usable, and delete what precedes it.
+    // An anchor is a snapshot that is older than the window. Take the newest usable one, and delete what precedes it.
     for (const anchor of anchorsOf(lineage, { windowMs, everyMs, nowMs: now() })) {
       const batches = planRemoval(histories, lineage, anchor);
       if (batches.length === 0) break;
@@ -154,11 +161,11 @@ export class Bases {
    * Whether the snapshot is intact and can restore the beginning of the window. It is read again because it was last read a
    * window ago, and the older snapshots that are about to be deleted are its only replacement.
    */
-  async #restoresWindow({ span, base, sinceMs }: Anchor): Promise<boolean> {
+  async #restoresWindow({ span, base, sinceMs: windowStartMs }: Anchor): Promise<boolean> {
     const { archive, signal, log } = this.#options;
     // The earliest time that the snapshot can restore is that of the first mark (timestamp) in the log after it.
     const mark = await firstMark(archive, span.history, span.run, base.index, signal);
-    if (mark === null || mark.unixMs > sinceMs) return false;
+    if (mark === null || mark.unixMs > windowStartMs) return false;
     try {
       const manifest = await readManifest(archive.objects, base.folder, signal);
       if (manifest === null) return false;

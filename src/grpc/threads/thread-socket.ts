@@ -1,14 +1,15 @@
 /**
- * A stand-in on the main thread for a socket that belongs to a network thread. Writes become records for that thread, and the
- * thread's records arrive as calls of the `on…` methods.
+ * A stand-in on the main thread for a client's socket that belongs to a network thread. The two threads exchange messages, called
+ * records, through shared memory. Writes become records for the network thread, and its records arrive as calls of the `on…`
+ * methods.
  */
 import { Duplex } from "node:stream";
 import type { DetailedPeerCertificate } from "node:tls";
 import type { RingSender } from "./byte-ring.ts";
 import { Kind, type Opening } from "./protocol.ts";
 
-/** Bytes that are written without waiting for the client to take earlier ones. */
-const AHEAD_BYTES = 1_048_576;
+/** A write completes only when the client has taken all but this many of the bytes written so far. */
+const UNTAKEN_BYTES_MAX = 1_048_576;
 
 type Done = (error?: Error | null) => void;
 
@@ -16,7 +17,7 @@ export class ThreadSocket extends Duplex {
   readonly remoteAddress: string;
   readonly remotePort: number;
   readonly tls: Opening["tls"];
-  /** How long the thread has waited for the first byte. */
+  /** How long the network thread has waited for the client's first byte. This counts toward the handshake timeout. */
   readonly waitedMs: number;
   readonly #connection: number;
   readonly #toThread: RingSender;
@@ -25,13 +26,13 @@ export class ThreadSocket extends Duplex {
   /** Bytes that were written, and that the thread has not yet reported as taken by the client. */
   #untakenBytes = 0;
   /** The callback of the write that waits until the client has taken enough. */
-  #onTaken: Done | null = null;
+  #pendingWrite: Done | null = null;
   /** The callback of `_final`, which waits until the thread has sent everything. */
-  #onSent: Done | null = null;
+  #pendingFinal: Done | null = null;
   #isPaused = false;
   #isClosed = false;
 
-  /** `publish` is called after each record that is sent to the thread. */
+  /** `connection` is the socket's number in the network thread. `publish` lets that thread see the records sent so far. */
   constructor(connection: number, opening: Opening, toThread: RingSender, publish: () => void) {
     super({ allowHalfOpen: false });
     this.#connection = connection;
@@ -58,8 +59,8 @@ export class ThreadSocket extends Duplex {
   }
 
   /**
-   * Calls `onBytes` with what arrives from now on, which is valid until it returns. What has arrived before is still emitted as
-   * "data".
+   * From now on, passes arriving bytes to `onBytes` without copying them, so a chunk is valid only until `onBytes` returns. Bytes
+   * that have arrived before are still emitted as "data".
    */
   readInPlace(onBytes: (chunk: Buffer) => void): void {
     this.#onBytes = onBytes;
@@ -77,9 +78,9 @@ export class ThreadSocket extends Duplex {
 
   onTaken(bytes: number): void {
     this.#untakenBytes -= bytes;
-    const done = this.#onTaken;
-    if (done === null || this.#untakenBytes > AHEAD_BYTES) return;
-    this.#onTaken = null;
+    const done = this.#pendingWrite;
+    if (done === null || this.#untakenBytes > UNTAKEN_BYTES_MAX) return;
+    this.#pendingWrite = null;
     done();
   }
 
@@ -93,8 +94,8 @@ export class ThreadSocket extends Duplex {
 
   /** Everything was sent, and the thread has closed its half of the connection. */
   onSent(): void {
-    const done = this.#onSent;
-    this.#onSent = null;
+    const done = this.#pendingFinal;
+    this.#pendingFinal = null;
     done?.();
   }
 
@@ -143,12 +144,12 @@ export class ThreadSocket extends Duplex {
 
   #finishWrite(done: Done): void {
     this.#publish();
-    if (this.#untakenBytes <= AHEAD_BYTES) done();
-    else this.#onTaken = done;
+    if (this.#untakenBytes <= UNTAKEN_BYTES_MAX) done();
+    else this.#pendingWrite = done;
   }
 
   override _final(done: Done): void {
-    this.#onSent = done;
+    this.#pendingFinal = done;
     this.#send(Kind.end);
   }
 

@@ -1,4 +1,7 @@
-/** Faults of the quota, the size limits of prefixes, and unused space. */
+/**
+ * The rules with which `quorate ctl doctor` finds faults of the quota, of the size limits of prefixes, and of unused space. Each
+ * fault has a period: `now(evidence)` is that of a fault with an unknown start, and `sinceRaised` is that of an alarm.
+ */
 import { size } from "../../base/columns.ts";
 import { span } from "../../base/time-text.ts";
 import { countedTowardQuota } from "../quota.ts";
@@ -12,18 +15,22 @@ const QUOTA_SHARE = 0.8;
 const FULL_PROBLEM_MS = 900_000;
 /** A prefix is near its size limit from this share on. The Prometheus alert has the same threshold. */
 const LIMIT_SHARE = 0.9;
-/** Unused space is reported only if more than this is in use. The Prometheus alert has the same threshold. */
+/** Unused space is reported only if the store has more bytes than this in use. The Prometheus alert has the same threshold. */
 const FRAGMENTED_BYTES_MIN = 100 * 1024 * 1024;
 
 export function spaceFaults(evidence: Evidence): Fault[] {
-  return [...quota(evidence), ...prefixLimits(evidence), ...fragmented(evidence)];
+  return [
+    ...quotaFaults(evidence),
+    ...prefixLimitFaults(evidence),
+    ...fragmentationFaults(evidence),
+  ];
 }
 
 function quotaUsedBy({ status, vitals }: MemberEvidence): number {
   return countedTowardQuota(vitals?.disk.quotaUsedBytes, status?.storeBytes ?? 0);
 }
 
-function shareOf(member: MemberEvidence): number {
+function quotaShareOf(member: MemberEvidence): number {
   return member.status?.quotaBytes ? quotaUsedBy(member) / member.status.quotaBytes : 0;
 }
 
@@ -32,19 +39,22 @@ export function membersNearQuota({ members, alarms }: Evidence): MemberEvidence[
   const hasAlarm = ({ name }: MemberEvidence): boolean =>
     alarms.some(({ type, member }) => type === "nospace" && member === name);
   return members
-    .filter((member) => hasAlarm(member) || shareOf(member) >= QUOTA_SHARE)
-    .toSorted((a, b) => Number(hasAlarm(b)) - Number(hasAlarm(a)) || shareOf(b) - shareOf(a));
+    .filter((member) => hasAlarm(member) || quotaShareOf(member) >= QUOTA_SHARE)
+    .toSorted(
+      (a, b) => Number(hasAlarm(b)) - Number(hasAlarm(a)) || quotaShareOf(b) - quotaShareOf(a),
+    );
 }
 
 /** Reports a quota that is reached or near. All members have the same data, so this is at most one finding. */
-function quota(evidence: Evidence): Fault[] {
+function quotaFaults(evidence: Evidence): Fault[] {
   const alarm = evidence.alarms.find(({ type }) => type === "nospace");
   // The time until the quota is reached. It is infinite if the store does not grow steadily, or if the alarm is already raised.
   const fullInMs = (alarm === undefined ? evidence.growth?.fullInMs : null) ?? Infinity;
-  const isGrowing = fullInMs <= NEAR_FULL_MS;
-  const [near] = membersNearQuota(evidence);
-  if (alarm === undefined && near === undefined && !isGrowing) return [];
-  const fullest = near ?? evidence.members.toSorted((a, b) => shareOf(b) - shareOf(a))[0];
+  const isFullSoon = fullInMs <= NEAR_FULL_MS;
+  const [nearQuota] = membersNearQuota(evidence);
+  if (alarm === undefined && nearQuota === undefined && !isFullSoon) return [];
+  const fullest =
+    nearQuota ?? evidence.members.toSorted((a, b) => quotaShareOf(b) - quotaShareOf(a))[0];
   const { storeBytes = 0, usedBytes = 0, quotaBytes = 0 } = fullest?.status ?? {};
   const sentences = [
     alarm !== undefined && "The alarm NOSPACE is raised.",
@@ -55,7 +65,7 @@ function quota(evidence: Evidence): Fault[] {
     usedBytes < storeBytes / 2 &&
       `Defragmenting would free ${size(storeBytes - usedBytes)} on disk.`,
   ];
-  const member = near?.name ?? alarm?.member ?? null;
+  const member = nearQuota?.name ?? alarm?.member ?? null;
   const fault = { kind: "quota", member, cause: sentences.filter(Boolean).join(" ") } as const;
   if (alarm !== undefined) {
     const effect = "The cluster rejects puts and new leases until the alarm is disarmed.";
@@ -63,7 +73,7 @@ function quota(evidence: Evidence): Fault[] {
       "Stop the client that fills it, and delete what is not needed. Then compact, defragment, and disarm the alarm. Or raise --quota-backend-bytes (docs/disk-space.md).";
     return [{ ...sinceRaised(evidence, "nospace"), ...fault, severity: "problem", effect, remedy }];
   }
-  if (!isGrowing) return [{ ...now(evidence), ...fault, severity: "warning" }];
+  if (!isFullSoon) return [{ ...now(evidence), ...fault, severity: "warning" }];
   const severity = fullInMs <= FULL_PROBLEM_MS ? "problem" : "warning";
   const remedy =
     "Stop the client that writes so much, or limit its prefix with --prefix-limits. If its writes are wanted, compact more often, or raise --quota-backend-bytes (docs/disk-space.md).";
@@ -74,10 +84,10 @@ export function isNearLimit({ usedBytes, limitBytes }: LimitUse): boolean {
   return usedBytes >= limitBytes * LIMIT_SHARE;
 }
 
-function prefixLimits(evidence: Evidence): Fault[] {
-  const near = evidence.growth?.limits.filter(isNearLimit) ?? [];
-  if (near.length === 0) return [];
-  const isReached = near.some(({ usedBytes, limitBytes }) => usedBytes >= limitBytes);
+function prefixLimitFaults(evidence: Evidence): Fault[] {
+  const nearLimit = evidence.growth?.limits.filter(isNearLimit) ?? [];
+  if (nearLimit.length === 0) return [];
+  const isReached = nearLimit.some(({ usedBytes, limitBytes }) => usedBytes >= limitBytes);
   const cause = `A prefix ${isReached ? "has reached" : "is near"} its size limit.`;
   const severity = isReached ? "problem" : "warning";
   return [{ ...now(evidence), kind: "prefixLimit", member: null, severity, cause }];
@@ -87,7 +97,7 @@ function prefixLimits(evidence: Evidence): Fault[] {
  * Reports files that are mostly unused, but only on etcd and earlier releases, where unused space counts toward the quota.
  * Members that report `quotaUsedBytes` do not count that space, and also release it by themselves.
  */
-function fragmented(evidence: Evidence): Fault[] {
+function fragmentationFaults(evidence: Evidence): Fault[] {
   return evidence.members.flatMap(({ name, status, vitals }): Fault[] => {
     if (status === null || vitals?.disk.quotaUsedBytes) return [];
     const { storeBytes, usedBytes } = status;

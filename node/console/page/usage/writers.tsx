@@ -1,4 +1,4 @@
-/** Shows the clients that write the most, and a warning if the store is near its quota. */
+/** Two parts of the console's usage page: the clients that write the most, and a warning if the store will soon be full. */
 import type { VNode } from "preact";
 import { span } from "../../../../src/base/time-text.ts";
 import { NEAR_FULL_MS } from "../../../../src/reports/usage-report.ts";
@@ -31,6 +31,7 @@ export function NearlyFull({ fullInMs }: WritersReport): VNode | null {
 }
 
 export function Writers({ from }: { readonly from: Polled<WritersReport> }): VNode {
+  // The period over which the rates are averaged. It is 0 until a report has arrived.
   const windowMs = from.data?.windowMs ?? 0;
   return (
     <Card title="Clients that write most" note={windowMs > 0 && `in the last ${span(windowMs)}`}>
@@ -56,6 +57,8 @@ const COLUMNS: readonly Column<Writer>[] = [
   {
     title: "Writes to",
     isWide: true,
+    // An empty prefix stands for the client's other writes, and gets no link. The link shows the usage under the prefix, and
+    // resets the page's "Group by" choice (`by`).
     cell: (writer) =>
       writer.prefix.text === "" ? (
         placeOf(writer)
