@@ -75,7 +75,7 @@ export interface Opened {
   readonly openMachine: (backend: Backend) => Promise<StateMachine>;
   /** The data was damaged, and was replaced by a snapshot of a peer. */
   readonly rebuilt: boolean;
-  /** What the disk records about earlier starts and about the peers. It is used to detect an empty or outdated disk. */
+  /** What the disk recorded about earlier runs and about the peers. It reveals a disk that is empty, or is an older copy. */
   readonly recollection: Recalled;
   readonly logTimes: LogTimes;
   readonly authors: Authors;
@@ -115,13 +115,17 @@ export async function openMember(options: OpenOptions): Promise<Opened> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
   try {
     refuseUnfinishedRestore(dataDir);
-    if (!dataDir.hasMember) dataDir.checkForeign();
-    // The log is checked before directories are created, since a missing log may mean that its disk is not mounted. When a new
-    // cluster is forced, force-new.ts reports a missing log itself.
-    else if (options.force === null) assertLogExists(dataDir);
+    if (!dataDir.hasMember) {
+      dataDir.checkForeign();
+    } else if (options.force === null) {
+      // The log is checked before directories are created, since a missing log may mean that its disk is not mounted. When a new
+      // cluster is forced, force-new.ts reports a missing log itself.
+      assertLogExists(dataDir);
+    }
     dataDir.prepare(logger);
     dataDir.checkFormat();
-    const lock = await (config.bootDir === null ? takeLock(dataDir) : awaitLock(dataDir, options));
+    const isRunByOperator = config.bootDir !== null;
+    const lock = await (isRunByOperator ? awaitLock(dataDir, options) : takeLock(dataDir));
     const lastRun = new LastRun(dataDir);
     try {
       return { ...(await openLocked(options, dataDir, lastRun)), unlock: () => lock.close() };
@@ -187,13 +191,15 @@ interface Attempt {
   readonly dataDir: DataDir;
   readonly lastRun: LastRun;
   /**
-   * Closes everything after a failure, while `undo.move()` keeps everything open after a success. A log that stayed open would
-   * keep the process alive with its thread, and would fail the next attempt with its lock.
+   * Closes what the attempt has opened if a later step fails. After a success, `undo.move()` empties it, so that everything stays
+   * open. After a failure, an open log would keep the process alive with its thread, and would fail the next attempt with its
+   * lock.
    */
   readonly undo: AsyncDisposableStack;
 }
 
-type Data = Omit<
+/** The part of `Opened` that `openNew` and `openExisting` provide: the log, the store, and what belongs to them. */
+type OpenedCore = Omit<
   Opened,
   "dataDir" | "recollection" | "logTimes" | "authors" | "lastRun" | "unlock"
 >;
@@ -206,7 +212,7 @@ async function openLocked(
   await using undo = new AsyncDisposableStack();
   const attempt = { options, dataDir, lastRun, undo };
   const data = await (dataDir.hasMember ? openExisting(attempt) : openNew(attempt));
-  const recollection = beginRunAndRecall(dataDir, data);
+  const recollection = beginRunAndReadRecollection(dataDir, data);
   const logTimes = await LogTimes.open(dataDir.timesPath, options.logger, dataDir.space);
   const authors = await Authors.open({
     path: dataDir.authorsPath,
@@ -222,13 +228,14 @@ async function openLocked(
 }
 
 /** Creates the data of a new member. The identity is written last, so that an interrupted attempt is simply repeated. */
-async function openNew(attempt: Attempt): Promise<Data> {
+async function openNew(attempt: Attempt): Promise<OpenedCore> {
   const { options, dataDir } = attempt;
   assertNeverRan(dataDir);
   const { identity, members, peers } =
     options.bootstrap ?? (await bootstrap(options.config, options.dial, options.logger));
   if (dataDir.hasLog) assertNoOrphanedLog(dataDir);
   dataDir.dropUnfinished();
+  // A member that joins has no list of members yet. It gets one with its first snapshot.
   const isNewCluster = members !== null;
   // Store format 2 keeps large values in value files, and older releases cannot read it. Only a new cluster starts with that
   // format. A member that joins may do so in the middle of an upgrade, and must be able to go back to the previous release.
@@ -246,20 +253,21 @@ async function openNew(attempt: Attempt): Promise<Data> {
   return { ...data, hardState, peers, rebuilt: false };
 }
 
-async function openExisting(attempt: Attempt): Promise<Data> {
+async function openExisting(attempt: Attempt): Promise<OpenedCore> {
   const { options, dataDir } = attempt;
   await forceIfAsked(options, dataDir);
   const identity = dataDir.readIdentity();
   // A member that finds its data damaged leaves this request for its next start.
-  const request = readRebuildRequest(dataDir);
-  if (request === null) assertLogExists(dataDir);
+  const rebuildRequest = readRebuildRequest(dataDir);
+  if (rebuildRequest === null) assertLogExists(dataDir);
   // A rebuild may replace the log. The member's last vote is restored below, so that it cannot vote twice in a term.
-  const savedVote = request === null ? null : await rebuild(options, dataDir, identity, request);
+  const savedVote =
+    rebuildRequest === null ? null : await rebuild(options, dataDir, identity, rebuildRequest);
   dataDir.dropUnusedStores();
   const data = await openLogAndStore(attempt, identity);
   const { wal, machine } = data;
   const hardState = await alignLogWithStore(wal, { ...data.hardState, ...savedVote }, machine);
-  if (request !== null) {
+  if (rebuildRequest !== null) {
     endRebuildRequest(dataDir);
     const fields = { index: machine.appliedIndex, revision: machine.store.revision };
     options.logger.info(fields, "rebuilt this member from its peers");
@@ -269,7 +277,7 @@ async function openExisting(attempt: Attempt): Promise<Data> {
     machine.members.list().length === 0
       ? await findPeers(options.config, readPeers(dataDir), identity, options)
       : [];
-  return { ...data, hardState, peers, rebuilt: request !== null };
+  return { ...data, hardState, peers, rebuilt: rebuildRequest !== null };
 }
 
 /**
@@ -279,7 +287,7 @@ async function openExisting(attempt: Attempt): Promise<Data> {
 async function openLogAndStore(
   { options, dataDir, lastRun, undo }: Attempt,
   identity: Identity,
-): Promise<Omit<Data, "peers" | "rebuilt">> {
+): Promise<Omit<OpenedCore, "peers" | "rebuilt">> {
   const { logger } = options;
   const msSince = (began: number): number => Math.round(performance.now() - began);
   const logBegan = performance.now();
@@ -298,17 +306,26 @@ async function openLogAndStore(
   undo.defer(ignoreErrors(() => machine.close()));
   await checkpoint?.close();
   const { keyCount, revision, loadedCheckpoint } = machine.store;
-  const replay = recovery.lastIndex - machine.appliedIndex;
-  const found = { keys: keyCount, revision, indexAt: loadedCheckpoint?.main ?? 0, replay };
-  logger.info({ logMs, storeMs, indexMs: msSince(indexBegan), ...found }, "opened log and store");
+  const entriesToReplay = recovery.lastIndex - machine.appliedIndex;
+  const checkpointRevision = loadedCheckpoint?.main ?? 0;
+  const contents = {
+    keys: keyCount,
+    revision,
+    indexAt: checkpointRevision,
+    replay: entriesToReplay,
+  };
+  logger.info(
+    { logMs, storeMs, indexMs: msSince(indexBegan), ...contents },
+    "opened log and store",
+  );
   const { hardState } = recovery;
   return { identity, wal, logDevice, machine, hardState, requestIds, openMachine };
 }
 
 /** Records on the disk that a new run (a lifetime of the process) has begun, and returns what the disk knew at this start. */
-function beginRunAndRecall(
+function beginRunAndReadRecollection(
   dataDir: DataDir,
-  { identity, hardState: { term }, wal }: Data,
+  { identity, hardState: { term }, wal }: OpenedCore,
 ): Recalled {
   const runs = beginRun(dataDir, readRuns(dataDir));
   const seen = readSeen(dataDir, identity);
@@ -334,6 +351,7 @@ export async function createMember(
   undo.defer(ignoreErrors(() => wal.close()));
   await alignLogWithStore(wal, recovery.hardState, machine);
   const { revision } = machine.store;
+  // `undo` would ignore a failure to close, which must keep the identity from being written.
   undo.move();
   await machine.close();
   await wal.close();
@@ -426,9 +444,9 @@ async function rebuild(
   // Checks that the log opens, and returns the index of the entry before its first one.
   const probeLog = async (): Promise<number> => {
     const { wal } = await openWal(options, dataDir, identity);
-    const before = wal.firstIndex() - 1;
+    const indexBeforeFirst = wal.firstIndex() - 1;
     await wal.close();
-    return before;
+    return indexBeforeFirst;
   };
   return await repair({ config, logger, dataDir, dial, identity, probeLog }, request);
 }
@@ -456,9 +474,9 @@ function assertLogExists(dataDir: DataDir): void {
 function assertNoOrphanedLog(dataDir: DataDir): void {
   // The interrupted start may have had other flags, and so another identity.
   const anyIdentity = null;
-  const { map, hardState } = recoverReadOnly(new ReadOnlyDevice(dataDir.wal), anyIdentity);
+  const { map: logMap, hardState } = recoverReadOnly(new ReadOnlyDevice(dataDir.wal), anyIdentity);
   const { term, vote } = hardState;
-  const isUnused = map.last <= BOOTSTRAP_INDEX && term <= BOOTSTRAP_TERM && vote === NO_MEMBER;
+  const isUnused = logMap.last <= BOOTSTRAP_INDEX && term <= BOOTSTRAP_TERM && vote === NO_MEMBER;
   if (isUnused) return;
   throw new QuorateError(
     "configuration",

@@ -16,6 +16,7 @@ export function peerUrls(initial: string, help: string): Flag<readonly HostUrl[]
   return urls(initial, help, parsePeerUrl);
 }
 
+/** Makes a flag return its URLs as texts in a normalized spelling. See `toPlainUrl`. */
 export function plain(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]> {
   return map(flag, (all) => all.map(toPlainUrl));
 }
@@ -27,7 +28,10 @@ export function written(flag: Flag<readonly HostUrl[]>): Flag<readonly string[]>
   return map(flag, (all) => [...new Set(all.map(toWrittenUrl))]);
 }
 
-/** Parses a URL to listen on or to advertise: http and https need a port, unix and unixs (with TLS) a path. */
+/**
+ * Parses a URL to listen on or to advertise: http and https need a port, unix and unixs (with TLS) a path. `where` names the
+ * origin of the text, such as a flag, in error messages.
+ */
 export function parseUrl(where: string, text: string): HostUrl {
   const url = parseHostUrl(text);
   if (url === null)
@@ -91,6 +95,7 @@ export function toPlainUrl(url: HostUrl): string {
 
 /** Returns the URL as etcd lists it, which keeps the capital letters in its host. */
 export function toWrittenUrl(url: HostUrl): string {
-  const rest = `${url.host}${isUnix(url) ? url.path : ""}`.toWellFormed();
-  return `${url.protocol}//${rest.replaceAll(/[^!-~]+/g, encodeURIComponent)}`;
+  const address = `${url.host}${isUnix(url) ? url.path : ""}`.toWellFormed();
+  // Everything but visible ASCII characters is percent-encoded.
+  return `${url.protocol}//${address.replaceAll(/[^!-~]+/g, encodeURIComponent)}`;
 }

@@ -1,7 +1,9 @@
 /**
- * Reads and writes etcd's WAL. A file is a series of frames. A frame begins with 8 little-endian bytes, whose lower 7 are the
- * length of a `walpb.Record`. The record follows, padded to a multiple of 8 bytes. Zeros follow the last frame. The CRC of a
- * record covers its data and the data of all records before it, across files.
+ * Reads etcd's WAL, to adopt the data directory of a stopped etcd, and writes one, to convert a directory back to etcd's format.
+ *
+ * A file is a series of frames. A frame begins with 8 little-endian bytes, whose lower 7 are the length of a `walpb.Record`. The
+ * record follows, padded to a multiple of 8 bytes. Zeros follow the last frame. The CRC of a record covers its data and the data
+ * of all records before it, across files.
  */
 import { existsSync, readdirSync } from "node:fs";
 import type { FileHandle } from "node:fs/promises";
@@ -46,7 +48,7 @@ export interface EtcdPosition {
   readonly term: number;
 }
 
-/** A snapshot record of the WAL. `ids` are the members at its entry. etcd 3.4 records no members. */
+/** A snapshot record of the WAL. `ids` are the voters and learners at the entry `index`. etcd 3.4 records no members. */
 export interface WalSnapshot {
   readonly index: number;
   readonly term: number;
@@ -102,12 +104,13 @@ export class EtcdLog {
     return this.#snapshots.filter(({ index }) => index <= this.commit);
   }
 
+  /** The newest committed snapshot. */
   get snapshot(): WalSnapshot | null {
     return this.snapshots.at(-1) ?? null;
   }
 
-  #readFile(path: string, file: Buffer, isLast: boolean): void {
-    for (let at = 0; at + HEADER_BYTES <= file.length && file.readBigUInt64LE(at) !== 0n;) {
+  #readFile(path: string, file: Buffer, isLastFile: boolean): void {
+    for (let at = 0; hasFrameAt(file, at);) {
       const start = at + HEADER_BYTES;
       const length = Number(BigInt.asUintN(56, file.readBigUInt64LE(at)));
       const lastHeaderByte = file.readUInt8(start - 1);
@@ -116,7 +119,7 @@ export class EtcdLog {
       const record =
         end > file.length ? null : this.#decodeAndVerify(file.subarray(start, start + length));
       // A crash may leave a half-written frame at the end of the last file. The log ends there.
-      if (record === null && isLast && isTorn(file, start, end)) return;
+      if (record === null && isLastFile && isTorn(file, start, end)) return;
       try {
         if (record === null) throw new Error("its checksum is wrong");
         this.#add(record.number(RECORD.type), record.bytes(RECORD.data));
@@ -132,12 +135,13 @@ export class EtcdLog {
   #decodeAndVerify(bytes: Uint8Array): Fields | null {
     try {
       const record = new Fields(bytes);
-      const stored = record.number(RECORD.crc);
+      const storedCrc = record.number(RECORD.crc);
       // Each file begins with a record of the running checksum. etcd deletes old files, so the first such record cannot be
       // checked.
-      const isFirst = record.number(RECORD.type) === RecordType.crc && this.#crc === 0;
-      if (!isFirst && stored !== crc32c(record.bytes(RECORD.data), this.#crc)) return null;
-      this.#crc = stored;
+      const isFirstCrcRecord = record.number(RECORD.type) === RecordType.crc && this.#crc === 0;
+      if (!isFirstCrcRecord && storedCrc !== crc32c(record.bytes(RECORD.data), this.#crc))
+        return null;
+      this.#crc = storedCrc;
       return record;
     } catch {
       return null;
@@ -187,6 +191,10 @@ export class EtcdLog {
     // Copied, since a view would keep the whole file in memory.
     if (isNeeded) this.entries.push({ type, term, index, data: Buffer.from(data) });
   }
+}
+
+function hasFrameAt(file: Buffer, at: number): boolean {
+  return at + HEADER_BYTES <= file.length && file.readBigUInt64LE(at) !== 0n;
 }
 
 /** Whether a crash interrupted the frame's write, by etcd's rule: the file ends within it, or one of its sectors is all zeros. */

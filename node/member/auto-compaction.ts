@@ -6,7 +6,7 @@ import type { Config } from "../config/config.ts";
 
 const HOUR_MS = 3_600_000;
 const REVISION_MODE_EVERY_MS = 5 * 60_000;
-const SAMPLES_A_PERIOD = 10;
+const SAMPLES_PER_INTERVAL = 10;
 
 /** Decides when to compact. `tick` is called once a second, and returns the revision to compact to now, or null. */
 export class AutoCompaction {
@@ -15,7 +15,7 @@ export class AutoCompaction {
   #samples: { readonly at: number; readonly revision: number }[] = [];
   #lastSampleMs = Number.NEGATIVE_INFINITY;
   #lastCompactionMs: number | null = null;
-  #lastRevision = 0;
+  #lastTargetRevision = 0;
 
   constructor(mode: Config["autoCompaction"]) {
     this.#mode = mode;
@@ -42,32 +42,33 @@ export class AutoCompaction {
   /** Keeps the history of the last `periodMs`. Compacts once in each period, or once an hour if the period is longer. */
   #periodic(nowMs: number, revision: number, periodMs: number): number | null {
     const everyMs = Math.min(periodMs, HOUR_MS);
-    if (nowMs - this.#lastSampleMs < everyMs / SAMPLES_A_PERIOD) return null;
+    if (nowMs - this.#lastSampleMs < everyMs / SAMPLES_PER_INTERVAL) return null;
     this.#lastSampleMs = nowMs;
     this.#samples.push({ at: nowMs, revision });
     this.#lastCompactionMs ??= nowMs;
     if (nowMs - this.#lastCompactionMs < everyMs) return null;
-    // Find the newest sample that is at least `periodMs` old, and drop the samples up to it. -1 means that there is none.
-    let old = -1;
+    // The target is the revision of the newest sample that is at least `periodMs` old, or -1 if there is none. That sample and
+    // the older ones are dropped. The sample that was just taken always stays.
+    let target = -1;
     while (this.#samples.length > 1 && (this.#samples[0]?.at ?? nowMs) <= nowMs - periodMs) {
-      old = this.#samples.shift()?.revision ?? -1;
+      target = this.#samples.shift()?.revision ?? -1;
     }
-    if (old < 0) return null;
+    if (target < 0) return null;
     this.#lastCompactionMs = nowMs;
-    return this.#advance(old);
+    return this.#acceptTarget(target);
   }
 
-  #byCount(nowMs: number, revision: number, keep: number): number | null {
+  #byCount(nowMs: number, revision: number, keptRevisions: number): number | null {
     this.#lastCompactionMs ??= nowMs;
     if (nowMs - this.#lastCompactionMs < REVISION_MODE_EVERY_MS) return null;
     this.#lastCompactionMs = nowMs;
-    return this.#advance(revision - keep);
+    return this.#acceptTarget(revision - keptRevisions);
   }
 
   /** Returns `revision` as the next one to compact to, or null if it is not positive or was already returned last time. */
-  #advance(revision: number): number | null {
-    if (revision <= 0 || revision === this.#lastRevision) return null;
-    this.#lastRevision = revision;
+  #acceptTarget(revision: number): number | null {
+    if (revision <= 0 || revision === this.#lastTargetRevision) return null;
+    this.#lastTargetRevision = revision;
     return revision;
   }
 }

@@ -4,17 +4,17 @@ import type { Registry } from "prom-client";
 import { expose, prefixed } from "../../src/process/metrics.ts";
 import { fromProc, limitOf, openFiles } from "../runtime/process-limits.ts";
 
-const MICROSECONDS = 1e6;
+const MICROSECONDS_PER_SECOND = 1e6;
 
 export function exposeProcess(registry: Registry): void {
   exposeTraffic(registry);
   const { gauge, counter } = prefixed(registry, "");
   const startedAt = Date.now() / 1000 - process.uptime();
-  const limit = limitOf("Max open files");
-  const addressSpace = limitOf("Max address space");
+  const openFilesMax = limitOf("Max open files");
+  const addressSpaceBytesMax = limitOf("Max address space");
   counter("process_cpu_seconds_total", "Total user and system CPU time spent in seconds.", () => {
     const { user, system } = process.cpuUsage();
-    return (user + system) / MICROSECONDS;
+    return (user + system) / MICROSECONDS_PER_SECOND;
   });
   gauge(
     "process_start_time_seconds",
@@ -28,12 +28,12 @@ export function exposeProcess(registry: Registry): void {
   gauge(
     "process_virtual_memory_max_bytes",
     "Maximum amount of virtual memory available in bytes.",
-    () => addressSpace,
+    () => addressSpaceBytesMax,
   );
   gauge("process_open_fds", "Number of open file descriptors.", openFiles);
-  gauge("process_max_fds", "Maximum number of open file descriptors.", () => limit);
+  gauge("process_max_fds", "Maximum number of open file descriptors.", () => openFilesMax);
   gauge("os_fd_used", "The number of used file descriptors.", openFiles);
-  gauge("os_fd_limit", "The file descriptor limit.", () => limit);
+  gauge("os_fd_limit", "The file descriptor limit.", () => openFilesMax);
 }
 
 function virtualBytes(): number {
@@ -46,7 +46,7 @@ function virtualBytes(): number {
 /** Exposes the network traffic. The counters cover the whole network namespace of the process, which in Kubernetes is the pod. */
 function exposeTraffic(registry: Registry): void {
   const counter = (name: string, help: string, field: string): void =>
-    expose(registry, "counter", name, help, () => trafficOf(field));
+    expose(registry, "counter", name, help, () => readIpCounter(field));
   counter(
     "process_network_receive_bytes_total",
     "Number of bytes received by the process over the network.",
@@ -60,7 +60,7 @@ function exposeTraffic(registry: Registry): void {
 }
 
 /** Returns an IP counter from /proc/self/net/netstat, which has a line with names, followed by a line with values. */
-function trafficOf(field: string): number {
+function readIpCounter(field: string): number {
   return fromProc(() => {
     const lines = readFileSync("/proc/self/net/netstat", "utf8").split("\n");
     const [names = [], values = []] = lines

@@ -1,5 +1,6 @@
 /**
- * The member's record of events. Three rules keep a flood of events from displacing what happened last night:
+ * The member's record of events, from which `quorate ctl doctor` and the console tell what has happened. It is kept in memory and
+ * saved to a file. Three rules keep a flood of events from displacing what happened last night:
  * - A condition that lasts or repeats is recorded as an episode: one event with a duration.
  * - Each kind and cause has a budget. Events beyond the budget are only counted, in one summary event.
  * - A full record drops events of the kind and cause that have the most.
@@ -56,7 +57,7 @@ export interface RecordClock {
 interface OpenEpisode {
   readonly event: Episode;
   /** False if the budget was used up. The episode is then only counted in a summary. */
-  readonly isKept: boolean;
+  readonly isRecorded: boolean;
   /** When the condition began, which may be before the episode was opened. */
   readonly beganMs: number;
   readonly openedMs: number;
@@ -73,15 +74,20 @@ export class EventRecord {
   /** By ascending sequence number. */
   #events: Episode[] = [];
   #sequence = 0;
-  readonly #open = new Map<string, OpenEpisode>();
+  readonly #openEpisodes = new Map<string, OpenEpisode>();
   /** For each kind and cause, the time at which its budget will be full again. */
-  readonly #refilledAtMs = new Map<string, number>();
+  readonly #budgetFullAtMs = new Map<string, number>();
   readonly #unsaved = new Set<Episode>();
   #loading: Promise<void> | null = null;
   #saving: Promise<void> | null = null;
-  /** The earliest time for the next save. It is Infinity until the file has been read, and after `close`. */
-  #savesFromMs = Infinity;
-  #isFailing = false;
+  /**
+   * The earliest time for the next save:
+   * - Infinity (never) until the file has been read, and after `close`.
+   * - -Infinity (at once) when the file has been read.
+   * - The time of the retry after a failed save.
+   */
+  #nextSaveAtMs = Infinity;
+  #hasSaveFailed = false;
 
   constructor(path: string, logger: Logger, clock: RecordClock = SYSTEM_CLOCK) {
     this.#file = new EventFile(path);
@@ -96,31 +102,31 @@ export class EventRecord {
 
   /** Records something that has happened now, unless `unixMs` says otherwise. */
   add(fields: NewEvent): void {
-    if (this.#trySpendBudget(fields)) this.#keep(this.#build(fields));
+    if (this.#trySpendBudget(fields)) this.#record(this.#build(fields));
   }
 
   /**
-   * Notes that a condition has held for the last `sinceMs`, and returns its episode. Conditions with the same kind, cause, peer,
-   * address, user, and `subject` share an episode.
+   * Notes that a condition has held for the last `heldForMs`, and returns its episode. Conditions with the same kind, cause,
+   * peer, address, user, and `subject` share an episode.
    */
-  episode(fields: NewEvent, sinceMs: number = 0, subject: string = ""): Episode {
+  episode(fields: NewEvent, heldForMs: number = 0, subject: string = ""): Episode {
     const key = keyOf(fields) + subject;
     const nowMs = this.#clock.now();
-    let open = this.#open.get(key);
+    let open = this.#openEpisodes.get(key);
     if (open === undefined || nowMs - open.openedMs >= EPISODE_MS_MAX) {
-      // An episode that continues one of the maximum length must not overlap it.
-      const beganMs = Math.max(nowMs - sinceMs, open?.lastMs ?? -Infinity);
+      // If `open` exists here, it has reached the maximum length. The new episode then begins no earlier than that one ends.
+      const beganMs = Math.max(nowMs - heldForMs, open?.lastMs ?? -Infinity);
       this.#end(key);
       const unixMs = this.#clock.unixMs() - (nowMs - beganMs);
       const event = this.#build({ ...fields, unixMs, isOngoing: true });
-      const isKept = fields.isSummary === true || this.#trySpendBudget(fields);
-      open = { event, isKept, beganMs, openedMs: nowMs, lastMs: nowMs };
-      this.#open.set(key, open);
-      if (isKept) this.#keep(event);
+      const isRecorded = fields.isSummary === true || this.#trySpendBudget(fields);
+      open = { event, isRecorded, beganMs, openedMs: nowMs, lastMs: nowMs };
+      this.#openEpisodes.set(key, open);
+      if (isRecorded) this.#record(event);
     }
     open.lastMs = nowMs;
     open.event.durationMs = Math.round(nowMs - open.beganMs);
-    if (open.isKept) this.#unsaved.add(open.event);
+    if (open.isRecorded) this.#unsaved.add(open.event);
     return open.event;
   }
 
@@ -143,7 +149,7 @@ export class EventRecord {
     const found = this.#events.filter(
       (event) => endOf(event) >= sinceUnixMs && (wanted.size === 0 || wanted.has(event.kind)),
     );
-    return found.slice(-limit);
+    return found.slice(-limit); // A limit of 0 returns all.
   }
 
   /** The time of the oldest event; 0 if there are no events. */
@@ -154,7 +160,8 @@ export class EventRecord {
   /** Called once a second. Ends the episodes whose condition has stopped occurring, and saves the changes. */
   tick(): void {
     const nowMs = this.#clock.now();
-    for (const [key, { lastMs }] of this.#open) if (nowMs - lastMs >= QUIET_MS) this.#end(key);
+    for (const [key, { lastMs }] of this.#openEpisodes)
+      if (nowMs - lastMs >= QUIET_MS) this.#end(key);
     this.#maybeSave();
   }
 
@@ -163,35 +170,35 @@ export class EventRecord {
     await this.#loading;
     await this.#saving;
     // Save now even if the next retry is not due yet, because there is no later chance.
-    if (this.#savesFromMs < Infinity) this.#savesFromMs = -Infinity;
+    if (this.#nextSaveAtMs < Infinity) this.#nextSaveAtMs = -Infinity;
     this.#maybeSave();
-    this.#savesFromMs = Infinity;
+    this.#nextSaveAtMs = Infinity;
     await this.#saving;
   }
 
   async #load(): Promise<void> {
-    const earlier: Episode[] = await this.#file.read();
-    for (const event of earlier) event.isOngoing = false;
-    this.#maybeAppendClockJump(earlier);
+    const storedEvents: Episode[] = await this.#file.read();
+    for (const event of storedEvents) event.isOngoing = false;
+    this.#maybeAppendClockJump(storedEvents);
     // The events that were added while the file was read are renumbered to follow the stored ones.
-    const lastSequence = earlier.at(-1)?.sequence ?? 0;
+    const lastSequence = storedEvents.at(-1)?.sequence ?? 0;
     for (const event of this.#events) event.sequence += lastSequence;
     this.#sequence += lastSequence;
-    this.#events = [...earlier, ...this.#events];
+    this.#events = [...storedEvents, ...this.#events];
     this.#trim();
-    this.#savesFromMs = -Infinity;
+    this.#nextSaveAtMs = -Infinity;
   }
 
   /** Appends a jump to the events of earlier runs if they end in the future, which shows that the clock was set back. */
-  #maybeAppendClockJump(earlier: Episode[]): void {
+  #maybeAppendClockJump(storedEvents: Episode[]): void {
     // Events before the last recorded jump do not count, because their times come from yet another setting of the clock.
-    const lastJump = earlier.findLastIndex(({ kind }) => kind === "clockJump");
-    const latestEndUnixMs = Math.max(...earlier.slice(Math.max(0, lastJump)).map(endOf));
+    const lastJump = storedEvents.findLastIndex(({ kind }) => kind === "clockJump");
+    const latestEndUnixMs = Math.max(...storedEvents.slice(Math.max(0, lastJump)).map(endOf));
     const aheadMs = latestEndUnixMs - this.#clock.unixMs();
     if (aheadMs >= JUMP_MS_MIN) {
       const jump = this.#build({ kind: "clockJump", cause: "backward", worstMs: aheadMs });
-      jump.sequence = (earlier.at(-1)?.sequence ?? 0) + 1;
-      earlier.push(jump);
+      jump.sequence = (storedEvents.at(-1)?.sequence ?? 0) + 1;
+      storedEvents.push(jump);
       this.#unsaved.add(jump);
     }
   }
@@ -205,18 +212,18 @@ export class EventRecord {
   #trySpendBudget({ kind, cause }: NewEvent): boolean {
     const key = `${kind} ${cause}`;
     const nowMs = this.#clock.now();
-    // Each event delays the time at which the budget is full again by `REFILL_MS`. The budget is used up when that time is more
-    // than `BURST_EVENTS` such delays away.
-    const refilledAtMs = Math.max(nowMs, this.#refilledAtMs.get(key) ?? nowMs) + REFILL_MS;
-    if (refilledAtMs - nowMs > BURST_EVENTS * REFILL_MS) {
+    // A token bucket, stored as one time. Each event delays the time at which the budget is full again by `REFILL_MS`. The budget
+    // is used up when that time is more than `BURST_EVENTS` such delays away.
+    const budgetFullAtMs = Math.max(nowMs, this.#budgetFullAtMs.get(key) ?? nowMs) + REFILL_MS;
+    if (budgetFullAtMs - nowMs > BURST_EVENTS * REFILL_MS) {
       this.episode({ kind, cause, isSummary: true } as NewEvent).count++;
       return false;
     }
-    this.#refilledAtMs.set(key, refilledAtMs);
+    this.#budgetFullAtMs.set(key, budgetFullAtMs);
     return true;
   }
 
-  #keep(event: Episode): void {
+  #record(event: Episode): void {
     event.sequence = ++this.#sequence;
     this.#events.push(event);
     this.#unsaved.add(event);
@@ -225,9 +232,9 @@ export class EventRecord {
   }
 
   #end(key: string): void {
-    const open = this.#open.get(key);
+    const open = this.#openEpisodes.get(key);
     if (open !== undefined) open.event.isOngoing = false;
-    this.#open.delete(key);
+    this.#openEpisodes.delete(key);
   }
 
   #trim(): void {
@@ -238,7 +245,7 @@ export class EventRecord {
   }
 
   #maybeSave(): void {
-    if (this.#unsaved.size === 0 || this.#clock.now() < this.#savesFromMs) return;
+    if (this.#unsaved.size === 0 || this.#clock.now() < this.#nextSaveAtMs) return;
     this.#saving ??= this.#save().finally(() => (this.#saving = null));
   }
 
@@ -249,12 +256,13 @@ export class EventRecord {
     try {
       if (this.#file.needsRewrite) await this.#file.rewrite([...this.#events]);
       else await this.#file.append(unsaved);
-      this.#isFailing = false;
+      this.#hasSaveFailed = false;
     } catch (error) {
       for (const event of unsaved) this.#unsaved.add(event);
-      this.#savesFromMs = Math.max(this.#savesFromMs, this.#clock.now() + RETRY_MS);
-      if (!this.#isFailing) this.#logger.warn({ reason: String(error) }, "cannot save the events");
-      this.#isFailing = true;
+      this.#nextSaveAtMs = Math.max(this.#nextSaveAtMs, this.#clock.now() + RETRY_MS);
+      if (!this.#hasSaveFailed)
+        this.#logger.warn({ reason: String(error) }, "cannot save the events");
+      this.#hasSaveFailed = true;
     }
   }
 }
@@ -281,7 +289,7 @@ function storable(value: unknown): unknown {
 function chooseDropped(events: readonly MemberEvent[], count: number): Set<MemberEvent> {
   // Each cause's events are listed newest first, so that `pop` takes the oldest.
   const kinds = [...Map.groupBy(events.toReversed(), ({ kind }) => kind).values()].map((all) => ({
-    length: all.length,
+    length: all.length, // the events of this kind that are not chosen yet
     causes: [...Map.groupBy(all, ({ cause }) => cause).values()],
   }));
   const dropped = new Set<MemberEvent>();

@@ -1,6 +1,7 @@
 /**
- * The Follow service, for a cluster that follows another one, called its source. The leader answers, because only the leader
- * reads from the source.
+ * The Follow service, which reports on a standby or a read replica, and makes a standby take over. The cluster that it follows is
+ * called its source. Only the leader reads from the source, so every call but `role` runs on the leader. Other members pass the
+ * call on with the peer RPC in `via`.
  */
 import { encodeFollowRoleResponse } from "../../src/api/gen/follow.ts";
 import { Peer } from "../../src/api/gen/methods.ts";
@@ -14,7 +15,7 @@ import { headerOf } from "./headers.ts";
 import type { LeaderCall } from "./row.ts";
 
 /** The default for how long a switch may keep the source frozen. */
-const FREEZE_MS = 10_000;
+const FREEZE_MS_DEFAULT = 10_000;
 const FREEZE_MS_MAX = 600_000;
 
 /** Reports the status. First waits for everything that was committed before the call, such as the end of a takeover. */
@@ -23,6 +24,7 @@ export const status: LeaderCall<typeof Peer.followStatus> = {
   kind: "read",
   async run(context) {
     await linearize(context);
+    // `successor` adds a problem or a warning if another cluster may be taking writes too.
     const response = { ...(await context.sourceReader.status()), ...context.successor.report() };
     const { alarms, store } = context.machine;
     return { ...response, isFrozen: alarms.isFrozen, header: headerOf(context, store.revision) };
@@ -42,7 +44,9 @@ export const switchOver: LeaderCall<typeof Peer.followSwitch> = {
         `quorate: the source may be frozen for up to ${FREEZE_MS_MAX} ms, not for ${maxFreezeMs}`,
       );
     }
-    const response = await context.sourceReader.switch(maxFreezeMs === 0 ? FREEZE_MS : maxFreezeMs);
+    const response = await context.sourceReader.switch(
+      maxFreezeMs === 0 ? FREEZE_MS_DEFAULT : maxFreezeMs,
+    );
     return { ...response, header: headerOf(context, context.machine.store.revision) };
   },
 };
@@ -70,6 +74,7 @@ export const begin: LeaderCall<typeof Peer.followBegin> = {
   },
 };
 
+/** Reports whether this cluster takes writes, and from which cluster it has taken over. Any member answers this itself. */
 export function role(context: FollowContext, call: UnaryCall): void {
   linearize(context).then(
     () => {

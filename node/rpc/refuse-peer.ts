@@ -5,7 +5,10 @@ import type { MemberId } from "../../src/raft/types.ts";
 import { refusalOf } from "../peer/handshake.ts";
 import type { ClusterContext } from "./context.ts";
 
-/** Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. */
+/**
+ * Returns why this member rejects a peer with the handshake `theirs`, or "" if it accepts the peer. `protocolNeeded` is the
+ * lowest version of the peer protocol with which a member can apply the log.
+ */
 export function refusePeer(
   { identity, machine, loop }: ClusterContext,
   theirs: Handshake,
@@ -19,8 +22,8 @@ export function refusePeer(
 }
 
 /**
- * Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. A member
- * has such a `problem` if it runs on a wrong disk: one that lacks data that it had before, or has another history.
+ * Returns the error that keeps peers from copying this member's data or comparing theirs with it, or null if they may. The data
+ * is withheld if the member runs on a wrong disk: one that lacks data that it had before, or has another history.
  */
 export function withheld({ admission: { problem } }: ClusterContext): QuorateError | null {
   return problem === null ? null : new QuorateError("unavailable", problem);

@@ -1,7 +1,7 @@
 /**
- * Sends the events of a watcher, in one response or in several. There are two ways to divide the events. Parts are ordinary
- * responses that are small enough to be cheap for grpc-go. Fragments are etcd's way to send a very large response to a client
- * that has asked for them.
+ * Sends the events of a watcher, in one response or in several. There are two ways to divide the events:
+ * - Parts are ordinary, complete responses that are small enough to be cheap for grpc-go, which etcd's Go client uses.
+ * - Fragments are etcd's way to send a very large response to a client that has asked for them. The client joins them again.
  */
 import { encodeWatchEventsRaw, type HeaderFields } from "../../src/api/fast-encoders.ts";
 import { giveBuffer, takeBuffer } from "../../src/base/buffer-pool.ts";
@@ -25,6 +25,7 @@ const SPLIT_BYTES_MAX = 8 * SMALL_BYTES_MAX;
  * allocate new memory.
  */
 const POOLED_BYTES_MIN = 128 * 1024;
+/** The protobuf tag of the field `events` in a WatchResponse. */
 const TAG_EVENTS = 0x5a;
 /** The values of a response's field `fragment`, which tells the client whether to wait for more of the same response. */
 const MORE_FOLLOWS = true;
@@ -38,38 +39,52 @@ export function sendEvents(
   { watchId, revision, events, fragment: wantsFragments, isLive }: WatchResponseParts,
 ): void {
   const bytes = bytesOf(events);
-  // Only a live watcher, which gets the newest events, receives parts. The header of a part has the revision of its last event. A
-  // watcher that is catching up gets the store's newer revision in its other headers, so parts would make the revisions go back
-  // and forth.
+  // Only a live watcher, which gets the newest events, receives parts. A watcher that is catching up gets the store's current
+  // revision in its headers, while a part has the revision of its last event. With the store at revision 900 and the watcher at
+  // 100, parts would make its headers go back and forth: 900, 120, 900.
   const isSplit = isLive === true && bytes > SMALL_BYTES_MAX && bytes <= SPLIT_BYTES_MAX;
   const parts = isSplit ? smallParts(events) : null;
   if (parts !== null) {
     for (const part of parts) {
-      // As in etcd, a watcher that keeps up has all events up to the revision in the header.
-      const upTo = part === parts.at(-1) ? revision : revisionOfEvent(part.at(-1) as Uint8Array);
-      call.send(encodeWatchEventsRaw(context.header(upTo), watchId, part, COMPLETE));
+      // As in etcd, a header tells a live watcher that it has all events up to that revision. So only the last part may have the
+      // store's revision.
+      const isLast = part === parts.at(-1);
+      const headerRevision = isLast ? revision : revisionOfEvent(part.at(-1) as Uint8Array);
+      call.send(encodeWatchEventsRaw(context.header(headerRevision), watchId, part, COMPLETE));
     }
     return;
   }
   const header = context.header(revision);
   if (!wantsFragments) {
-    sendOne(call, header, watchId, events, COMPLETE);
+    sendResponse(call, header, watchId, events, COMPLETE);
     return;
   }
   const fragmentBytesMax = context.config.maxRequestBytes + FRAGMENT_OVERHEAD_BYTES;
+  sendFragments(call, header, watchId, events, fragmentBytesMax);
+}
+
+/** Sends the events in fragments of at most `fragmentBytesMax`. A larger event gets a fragment of its own. */
+function sendFragments(
+  call: StreamCall,
+  header: HeaderFields,
+  watchId: WatchId,
+  events: Events,
+  fragmentBytesMax: number,
+): void {
   let from = 0;
   let fragmentBytes = 0;
   for (const [at, event] of events.entries()) {
     if (at > from && fragmentBytes + event.length > fragmentBytesMax) {
-      sendOne(call, header, watchId, events.slice(from, at), MORE_FOLLOWS);
+      sendResponse(call, header, watchId, events.slice(from, at), MORE_FOLLOWS);
       from = at;
       fragmentBytes = 0;
     }
     fragmentBytes += event.length;
   }
-  sendOne(call, header, watchId, events.slice(from), COMPLETE);
+  sendResponse(call, header, watchId, events.slice(from), COMPLETE);
 }
 
+/** The size of an event in a response: its tag, its length, and its bytes. */
 function fieldBytes({ length }: Uint8Array): number {
   return 1 + varintSize(length) + length;
 }
@@ -103,7 +118,7 @@ function smallParts(events: Events): Events[] | null {
   return parts;
 }
 
-function sendOne(
+function sendResponse(
   call: StreamCall,
   header: HeaderFields,
   watchId: WatchId,

@@ -14,8 +14,9 @@ import { INSTALL_PATH, withImage } from "./install-manifest.ts";
 import { ROOT } from "./programs.ts";
 
 const SAMPLE_PATH = "manifests/samples/cluster-smallest.yaml";
+/** The name of the sample cluster. */
 export const SAMPLE = "kv";
-/** Selects what the operator creates for the sample. */
+/** The kubectl argument that selects what the operator creates for the sample cluster. */
 export const OF_SAMPLE: string = `--selector=${CLUSTER_LABEL}=${SAMPLE}`;
 export const SHELL: string = `${SAMPLE}-shell`;
 export const OPERATOR = "quorate-operator";
@@ -46,7 +47,10 @@ function labeled<T extends KubeObject>(object: T): T {
   return { ...object, metadata: { ...object.metadata, labels } };
 }
 
-/** Returns the objects of the install manifest. The namespace is returned separately, because other things may use it too. */
+/**
+ * Returns the objects of the install manifest. The Namespace object is in a list of its own and gets no label, because other
+ * things may use that namespace too.
+ */
 export function operatorObjects(image?: Image): {
   namespace: KubeObject[];
   objects: KubeObject[];
@@ -61,6 +65,7 @@ export function operatorObjects(image?: Image): {
   };
 }
 
+/** Returns the sample QuorateCluster. The fields of `storage` replace those in its `spec.storage`. */
 export function sampleCluster(namespace: string, storage: object): KubeObject {
   const { metadata, spec, ...sample } = parse(
     readFileSync(join(ROOT, SAMPLE_PATH), "utf8"),

@@ -14,7 +14,7 @@ export function groupPath(resource: Resource): string {
 /** Returns the path of a collection. `namespace` is null for all namespaces, and for cluster-scoped kinds. */
 export function collectionPath(resource: Resource, namespace: string | null): string {
   const scope =
-    resource.namespaced && namespace !== null ? `/namespaces/${segment(namespace)}` : "";
+    resource.namespaced && namespace !== null ? `/namespaces/${checkedSegment(namespace)}` : "";
   return `${groupPath(resource)}${scope}/${resource.plural}`;
 }
 
@@ -26,8 +26,8 @@ export function objectPath(resource: Resource, ref: ObjectRef, subresource?: str
   if (resource.namespaced && ref.namespace === null) {
     throw new KubeError("invalid", `${resource.kind} ${ref.name} has no namespace`);
   }
-  const below = subresource === undefined ? "" : `/${subresource}`;
-  return `${collectionPath(resource, ref.namespace)}/${segment(ref.name)}${below}`;
+  const subresourcePath = subresource === undefined ? "" : `/${subresource}`;
+  return `${collectionPath(resource, ref.namespace)}/${checkedSegment(ref.name)}${subresourcePath}`;
 }
 
 /** Returns the query string with its leading question mark, or "" if there are no parameters. */
@@ -40,7 +40,8 @@ export function queryText(query: Query): string {
   return text === "" ? "" : `?${text}`;
 }
 
-function segment(text: string): string {
+/** Encodes a name as one segment of a path. Throws if the name would lead to another path. */
+function checkedSegment(text: string): string {
   if (text === "" || text === "." || text === ".." || text.includes("/")) {
     throw new KubeError("invalid", `"${text}" is not a valid object name`);
   }

@@ -1,5 +1,6 @@
 /**
- * The format of a record in the store, and the totals that are kept for each bucket.
+ * The format of a record in the store, and the totals that are kept for each bucket. A bucket is a key space of the store,
+ * such as the keys or the leases: see buckets.ts.
  *
  * ```
  * record key   = bucket (1 byte) | key within the bucket
@@ -89,6 +90,7 @@ export function checkedPayloadIn(
     const crc = crc32(payload, shortCrc(keys, keyFrom, keyEnd));
     if (crc === readU32(bytes, payloadEnd)) return payload;
   }
+  // The record is damaged. The slower function throws the error that describes it.
   return checkedPayload(keys.subarray(keyFrom, keyEnd), bytes.subarray(from, end));
 }
 
@@ -126,6 +128,7 @@ export function hashRecordKey(recordKey: Uint8Array): number {
 export class BucketTotals {
   count = 0;
   bytes = 0;
+  /** `low` and `high` are the two sums of the digest. */
   low = 0;
   high = 0;
 

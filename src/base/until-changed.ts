@@ -1,13 +1,13 @@
 /**
- * Waits until another thread changes a shared value. The function also polls, so that a lost notification only delays the
- * threads.
+ * Waits until another thread changes a shared value. The function also polls, because on a busy machine the promise of
+ * `Atomics.waitAsync` can stay pending although the other thread has notified. Such a lost notification then only causes a delay.
  */
-const LOOK_EVERY_MS = 250;
+const POLL_EVERY_MS = 250;
 
 interface Wait {
   readonly memory: Int32Array;
   readonly slot: number;
-  readonly seen: number;
+  readonly oldValue: number;
   readonly resolve: () => void;
 }
 
@@ -16,28 +16,30 @@ const waits: Wait[] = [];
 let timer: NodeJS.Timeout | null = null;
 
 /**
- * Resolves once the number at `slot` differs from `seen`, or when a notification arrives. A notification may belong to an earlier
- * change, so the caller must check the number again.
+ * Resolves once the number at `slot` differs from `oldValue`, or when a notification arrives. A notification may belong to an
+ * earlier change, so the caller must check the number again.
  */
-export function untilChanged(memory: Int32Array, slot: number, seen: number): Promise<void> {
-  const notified = Atomics.waitAsync(memory, slot, seen);
+export function untilChanged(memory: Int32Array, slot: number, oldValue: number): Promise<void> {
+  const notified = Atomics.waitAsync(memory, slot, oldValue);
   if (!notified.async) return Promise.resolve();
-  timer ??= setTimeout(look, LOOK_EVERY_MS).unref();
+  timer ??= setTimeout(pollWaits, POLL_EVERY_MS).unref();
   return new Promise((resolve) => {
-    const wait = { memory, slot, seen, resolve };
+    const wait = { memory, slot, oldValue, resolve };
     waits.push(wait);
-    void notified.value.then(() => end(wait));
+    void notified.value.then(() => endWait(wait));
   });
 }
 
-function end(wait: Wait): void {
+function endWait(wait: Wait): void {
   const at = waits.indexOf(wait);
   if (at >= 0) waits.splice(at, 1);
   wait.resolve();
 }
 
-function look(): void {
-  const changed = waits.filter(({ memory, slot, seen }) => Atomics.load(memory, slot) !== seen);
-  for (const wait of changed) end(wait);
-  timer = waits.length === 0 ? null : setTimeout(look, LOOK_EVERY_MS).unref();
+function pollWaits(): void {
+  const changed = waits.filter(
+    ({ memory, slot, oldValue }) => Atomics.load(memory, slot) !== oldValue,
+  );
+  for (const wait of changed) endWait(wait);
+  timer = waits.length === 0 ? null : setTimeout(pollWaits, POLL_EVERY_MS).unref();
 }

@@ -1,11 +1,14 @@
-/** Logs in when the caller has several candidates for a user's password, and does not know which one the cluster has. */
+/**
+ * Logs in when the caller has several candidates for a user's password, and does not know which one the cluster has. For example,
+ * root may have a password that the operator has saved, or the one in the user's Secret.
+ */
 import { decodePassword, possiblePasswords } from "../base/text.ts";
 import { rereadUserBytes } from "../base/user-file.ts";
 import type { Client } from "./client.ts";
 import { ClientError } from "./error.ts";
 
 /** A call gets these errors only after its password was accepted. */
-const AFTER_LOGIN: ReadonlySet<string> = new Set(["permissionDenied", "unimplemented"]);
+const ERRORS_AFTER_LOGIN: ReadonlySet<string> = new Set(["permissionDenied", "unimplemented"]);
 
 /** Returns a client with the first of these passwords that the members accept, or null if they accept none. */
 export async function firstAccepted(
@@ -19,7 +22,7 @@ export async function firstAccepted(
       await client.auth.status({ signal });
       return client;
     } catch (thrown) {
-      if (thrown instanceof ClientError && AFTER_LOGIN.has(thrown.code)) return client;
+      if (thrown instanceof ClientError && ERRORS_AFTER_LOGIN.has(thrown.code)) return client;
       client.close();
       if (!(thrown instanceof ClientError && thrown.is("authFailed"))) throw thrown;
     }

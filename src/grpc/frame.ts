@@ -1,5 +1,5 @@
 /**
- * HTTP/2 frames (RFC 9113 section 4.1). All numbers are big-endian:
+ * HTTP/2 frames (RFC 9113 section 4.1). Sizes are in bytes, and all numbers are big-endian:
  *
  *   | length 3 | type 1 | flags 1 | reserved bit + stream id 4 | payload `length` bytes |
  */
@@ -99,10 +99,10 @@ export function unpaddedEnd(bytes: Uint8Array, from: number, end: number): numbe
       ErrorCode.frameSizeError,
       "a padded frame without its padding length",
     );
-  const stop = end - (bytes[from] as number);
-  if (stop <= from)
+  const dataEnd = end - (bytes[from] as number);
+  if (dataEnd <= from)
     throw new ConnectionError(ErrorCode.protocolError, "padding longer than its frame");
-  return stop;
+  return dataEnd;
 }
 
 /** Reads an unsigned 32-bit number, big-endian, without a check of the length. */

@@ -16,6 +16,7 @@ import type {
 } from "./service.ts";
 import type { Stream, StreamConsumer } from "./stream.ts";
 
+/** What an exchange needs from its connection. */
 export interface ExchangeHost {
   readonly remoteAddress: string;
   readonly certificate: PeerCertificate | null;
@@ -24,6 +25,7 @@ export interface ExchangeHost {
   /** Counts `bytes` more memory for this stream. Returns false, and counts nothing, if that is too much. */
   hold(stream: Stream, bytes: number): boolean;
   onError(error: unknown, where: string): void;
+  /** Asks the client to use a new connection, if this one is at least that old. See `ServerCall.reconnect`. */
   reconnect(ageMsLeast: number): boolean;
 }
 
@@ -57,14 +59,15 @@ export class HttpExchange implements StreamConsumer, HttpStream {
   readonly #head: RequestHead;
   readonly #handler: HttpHandler | null;
   readonly #streamingService: HttpStreams | null;
+  /** Takes the body as it arrives; null if the body is collected in `#body` instead. */
   #receiver: HttpReceiver | null = null;
   #body: Buffer[] = [];
   #bodyBytes = 0;
   #headSent = false;
   /** The reply is complete, or the client has gone. */
-  #answered = false;
+  #isFinished = false;
   /** `#onDrained` is called when the stream's queue has shrunk to this many bytes. */
-  #drainedBytes = 0;
+  #drainThresholdBytes = 0;
   #onDrained: (() => void) | null = null;
 
   constructor(
@@ -88,20 +91,21 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     return this.#stream.queuedBytes;
   }
 
+  /** Offers the request to the streaming service, if there is one. */
   begin(): void {
     const streams = this.#streamingService;
     if (streams === null) return;
-    this.#guard(() => {
-      this.#receiver = streams.open(this.#headOf(), this);
+    this.#callService(() => {
+      this.#receiver = streams.open(this.#buildRequestHead(), this);
     });
-    // If the service answered inside `open`, `#finish` found no receiver yet. Its `onClose` must still be called.
-    if (this.#answered) this.#closeReceiver();
+    // If the service answered inside `open`, then `#finish` ran before `#receiver` was set, and could not close it.
+    if (this.#isFinished) this.#closeReceiver();
   }
 
   onData(bytes: Buffer, from: number, end: number): void {
-    if (this.#answered) return;
+    if (this.#isFinished) return;
     if (this.#receiver !== null) {
-      this.#guard(() => this.#receiver?.onData(bytes.subarray(from, end)));
+      this.#callService(() => this.#receiver?.onData(bytes.subarray(from, end)));
       return;
     }
     this.#bodyBytes += end - from;
@@ -114,14 +118,16 @@ export class HttpExchange implements StreamConsumer, HttpStream {
   }
 
   onRemoteEnd(): void {
-    if (this.#answered) return;
+    if (this.#isFinished) return;
     const handler = this.#handler;
-    if (this.#receiver !== null) this.#guard(() => this.#receiver?.onEnd());
+    if (this.#receiver !== null) this.#callService(() => this.#receiver?.onEnd());
     else if (handler === null) this.respond(NOT_FOUND);
     else {
       const body = this.#body.length === 1 ? (this.#body[0] as Buffer) : Buffer.concat(this.#body);
       this.#body = [];
-      this.#guard(() => handler({ ...this.#headOf(), body }, (response) => this.respond(response)));
+      this.#callService(() =>
+        handler({ ...this.#buildRequestHead(), body }, (response) => this.respond(response)),
+      );
     }
   }
 
@@ -129,7 +135,10 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     this.#finish();
   }
 
-  /** The flow-control window that the body needs next; 0 if its length is unknown. */
+  /**
+   * The bytes that the client has yet to send, up to `WINDOW_BYTES`; 0 if the body's length is unknown. The connection uses this
+   * to decide how much flow-control window the stream needs.
+   */
   get missingBytes(): number {
     const { contentLength, bodyBytes } = this.#stream;
     return contentLength === null ? 0 : Math.min(contentLength - bodyBytes, WINDOW_BYTES);
@@ -142,13 +151,14 @@ export class HttpExchange implements StreamConsumer, HttpStream {
 
   onQueueShrunk(): void {
     const callback = this.#onDrained;
-    if (callback === null || this.#answered || this.queuedBytes > this.#drainedBytes) return;
+    if (callback === null || this.#isFinished || this.queuedBytes > this.#drainThresholdBytes)
+      return;
     this.#onDrained = null;
-    this.#guard(callback);
+    this.#callService(callback);
   }
 
   respond(response: HttpResponse): void {
-    if (this.#answered || this.#headSent) return;
+    if (this.#isFinished || this.#headSent) return;
     const body =
       typeof response.body === "string" ? Buffer.from(response.body, "utf8") : response.body;
     const bodiless = body.length === 0 || this.#head.verb === "HEAD";
@@ -161,39 +171,42 @@ export class HttpExchange implements StreamConsumer, HttpStream {
   }
 
   writeHead(status: number, headers: Readonly<Record<string, string>>): void {
-    if (this.#answered || this.#headSent) return;
+    if (this.#isFinished || this.#headSent) return;
     const unknownLength = null;
     const endStream = false;
     this.#writeHead(status, headers, unknownLength, endStream);
   }
 
   write(bytes: Uint8Array): void {
-    if (!this.#answered && this.#headSent && bytes.length > 0) this.#stream.writeBody(bytes);
+    if (!this.#isFinished && this.#headSent && bytes.length > 0) this.#stream.writeBody(bytes);
   }
 
   /** Calls back once, when the queue has shrunk to half of `limitBytes`. The other half is room for the next writes. */
   onDrained(limitBytes: number, callback: () => void): void {
-    if (this.#answered) return;
-    this.#drainedBytes = limitBytes / 2;
-    if (this.queuedBytes <= this.#drainedBytes) callback();
+    if (this.#isFinished) return;
+    this.#drainThresholdBytes = limitBytes / 2;
+    if (this.queuedBytes <= this.#drainThresholdBytes) callback();
     else this.#onDrained = callback;
   }
 
   /** Ends a reply that began with `writeHead`. `finish("data")` ends the stream with an empty DATA frame, without trailers. */
   end(): void {
-    if (this.#answered || !this.#headSent) return;
+    if (this.#isFinished || !this.#headSent) return;
     this.#stream.finish("data");
     this.#finish();
   }
 
-  #headOf(): HttpHead {
+  #buildRequestHead(): HttpHead {
     const { names, values } = this.#head;
     const headers = new Map<string, string>();
     for (const [at, name] of names.entries()) {
       const value = values[at] ?? "";
-      const before = headers.get(name);
+      const earlierValues = headers.get(name);
       const separator = name === "cookie" ? "; " : ", ";
-      headers.set(name, before === undefined ? value : `${before}${separator}${value}`);
+      headers.set(
+        name,
+        earlierValues === undefined ? value : `${earlierValues}${separator}${value}`,
+      );
     }
     const authority = headers.get(":authority");
     if (authority !== undefined && !headers.has("host")) headers.set("host", authority);
@@ -220,7 +233,7 @@ export class HttpExchange implements StreamConsumer, HttpStream {
   }
 
   #finish(): void {
-    this.#answered = true;
+    this.#isFinished = true;
     this.#body = [];
     this.#onDrained = null;
     this.#closeReceiver();
@@ -233,7 +246,8 @@ export class HttpExchange implements StreamConsumer, HttpStream {
     if (receiver !== null) queueMicrotask(() => receiver.onClose());
   }
 
-  #guard(run: () => void): void {
+  /** Runs code of a service. If it throws, reports the error and replies with status 500, or ends a reply that has begun. */
+  #callService(run: () => void): void {
     try {
       run();
     } catch (error) {

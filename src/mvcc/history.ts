@@ -1,6 +1,11 @@
 /**
- * Reads the changes of past revisions, for watchers that catch up. Each call returns a slice: a run of complete revisions. Older
- * changes come from the backend on disk. The newest ones are "pending": applied, but still only in memory.
+ * Reads the changes of past revisions, for watchers that catch up. These functions implement `History` of change.ts.
+ *
+ * As in etcd, a change is identified by its revision (`main`) and its number within that revision (`sub`). Its record, an encoded
+ * KeyValue, is in one of three places:
+ * - In memory, if the change is "pending": applied, but not yet written to the backend on disk.
+ * - In LevelDB.
+ * - In a value file, if it is large. LevelDB then holds a summary: the record's size, and the KeyValue without its value.
  */
 import type { BackendIterator, BackendRow, ValueRead } from "../backend/backend.ts";
 import { checkedPayload } from "../backend/record.ts";
@@ -15,12 +20,10 @@ import { keyOf } from "./record.ts";
 import { readRevisionKey, type Revision } from "./revision.ts";
 
 const ROWS_MAX = 512;
-/**
- * A slice ends after the revision with which it exceeds this size. A record in a value file is not read, and counts only with its
- * summary, the short stand-in that LevelDB holds for it.
- */
+/** A slice ends after the revision with which it reaches this size. A record in a value file counts only with its summary. */
 const SLICE_BYTES = 4 * 1024 * 1024;
 
+/** Resolves to a slice: the changes of complete revisions from `from` on, up to `end` or a limit. */
 export async function readChanges(
   core: Core,
   from: Revision,
@@ -28,20 +31,21 @@ export async function readChanges(
   revisionsMax: number,
 ): Promise<ChangeSlice> {
   const slice = new Slice(revisionsMax);
-  // There is no await before the view is taken. So every change is either pending (not committed yet) or in the view, and no
-  // revision is split between the two.
+  // Nothing is awaited until the view (a snapshot of the backend) is taken. So every change is either pending or in the view, and
+  // no revision is split between the two.
   const pending = core.pending.slice(from, end);
   const storedEnd = Math.min(end, core.pending.firstMain);
   if (from < storedEnd) {
-    // `gaps` throws if a record is missing from the history, which means that the store is damaged.
+    // `gaps` is told which revisions were read. It throws if a record is missing, which means that the store is damaged.
     const gaps = new GapDetector(from, core.compactRevision);
     const view = core.backend.view();
-    // Read whole records, not summaries, at the compact revision. A running compaction may still remove such a record, and then
-    // only the view has it.
+    // A summary is usually enough, because the watcher can read the record later. That does not hold at the compact revision: a
+    // running compaction may still remove such a record, and then only the view has it. So a read that begins there gets whole
+    // records.
     const summaries = from > core.compactRevision;
     const rows = view.iterate(recordKeyOf(from), recordKeyOf(storedEnd), { summaries });
     try {
-      const hasReadAll = await addStored(slice, rows, gaps);
+      const hasReadAll = await addStoredChanges(slice, rows, gaps);
       if (hasReadAll) gaps.finish(storedEnd);
     } finally {
       await rows.close();
@@ -54,7 +58,11 @@ export async function readChanges(
 }
 
 /** Adds the stored records to the slice. Returns false if the slice was full before the last one. */
-async function addStored(slice: Slice, rows: BackendIterator, gaps: GapDetector): Promise<boolean> {
+async function addStoredChanges(
+  slice: Slice,
+  rows: BackendIterator,
+  gaps: GapDetector,
+): Promise<boolean> {
   for (;;) {
     const batch = await rows.next(ROWS_MAX);
     if (batch.length === 0) return true;
@@ -66,13 +74,16 @@ async function addStored(slice: Slice, rows: BackendIterator, gaps: GapDetector)
   }
 }
 
+/** Decodes a row of the backend. If the row is a summary, the change only says which record to read, and its size. */
 function toChange([recordKey, value]: BackendRow): Change<EventRecord> {
   const summary = summaryOf(recordKey, value);
   const payload = summary?.head ?? checkedPayload(recordKey, value);
   const { main, sub, tombstone } = readRevisionKey(recordKey.subarray(1));
   const key = keyOf(payload);
-  if (summary === null)
+  if (summary === null) {
+    // The last two arguments matter only for pending changes.
     return new StoredChange({ key, main, sub }, tombstone ? null : payload, null, 0);
+  }
   return { key, main, sub, tombstone, record: { main, sub, length: summary.size } };
 }
 
@@ -83,7 +94,7 @@ class Slice {
   next: Revision | null = null;
   readonly #revisionsMax: number;
   #revisions = 0;
-  #main = -1;
+  #lastMain = -1;
   #bytes = 0;
 
   constructor(revisionsMax: number) {
@@ -93,13 +104,13 @@ class Slice {
   /** Adds a change. Returns false, without adding it, if it begins a revision that does not fit any more. */
   add(change: Change<EventRecord>, bytes: number): boolean {
     if (this.next !== null) return false;
-    if (change.main !== this.#main) {
+    if (change.main !== this.#lastMain) {
       if (this.#revisions >= this.#revisionsMax || this.#bytes >= SLICE_BYTES) {
         this.next = change.main;
         return false;
       }
       this.#revisions++;
-      this.#main = change.main;
+      this.#lastMain = change.main;
     }
     this.#bytes += bytes;
     this.changes.push(change);
@@ -107,7 +118,13 @@ class Slice {
   }
 }
 
-/** Implements `History.previousRecord`: finds the key's record at the revision before the change, for prev_kv. */
+/**
+ * Finds the key's record at the revision before the change, for prev_kv. The result depends on where the record is:
+ * - In memory: the record.
+ * - In a value file: its revision and size, so that it can later be read straight into its event.
+ * - In LevelDB: a promise of the record.
+ * - Nowhere, because the key did not exist or the revision is compacted: undefined.
+ */
 export function previousRecord(
   core: Core,
   change: Change<EventRecord>,
@@ -124,11 +141,12 @@ export function previousRecord(
   const { main, sub } = version;
   const record = version.record ?? core.pending.record(main, sub);
   if (record !== undefined) return record;
-  // A record in a value file is read later, straight into its event. A size of -1 means that the record is in LevelDB.
+  // The size is -1 unless the record is in a value file.
   const length = core.backend.values.sizeOf(main, sub);
-  return length < 0 ? loadOne(core, main, sub, previousMain) : { main, sub, length };
+  return length < 0 ? loadFromBackend(core, main, sub, previousMain) : { main, sub, length };
 }
 
+/** Reads records from value files. Each belongs to a change at the revision `from` or later, or is the previous record of one. */
 export async function readRecords(
   core: Core,
   reads: readonly ValueRead[],
@@ -146,6 +164,7 @@ export async function readRecords(
   }
 }
 
+/** Reads a record from a value file synchronously. Returns false if that might wait for the disk, or if it fails. */
 export function readRecordNow(core: Core, { main, sub, into, at }: ValueRead): boolean {
   try {
     return core.backend.values.readIfCached(main, sub, into, at);
@@ -155,7 +174,7 @@ export function readRecordNow(core: Core, { main, sub, into, at }: ValueRead): b
   }
 }
 
-async function loadOne(
+async function loadFromBackend(
   core: Core,
   main: number,
   sub: number,

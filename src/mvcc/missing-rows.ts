@@ -1,6 +1,7 @@
 /**
- * Lists the rows (keys) of a range whose records must be loaded from the store. Parallel arrays hold the row numbers and
- * revisions, to avoid up to a million objects.
+ * Lists the rows (keys) of a Range response whose records are not in memory, and so must be loaded from the backend. Each row has
+ * its number in the response, and the main and sub revision of its record. Parallel arrays hold these, to avoid up to a million
+ * objects.
  */
 
 /** The initial length. V8 allocates arrays this short on its own heap, which is twenty times as fast. */
@@ -36,22 +37,23 @@ export class MissingRows {
   async byRevision(turn: () => Promise<void>): Promise<MissingRows> {
     if (this.#isAscending) return this;
     const { mains, count } = this;
-    let [low, high] = [Number.POSITIVE_INFINITY, 0];
+    let [lowestMain, highestMain] = [Number.POSITIVE_INFINITY, 0];
     await this.#eachSlice(turn, (from, end) => {
       for (let at = from; at < end; at++) {
         const main = mains[at] as number;
-        if (main < low) low = main;
-        if (main > high) high = main;
+        if (main < lowestMain) lowestMain = main;
+        if (main > highestMain) highestMain = main;
       }
     });
     // A counting sort. It counts the rows of each group, and sums up the counts to get the offset at which each group begins.
     // Then it copies each row to its group's offset, and advances that offset.
-    const width = (high - low + 1) / GROUPS;
+    const revisionsPerGroup = (highestMain - lowestMain + 1) / GROUPS;
     const offsets = new Uint32Array(GROUPS + 1);
     await this.#eachSlice(turn, (from, end) => {
       for (let at = from; at < end; at++) {
-        const next = Math.floor(((mains[at] as number) - low) / width) + 1;
-        offsets[next] = (offsets[next] as number) + 1;
+        // A row is counted in the slot of the next group, because it moves the beginning of that group.
+        const nextGroup = Math.floor(((mains[at] as number) - lowestMain) / revisionsPerGroup) + 1;
+        offsets[nextGroup] = (offsets[nextGroup] as number) + 1;
       }
     });
     for (let group = 1; group <= GROUPS; group++) {
@@ -63,7 +65,7 @@ export class MissingRows {
     await this.#eachSlice(turn, (from, end) => {
       for (let at = from; at < end; at++) {
         const main = mains[at] as number;
-        const group = Math.floor((main - low) / width);
+        const group = Math.floor((main - lowestMain) / revisionsPerGroup);
         const to = offsets[group] as number;
         offsets[group] = to + 1;
         grouped.rows[to] = this.rows[at] as number;

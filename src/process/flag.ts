@@ -15,13 +15,16 @@ export interface FlagOptions {
   readonly short?: string;
   /** Stands for the value in --help, such as FILE. */
   readonly placeholder?: string;
-  /** Old names that still work. If the same source also gives the current name, the current name counts. */
+  /**
+   * Old names that still work. If the command line has both an old and the current name, the current name counts. The same holds
+   * for the environment.
+   */
   readonly formerNames?: readonly string[];
-  /** An invalid value is an error only if the program uses it. */
+  /** The value is parsed only when the program reads it, so an invalid value that is never read is no error. */
   readonly checkedOnUse?: boolean;
   /** The arguments after this flag are not read, as after --help. */
   readonly isFinal?: boolean;
-  /** A boolean that may also be written `--name false`. */
+  /** A boolean flag whose value may be the next argument: `--name false` as well as `--name=false`. */
   readonly takesWord?: boolean;
 }
 
@@ -49,10 +52,14 @@ export type FlagValues<Table extends FlagTable> = {
   readonly [Name in keyof Table]: ReturnType<Table[Name]["read"]>;
 };
 
+/** Adds null to the type of a flag's value if its default is null, and nothing otherwise. */
 export type OrNull<Default> = Default extends null ? null : never;
 
-/** The values that replace 0 and negative numbers. Without a replacement, a number stands for itself. */
-interface Meanings {
+/**
+ * What a flag returns instead of 0 or a negative number. For example, with `{ zero: "default", negative: Infinity }`, 0 becomes
+ * the flag's default and -1 becomes Infinity. Without a replacement, the number is returned as it is.
+ */
+interface Replacements {
   readonly zero?: number | "default";
   readonly negative?: number | "default";
 }
@@ -74,14 +81,14 @@ export function boolean(initial: boolean, help: string, options: FlagOptions = {
 export function integer<Default extends number | null>(
   initial: Default,
   help: string,
-  options: FlagOptions & Meanings & { readonly min?: number; readonly max?: number } = {},
+  options: FlagOptions & Replacements & { readonly min?: number; readonly max?: number } = {},
 ): Flag<number | OrNull<Default>> {
   const { min = -Infinity, max = Infinity } = options;
   const read = (given: string, { parseInteger, reject }: Reading): number => {
     const value = parseInteger(given) ?? reject("a whole number");
     if (value < min) reject(`at least ${min}`);
     if (value > max) reject(`at most ${max}`);
-    return meaningOf(value, initial, options);
+    return applyReplacements(value, initial, options);
   };
   return { ...options, kind: "integer", default: initial?.toString() ?? null, help, read };
 }
@@ -90,24 +97,28 @@ export function integer<Default extends number | null>(
 export function duration<Default extends string | null>(
   initial: Default,
   help: string,
-  options: FlagOptions & Meanings & { readonly sign?: "positive" | "notNegative" } = {},
+  options: FlagOptions & Replacements & { readonly sign?: "positive" | "notNegative" } = {},
 ): Flag<number | OrNull<Default>> {
   const { sign } = options;
   const read = (given: string, { reject }: Reading): number => {
     const ms = parseDuration(given);
     if (ms === null || (ms < 0 && sign !== undefined) || (ms === 0 && sign === "positive"))
       return reject("a duration such as 500ms, 10s or 2h");
-    return meaningOf(ms, parseDuration(initial ?? ""), options);
+    return applyReplacements(ms, parseDuration(initial ?? ""), options);
   };
   return { ...options, kind: "duration", default: initial, help, read };
 }
 
-/** Replaces 0 or a negative number as `Meanings` says. `initial` is the flag's default. */
-function meaningOf(value: number, initial: number | null, { zero, negative }: Meanings): number {
-  let meaning: number | "default" | undefined = value;
-  if (value === 0) meaning = zero;
-  else if (value < 0) meaning = negative;
-  return (meaning === "default" ? initial : meaning) ?? value;
+/** Replaces 0 or a negative number as `Replacements` says. `initial` is the flag's default. */
+function applyReplacements(
+  value: number,
+  initial: number | null,
+  { zero, negative }: Replacements,
+): number {
+  let replaced: number | "default" | undefined = value;
+  if (value === 0) replaced = zero;
+  else if (value < 0) replaced = negative;
+  return (replaced === "default" ? initial : replaced) ?? value;
 }
 
 /** Declares a flag that takes one of `choices`. An empty value stands for the default. */
@@ -154,8 +165,10 @@ export function flagHelp(table: FlagTable, nameColumns: number): string {
   const lines = Object.entries(table).map(([name, flag]) => {
     const short = flag.short === undefined ? "" : `-${flag.short}, `;
     const value = flag.placeholder === undefined ? "" : ` ${flag.placeholder}`;
-    const initial = [null, "", "false"].includes(flag.default) ? "" : ` (default: ${flag.default})`;
-    return `${helpLine(`${short}--${name}${value}`, nameColumns, flag.help + initial)}\n`;
+    const defaultNote = [null, "", "false"].includes(flag.default)
+      ? ""
+      : ` (default: ${flag.default})`;
+    return `${helpLine(`${short}--${name}${value}`, nameColumns, flag.help + defaultNote)}\n`;
   });
   return lines.join("");
 }

@@ -1,4 +1,4 @@
-/** What `diagnose` reports. */
+/** The report of `diagnose` in doctor.ts, which `quorate ctl doctor` prints and the console shows. */
 import type { Report } from "./report.ts";
 
 /** A "problem" has caused failed calls or a loss of redundancy, or soon will. A "warning" deserves a look. */
@@ -31,9 +31,12 @@ export type FindingKind =
   | "clock"
   | "certificate"
   | "damaged"
+  /** Members have different data or histories, or the endpoints belong to different clusters. */
   | "differs"
   | "frozen"
+  /** A standby or a read replica fails to keep up with the cluster that it follows. */
   | "following"
+  /** Another cluster with the same history may be accepting writes too. */
   | "secondWriter"
   | "heavyCaller"
   | "overloaded"

@@ -35,9 +35,12 @@ export interface LastBatch {
 }
 
 /**
- * A gap in the log: batches are missing before a segment, so the log begins with that segment. This happens if a running member's
- * directory is copied twice to the same place, and the second pass does not delete the segments that the member has removed
- * meanwhile. A gap is harmless if the store has all entries before the log, which the caller must check in any case.
+ * A gap in the log: batches are missing before a segment, so the log begins with that segment. A gap is harmless if the store has
+ * all entries before the log, which the caller must check in any case.
+ *
+ * A gap appears if a running member's directory is copied twice to the same place, without deleting old files. For example, the
+ * first pass copies the segments 1 to 3. By the second pass, the member has only 6 and 7. The copy then has 1, 2, 3, 6, and 7,
+ * and its log begins with 6.
  */
 export interface Gap {
   /** The segments before the gap, oldest first. */
@@ -49,7 +52,10 @@ export interface Gap {
 export interface Recovered {
   readonly map: LogMap;
   readonly hardState: HardState;
-  /** The random number that all batches of this log share. Null if there is neither a batch nor a vote record. */
+  /**
+   * The random number that all batches of this log share, so that a client's data cannot be mistaken for a batch. Null if there
+   * is neither a batch nor a vote record.
+   */
   readonly salt: number | null;
   /** Sequence number of the next batch. */
   readonly sequence: number;
@@ -63,11 +69,12 @@ export interface Recovered {
   readonly gap: Gap | null;
 }
 
+/** How much of a segment is read from the disk at once. */
 const WINDOW_BYTES = 4 * 1024 * 1024;
 
 /**
- * Reads all segments once. Throws "logCorruption" with file and offset, or "configuration" if the log has other metadata. With
- * null as `metadata` any is accepted.
+ * Reads all segments once. `metadata` identifies the cluster and the member to which the log must belong; null accepts any log.
+ * Throws "logCorruption" with file and offset, or "configuration" if the log has other metadata.
  */
 export function recover(device: LogDevice, metadata: Uint8Array | null): Recovered {
   const vote = readVote(device);
@@ -80,7 +87,7 @@ export function recover(device: LogDevice, metadata: Uint8Array | null): Recover
   }
   return {
     map: scan.map,
-    hardState: reconcile(scan.hardState, vote),
+    hardState: newerHardState(scan.hardState, vote),
     salt: scan.salt,
     sequence: scan.sequence,
     last: scan.last,
@@ -108,7 +115,7 @@ function scanLog(
     if (previous === undefined || firstBatch === null) return false;
     const isFileMissing = previous.generation + 1 < reader.generation;
     if (isFileMissing) return true;
-    // A segment that was copied before it was full ends early, but has no damaged batch.
+    // A gap also arises if the previous segment was copied before it was full. It then ends early, but has no damaged batch.
     const { sequence: nextSequence, tornBytes } = scanOf([previous]);
     return tornBytes === 0 && nextSequence < firstBatch.head.sequence;
   };
@@ -116,10 +123,10 @@ function scanLog(
     return { scan: scanOf(readers), gap: null };
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code !== "logCorruption") throw error;
-    const first = readers.findLastIndex(followsGap);
-    if (first < 0) throw error;
-    const before = readers.slice(0, first).map(({ name }) => name);
-    return { scan: scanOf(readers.slice(first)), gap: { before, error } };
+    const afterGapAt = readers.findLastIndex(followsGap);
+    if (afterGapAt < 0) throw error;
+    const before = readers.slice(0, afterGapAt).map(({ name }) => name);
+    return { scan: scanOf(readers.slice(afterGapAt)), gap: { before, error } };
   }
 }
 
@@ -132,6 +139,7 @@ function readVote(device: LogDevice): VoteRecord | null {
       `${device.sizeOf(VOTE_FILE)} bytes long, not ${VOTE_FILE_SIZE}`,
     );
   }
+  // The file has two slots that are written in turn, one for the even and one for the odd values of `counter`.
   const [even, odd] = [0, 1].map((slot) =>
     decodeVote(device.read(VOTE_FILE, voteOffset(slot), VOTE_SIZE), slot),
   );
@@ -141,7 +149,7 @@ function readVote(device: LogDevice): VoteRecord | null {
 }
 
 /** The newer of the two copies of term and vote. The vote file is written before the batch with the same change. */
-function reconcile(logged: HardState, file: VoteRecord | null): HardState {
+function newerHardState(logged: HardState, file: VoteRecord | null): HardState {
   if (file === null || file.term < logged.term) return logged;
   const { term, commit } = logged;
   if (file.term > term) return { term: file.term, vote: file.vote, commit };
@@ -169,34 +177,37 @@ class Scan {
   }
 
   run(readers: readonly SegmentReader[]): this {
+    // The generations must be consecutive.
     for (const [at, { name, generation }] of readers.entries()) {
       const previous = readers[at - 1]?.generation ?? generation - 1;
       if (generation === previous + 1) continue;
       throw corruptionAt(name, 0, `the log file before it is missing, the last is ${previous}`);
     }
+    // The log ends before the first segment that does not begin with a batch.
     let at = 0;
     for (; at < readers.length; at++) {
       const reader = readers[at];
-      if (reader === undefined || !this.#walk(reader)) break;
+      if (reader === undefined || !this.#scanSegment(reader)) break;
     }
-    const rest = readers.slice(at);
-    this.empty = rest.map(({ name, generation, size }) => ({ name, generation, size }));
-    this.#checkEnd(readers[at - 1] ?? null, rest);
+    const emptyReaders = readers.slice(at);
+    this.empty = emptyReaders.map(({ name, generation, size }) => ({ name, generation, size }));
+    this.#checkEnd(readers[at - 1] ?? null, emptyReaders);
     return this;
   }
 
   /** Reads the batches of a segment. Returns false if there is none at its start. */
-  #walk(reader: SegmentReader): boolean {
+  #scanSegment(reader: SegmentReader): boolean {
     let offset = 0;
     for (;;) {
       const batch = reader.batch(offset, this.salt);
       if (batch === null) return offset > 0;
-      this.#take(reader, offset, batch);
+      this.#addBatch(reader, offset, batch);
       offset += toBlocks(batch.head.size);
     }
   }
 
-  #take(reader: SegmentReader, offset: number, { head, bytes }: ParsedBatch): void {
+  /** Checks that the batch continues the log, and makes it the last one. */
+  #addBatch(reader: SegmentReader, offset: number, { head, bytes }: ParsedBatch): void {
     if (this.last !== null) {
       if (head.sequence !== this.sequence) {
         const { name, offset: end } = this.endPlace();
@@ -236,10 +247,10 @@ class Scan {
 
   /**
    * Checks that no valid batch follows the end of the log, and counts `tornBytes`. A torn batch lies either after the last batch
-   * of `tail`, or at the start of the next segment. `tail` is the last segment with a batch, null if there is none; `rest` are
-   * the segments after it.
+   * of `tail`, or at the start of the next segment. `tail` is the last segment with a batch, null if there is none.
+   * `emptyReaders` are the segments after it, which should have no batch.
    */
-  #checkEnd(tail: SegmentReader | null, rest: readonly SegmentReader[]): void {
+  #checkEnd(tail: SegmentReader | null, emptyReaders: readonly SegmentReader[]): void {
     const { name, offset } = this.endPlace();
     if (tail !== null) {
       const later = this.#findLaterBatch(tail, offset + BLOCK);
@@ -247,7 +258,7 @@ class Scan {
         throw corruptionAt(name, offset, `bad batch, good ones follow at ${later}`);
       this.tornBytes += this.#tornBytesAt(tail, offset);
     }
-    const [next, ...further] = rest;
+    const [next, ...further] = emptyReaders;
     if (next === undefined) return;
     const later = this.#findLaterBatch(next, BLOCK);
     if (later !== null) throw corruptionAt(next.name, 0, `bad batch, good ones follow at ${later}`);

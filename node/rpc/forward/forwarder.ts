@@ -51,7 +51,7 @@ export interface RelayedStream extends StreamReceiver {
 export class Forwarder {
   /** Calls and streams that this member has forwarded. */
   count = 0;
-  /** Calls and streams of peers that this member is serving. */
+  /** Calls and streams that peers have forwarded to this member, and that are still open. host.ts counts them. */
   hostedCount = 0;
   readonly #context: ForwarderContext;
   readonly #pool: RelayPool = { relays: new Set(), unsentBytes: 0 };
@@ -88,7 +88,7 @@ export class Forwarder {
     };
     const relay = this.#open(peer, { onResponse, onLost });
     call.context = relay;
-    const head = this.#headOf(call, peer, null);
+    const head = this.#buildHead(call, peer, null);
     if (!this.#trySend(relay, { head, messages: [message] }))
       fail(call, API_ERRORS.tooManyRequests);
   }
@@ -109,12 +109,13 @@ export class Forwarder {
     position: StreamPosition | null = null,
     onRecalled: (position: StreamPosition) => void = () => {},
   ): RelayedStream {
-    const onResponse = ({ messages, end, position: reached }: ForwardResponse): void => {
+    const onResponse = ({ messages, end, position: stoppedAt }: ForwardResponse): void => {
       for (const message of messages) call.send(message);
-      if (end !== null || reached !== null) relay.close();
+      if (end !== null || stoppedAt !== null) relay.close();
       if (end !== null) return call.end(end.status as Status, end.text);
-      if (reached !== null) return onRecalled(reached);
-      // Pause the peer while the client is slow. With backpressure on the client's connection, nothing may stay queued.
+      if (stoppedAt !== null) return onRecalled(stoppedAt);
+      // Pause the peer while the client reads too slowly. If the client's whole connection is congested (`hasBackpressure`),
+      // pause as soon as anything is queued for this stream.
       const bytesMax = call.hasBackpressure ? 0 : QUEUED_BYTES_MAX;
       if (call.queuedBytes <= bytesMax) return;
       relay.pause();
@@ -126,7 +127,7 @@ export class Forwarder {
     const send = (request: Partial<ForwardRequest>): void => {
       if (!this.#trySend(relay, request)) onLost();
     };
-    send({ head: this.#headOf(call, peer, position) });
+    send({ head: this.#buildHead(call, peer, position) });
     return {
       peer,
       onMessage: (message) => send({ messages: [message] }),
@@ -143,7 +144,10 @@ export class Forwarder {
       if (links.activeSinceMs(relay.peer) === null) relay.abort();
   }
 
-  /** Waits until the peers have taken their calls back, which they do once this member reports that it is stopping. */
+  /**
+   * Waits until this member serves no more calls that its peers have forwarded to it, but at most for `graceMs`. The peers take
+   * their calls back once this member reports that it is stopping.
+   */
   async drain(graceMs: number): Promise<void> {
     const endMs = performance.now() + graceMs;
     while (this.hostedCount > 0 && performance.now() < endMs) await sleep(DRAIN_POLL_MS);
@@ -166,7 +170,7 @@ export class Forwarder {
     return hasRoom;
   }
 
-  #headOf(call: ServerCall, peer: MemberId, position: StreamPosition | null): ForwardHead {
+  #buildHead(call: ServerCall, peer: MemberId, position: StreamPosition | null): ForwardHead {
     return {
       handshake: makeHandshake(this.#context.identity, peer),
       path: call.path,
@@ -177,7 +181,8 @@ export class Forwarder {
       certificateName: certificateName(call),
       login: loginFor(this.#context, call),
       position,
-      // The peer holds a new call until it has applied this index. A stream that moves has such an index in its position.
+      // The peer holds the call until it has applied this index, so that the client gets no older state than from this member. A
+      // stream that has been served before needs none here, because its `position` has such an index.
       appliedIndex: position === null ? this.#context.machine.appliedIndex : 0,
     };
   }

@@ -1,4 +1,7 @@
-/** Chooses the access mode for volumes of a StorageClass. */
+/**
+ * Chooses the access mode for the volumes of a new cluster. ReadWriteOncePod is preferred, because it keeps two pods from
+ * mounting the same volume, but not every StorageClass supports it.
+ */
 import { type KubeApi, KubeError, type KubeObject } from "../../kube/api.ts";
 import { CSI_DRIVER, PERSISTENT_VOLUME, STORAGE_CLASS } from "../../kube/resources.ts";
 import { type AccessMode, givenAccessMode } from "../model/access-mode.ts";
@@ -19,9 +22,12 @@ const DEFAULT_CLASS_ANNOTATIONS = [
 ];
 /** The provisioner of a StorageClass whose volumes an administrator creates by hand. */
 const NO_PROVISIONER = "kubernetes.io/no-provisioner";
-const ALL = { namespace: null } as const;
+const CLUSTER_WIDE = { namespace: null } as const;
 
-/** The mode with which a cluster is created; undefined once the cluster has a journal. */
+/**
+ * Resolves to the mode with which a cluster is created, or to undefined once the cluster has a journal. The operator chooses only
+ * if neither the spec nor an existing StatefulSet or volume determines the mode.
+ */
 export async function firstAccessMode(
   kube: KubeApi,
   observed: Pick<ObservedState, "cluster" | "journal" | "statefulSet" | "claims">,
@@ -41,24 +47,28 @@ export async function chooseAccessMode(
   className: string | undefined,
 ): Promise<AccessMode> {
   try {
-    return (await supportsOnePod(kube, className)) ? "ReadWriteOncePod" : "ReadWriteOnce";
+    return (await supportsReadWriteOncePod(kube, className)) ? "ReadWriteOncePod" : "ReadWriteOnce";
   } catch (thrown) {
     if (thrown instanceof KubeError && thrown.code === "forbidden") return "ReadWriteOnce";
     throw thrown;
   }
 }
 
-async function supportsOnePod(kube: KubeApi, className: string | undefined): Promise<boolean> {
-  const { items: classes } = await kube.list<StorageClass>(STORAGE_CLASS, ALL);
-  const name = className ?? defaultOf(classes)?.metadata.name ?? "";
+async function supportsReadWriteOncePod(
+  kube: KubeApi,
+  className: string | undefined,
+): Promise<boolean> {
+  const { items: classes } = await kube.list<StorageClass>(STORAGE_CLASS, CLUSTER_WIDE);
+  const name = className ?? defaultClassOf(classes)?.metadata.name ?? "";
   const { provisioner = NO_PROVISIONER } =
     classes.find((each) => each.metadata.name === name) ?? {};
   if (provisioner !== NO_PROVISIONER) {
-    const { items: drivers } = await kube.list(CSI_DRIVER, ALL);
+    // Among provisioners, only CSI drivers support the mode.
+    const { items: drivers } = await kube.list(CSI_DRIVER, CLUSTER_WIDE);
     return drivers.some(({ metadata }) => metadata.name === provisioner);
   }
   // An existing volume binds to a claim only if the volume lists the claim's access mode.
-  const { items: volumes } = await kube.list<Volume>(PERSISTENT_VOLUME, ALL);
+  const { items: volumes } = await kube.list<Volume>(PERSISTENT_VOLUME, CLUSTER_WIDE);
   return volumes.some(
     ({ spec, status }) =>
       status?.phase === "Available" &&
@@ -71,7 +81,7 @@ async function supportsOnePod(kube: KubeApi, className: string | undefined): Pro
  * Returns the default class. If there are several, Kubernetes takes the newest, and breaks a tie by name. `classes` is already
  * sorted by name, like every list from the API server.
  */
-function defaultOf(classes: readonly StorageClass[]): StorageClass | undefined {
+function defaultClassOf(classes: readonly StorageClass[]): StorageClass | undefined {
   const created = ({ metadata }: StorageClass): string => metadata.creationTimestamp ?? "";
   return classes
     .filter(({ metadata }) =>

@@ -1,6 +1,9 @@
 /**
- * Handles the alarm NOSPACE. The repair compacts the history, defragments the members one by one with the leader last, and clears
- * the alarm when there is space again. If the live data is too large, the operator compacts again after keys have been deleted.
+ * Handles the alarm NOSPACE. The operation RepairSpace compacts the history, defragments the members one by one with the leader
+ * last, and clears the alarm when there is space again. If the live data is too large, the repair fails. The operator then
+ * compacts whenever keys have been deleted, until it is time for another repair.
+ *
+ * The operation Defragment, which only defragments, is planned here too.
  */
 import { type Action, wait } from "../model/action.ts";
 import type { FinishedOperation, Journal, Operation } from "../model/journal.ts";
@@ -17,7 +20,7 @@ import { corruptAlarms } from "./corruption-repair.ts";
 import { lostMember } from "./member-repair.ts";
 import { isWindowOpen } from "./update-windows.ts";
 
-/** Share of the quota above which the alarm would soon be raised again. */
+/** From this share of the quota on, a database counts as full, because the alarm would soon be raised again. */
 const FULL = 0.9;
 /** The delay after a failed repair if the data in use now fits into the quota. */
 const RETRY_WITH_ROOM_MS = 600_000;
@@ -40,23 +43,29 @@ export function planSpaceRepairStart(view: ClusterView): Action | null {
   if (isFollowing(view.observed)) return null;
   // Members refuse to compact while CORRUPT is raised.
   if (corruptAlarms(view).length > 0 || lostMember(view) !== null) return null;
-  if (hasFailedRecently(view)) return planCompactionOfDeletes(view);
+  if (mustWaitAfterFailure(view)) return planCompactionOfDeletes(view);
   return begin(view, { type: "RepairSpace", step: "Compact", defragmented: [] });
 }
 
-/** Whether a repair with this spec has failed recently, and nothing suggests that another repair would succeed. */
-function hasFailedRecently(view: ClusterView): boolean {
+/**
+ * Whether the last repair has failed, and it is too early for another one. The next repair may begin:
+ * - At once, if the spec has changed, or if the database has shrunk enough.
+ * - At once, if the data in use now fits and the operator has compacted since the failure. Defragmenting then frees space.
+ * - After `RETRY_WITH_ROOM_MS`, if the data in use fits without such a compaction.
+ * - After `RETRY_MS` otherwise.
+ */
+function mustWaitAfterFailure(view: ClusterView): boolean {
   const { journal, observed } = view;
   const last = journal.history.findLast(({ type }) => type === "RepairSpace");
   // The ID of an operation begins with the generation of the spec that was accepted at the time.
   if (last?.outcome !== "Failed" || !last.id.startsWith(`${journal.accepted.generation}-`))
     return false;
-  // Another repair may succeed if the database has shrunk.
   if (quotaShare(view) < FULL) return false;
-  // It may also succeed if a compaction since the failure has made room in the files, which a defragmentation can free.
-  const hasRoom = quotaShare(view, ({ dbSizeInUse }) => dbSizeInUse) < FULL;
-  if (hasRoom && isCompactedSince(journal, last)) return false;
-  return observed.now - Date.parse(last.finishedAt) < (hasRoom ? RETRY_WITH_ROOM_MS : RETRY_MS);
+  const dataInUseFits = quotaShare(view, ({ dbSizeInUse }) => dbSizeInUse) < FULL;
+  if (dataInUseFits && isCompactedSince(journal, last)) return false;
+  return (
+    observed.now - Date.parse(last.finishedAt) < (dataInUseFits ? RETRY_WITH_ROOM_MS : RETRY_MS)
+  );
 }
 
 function isCompactedSince({ compacted }: Journal, { finishedAt }: FinishedOperation): boolean {
@@ -71,17 +80,18 @@ function isCompactedSince({ compacted }: Journal, { finishedAt }: FinishedOperat
 function planCompactionOfDeletes(view: ClusterView): Action | null {
   const { journal, observed } = view;
   const revision = view.leader?.state?.revision ?? null;
-  // During an operation, the caller asks only whether a repair should take that operation's place.
+  // While another operation is in progress, `planSpaceRepairStart` is called only to find out whether a repair should replace
+  // that operation. A mere compaction cannot.
   if (revision === null || journal.operation !== null) return null;
   const { compacted } = journal;
-  const isDue =
-    compacted === undefined ||
-    (revision !== compacted.revision &&
-      Math.abs(observed.now - Date.parse(compacted.at)) >= COMPACTION_PAUSE_MS);
-  return isDue ? compaction(view, revision, {}) : null;
+  if (compacted === undefined) return compaction(view, revision, {});
+  const hasNewDeletes = revision !== compacted.revision;
+  // The recorded time is in the future if the clock was set back.
+  const hasPauseEnded = Math.abs(observed.now - Date.parse(compacted.at)) >= COMPACTION_PAUSE_MS;
+  return hasNewDeletes && hasPauseEnded ? compaction(view, revision, {}) : null;
 }
 
-/** Returns a compaction. `afterwards` is the journal to write once it has succeeded. */
+/** Returns the action that compacts to `revision`. Once it has succeeded, the journal records it, together with `changes`. */
 function compaction(view: ClusterView, revision: number, changes: Partial<Journal>): Action {
   const compacted = { revision, at: new Date(view.observed.now).toISOString() };
   return {
@@ -136,7 +146,7 @@ export function planDefragmentStep(view: ClusterView, operation: Operation<"Defr
   return { kind: "defragment", member: next.slot.name, afterwards };
 }
 
-type Next =
+type NextToDefragment =
   | { readonly kind: "none" }
   | { readonly kind: "wait"; readonly wait: Action }
   | { readonly kind: "member"; readonly slot: MemberSlot };
@@ -149,14 +159,14 @@ function nextToDefragment(
   view: ClusterView,
   done: readonly string[],
   wanted: readonly string[] | null,
-): Next {
+): NextToDefragment {
   if (view.memberList === null)
     return { kind: "wait", wait: wait("AwaitMemberList", "the member list cannot be read now") };
-  const left = view.slots.filter(
+  const remaining = view.slots.filter(
     ({ member, name }) =>
       member !== null && !done.includes(name) && (wanted === ALL_MEMBERS || wanted.includes(name)),
   );
-  const slot = left.find(({ name }) => name !== view.leader?.name) ?? left[0];
+  const slot = remaining.find(({ name }) => name !== view.leader?.name) ?? remaining[0];
   if (slot === undefined) return { kind: "none" };
   if (isBackupReading(view.observed))
     return { kind: "wait", wait: wait("AwaitBackup", "a backup is reading from a member") };
@@ -168,7 +178,9 @@ function nextToDefragment(
   return { kind: "member", slot };
 }
 
-/** Share of the quota that the fullest member uses. */
+/**
+ * The share of the quota that the fullest member uses. `bytesOf` selects another size than the one that counts toward the quota.
+ */
 export function quotaShare(
   { slots }: ClusterView,
   bytesOf?: (state: MemberState) => number,

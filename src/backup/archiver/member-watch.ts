@@ -52,6 +52,7 @@ export class MemberWatch {
     return this.#answered.promise;
   }
 
+  /** Whether a ping has succeeded. The first one always includes the check for a freeze. */
   get hasAnswered(): boolean {
     return this.#freezeCheckedIndex > 0;
   }
@@ -83,13 +84,17 @@ export class MemberWatch {
         "the cluster is frozen, so its archive ends here: archive the cluster that has taken over from it",
       );
     if (this.#wrongClockMs === null) return null;
+    // A clock has jumped if it moves by more than half of `SKEW_MS_MAX`. The message has that limit in seconds.
     return new TransferError(
       "Misconfigured",
       `the clock of ${reader.endpoint} shows ${timeText(this.#wrongClockMs)} and that of the archiver ${timeText(time.wall())}, or one of them just jumped by more than ${SKEW_MS_MAX / 2000} s: until they agree, changes can be restored only by revision`,
     );
   }
 
-  /** Pings, unless the last ping is still on its way. */
+  /**
+   * Pings, unless the last ping is still on its way. `onSeen` gets the answer: the last committed index, and the time of the
+   * ping.
+   */
   maybePing(onSeen: (seen: Seen) => void): void {
     if (this.#isPinging) return;
     this.#isPinging = true;
@@ -109,11 +114,13 @@ export class MemberWatch {
   confirms({ index, unixMs }: LogMark): boolean {
     // The entry was committed after the last ping that returned a lower index, so its time must lie between that ping and now.
     // Without such a ping, there is no lower bound. Older pings are no longer needed.
-    const before = this.#pings.findLastIndex((ping) => ping.index < index);
-    const sinceMs = this.#pings[before]?.atMs ?? Number.NEGATIVE_INFINITY;
-    this.#pings = this.#pings.slice(Math.max(0, before));
+    const lastLowerAt = this.#pings.findLastIndex((ping) => ping.index < index);
+    const earliestMs = this.#pings[lastLowerAt]?.atMs ?? Number.NEGATIVE_INFINITY;
+    this.#pings = this.#pings.slice(Math.max(0, lastLowerAt));
     const isAfterFreeze = this.#frozenIndex !== null && index > this.#frozenIndex;
-    return !isAfterFreeze && !this.hasWrongClock && this.#options.clocks.confirms(unixMs, sinceMs);
+    return (
+      !isAfterFreeze && !this.hasWrongClock && this.#options.clocks.confirms(unixMs, earliestMs)
+    );
   }
 
   /** Asks for the cluster's last committed index. Rejects if the member cannot tell. */
@@ -124,14 +131,15 @@ export class MemberWatch {
     const memberMs = reader.unixMs;
     const isClockWrong = memberMs !== NOT_REPORTED && !clocks.confirms(memberMs, atMs);
     this.#wrongClockMs = isClockWrong ? memberMs : null;
-    // If the index has not changed, this ping replaces the previous one in the list.
     const isIdle = this.#pings.at(-1)?.index === index;
-    this.#pings = [...this.#pings.slice(-PINGS_MAX, isIdle ? -1 : undefined), { index, atMs }];
+    const earlierPings = this.#pings.slice(-PINGS_MAX);
+    if (isIdle) earlierPings.pop(); // Only the last ping of each index is kept.
+    this.#pings = [...earlierPings, { index, atMs }];
     const isFirst = !this.hasAnswered;
     // The log does not show a freeze: it stands still, or grows by logins and rejected writes. So ask whenever the index changes.
     if (this.#freezeCheckedIndex !== index) await this.#askIfFrozen(index);
-    // Only the first ping and those of an idle cluster get a wall time. It is the member's time, or else the time on which the
-    // archiver and the object store agree.
+    // The archiver uses the wall time of a ping to record until when nothing was written. Only the first ping and those of an
+    // idle cluster get one. It is the member's time, or else the time on which the archiver and the object store agree.
     const isTimed = (isIdle || isFirst) && this.obstacle === null;
     if (!isTimed) return { index, atMs, unixMs: null };
     return { index, atMs, unixMs: memberMs === NOT_REPORTED ? clocks.agreedAt(atMs) : memberMs };
@@ -143,7 +151,8 @@ export class MemberWatch {
     const status = await client.maintenance.status({ endpoint: reader.endpoint, signal });
     const { errors, raftAppliedIndex } = status;
     const isFrozen = reportsFreeze(errors);
-    // Each freeze has its own error text. A new freeze gets a new index, because the cluster may have accepted writes in between.
+    // Each freeze has its own error text, so a text that the last status had too is the same freeze, which keeps its index. A new
+    // freeze gets a new index, because the cluster may have accepted writes between the two.
     const isSameFreeze = reportsFreeze(errors.filter((text) => this.#errors.includes(text)));
     if (!isSameFreeze) this.#frozenIndex = isFrozen ? Math.max(index, raftAppliedIndex) : null;
     this.#errors = errors;

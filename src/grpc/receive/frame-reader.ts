@@ -1,3 +1,4 @@
+/** Finds the HTTP/2 frames in the bytes that a connection receives. ../frame.ts shows the layout of a frame's header. */
 import {
   ConnectionError,
   ErrorCode,
@@ -47,51 +48,47 @@ export class FrameReader {
       this.#emit(chunk, at, end);
       at = end;
     }
-    if (at < available) this.#keepRest(chunk, at);
+    if (at < available) this.#carryRest(chunk, at);
   }
 
   #emit(bytes: Buffer, at: number, end: number): void {
+    const type = bytes[at + 3] as number;
+    const flags = bytes[at + 4] as number;
     const streamId = readUint32(bytes, at + 5) & 0x7fff_ffff;
-    this.#sink.onFrame(
-      bytes[at + 3] as number,
-      bytes[at + 4] as number,
-      streamId,
-      bytes,
-      at + FRAME_HEADER_BYTES,
-      end,
-    );
+    this.#sink.onFrame(type, flags, streamId, bytes, at + FRAME_HEADER_BYTES, end);
   }
 
   /** Completes the split frame with the beginning of `chunk`. Returns how many bytes of the chunk it used. */
   #finishCarried(chunk: Buffer): number {
-    const carry = this.#room();
+    const carry = this.#carryBuffer();
     let at = 0;
     if (this.#carried < FRAME_HEADER_BYTES) {
-      at = this.#take(chunk, 0, FRAME_HEADER_BYTES);
+      at = this.#fillCarry(chunk, 0, FRAME_HEADER_BYTES);
       if (this.#carried < FRAME_HEADER_BYTES) return at;
     }
-    const total = FRAME_HEADER_BYTES + payloadLength(carry, 0);
-    at = this.#take(chunk, at, total);
-    if (this.#carried < total) return at;
+    const frameBytes = FRAME_HEADER_BYTES + payloadLength(carry, 0);
+    at = this.#fillCarry(chunk, at, frameBytes);
+    if (this.#carried < frameBytes) return at;
     this.#carried = 0;
     // The sink keeps no reference, so the buffer can serve the next split frame too.
-    this.#emit(carry, 0, total);
+    this.#emit(carry, 0, frameBytes);
     return at;
   }
 
-  #take(chunk: Buffer, at: number, until: number): number {
-    const end = Math.min(chunk.length, at + until - this.#carried);
-    chunk.copy(this.#room(), this.#carried, at, end);
+  /** Copies from `chunk` until `wantedBytes` are carried or the chunk ends. Returns the new position in the chunk. */
+  #fillCarry(chunk: Buffer, at: number, wantedBytes: number): number {
+    const end = Math.min(chunk.length, at + wantedBytes - this.#carried);
+    chunk.copy(this.#carryBuffer(), this.#carried, at, end);
     this.#carried += end - at;
     return end;
   }
 
-  #keepRest(chunk: Buffer, at: number): void {
-    chunk.copy(this.#room(), this.#carried, at);
+  #carryRest(chunk: Buffer, at: number): void {
+    chunk.copy(this.#carryBuffer(), this.#carried, at);
     this.#carried += chunk.length - at;
   }
 
-  #room(): Buffer {
+  #carryBuffer(): Buffer {
     this.#carry ??= Buffer.allocUnsafeSlow(FRAME_HEADER_BYTES + FRAME_PAYLOAD_BYTES_MAX);
     return this.#carry;
   }

@@ -1,6 +1,7 @@
 /**
- * Summarizes the cluster's health in a few words. The cluster counts as healthy only if the members answer, and a recent,
- * complete check has found nothing.
+ * Summarizes the cluster's health in a few words for the console. The input is the `Pulse`, which the page polls: the status of
+ * each member (`overview`), and the findings of `quorate ctl doctor` (`diagnosis`). The cluster counts as healthy only if the
+ * members answer, and a recent, complete diagnosis has found nothing.
  */
 import { counted } from "../base/format.ts";
 import type { Tone } from "../base/parts.tsx";
@@ -15,7 +16,7 @@ export interface Health {
   readonly note: string;
 }
 
-/** Returns the findings that are not "ok": problems first, then warnings. */
+/** Returns the findings that are not "ok". Ongoing findings come first, and among them, problems come before warnings. */
 export function troublesOf({ diagnosis }: Pulse): Finding[] {
   return diagnosis.data?.findings.filter(({ severity }) => severity !== "ok") ?? [];
 }
@@ -30,20 +31,22 @@ export function healthOf(pulse: Pulse): Health {
   }
   if (overview.data === undefined) return { tone: "info", title: "Connecting", note: "" };
   const { members } = overview.data;
-  const up = members.filter(({ status }) => status !== null).length;
-  const note = `${up} of ${counted(members.length, "member")} responding`;
-  const worst = troublesOf(pulse).find(({ isOngoing }) => isOngoing)?.severity;
+  const respondingCount = members.filter(({ status }) => status !== null).length;
+  const isAnySilent = respondingCount < members.length;
+  const note = `${respondingCount} of ${counted(members.length, "member")} responding`;
+  const worstSeverity = troublesOf(pulse).find(({ isOngoing }) => isOngoing)?.severity;
   if (!members.some(({ role }) => role === "leader"))
-    return { tone: "problem", title: up < members.length ? "No leader seen" : "No leader", note };
+    return { tone: "problem", title: isAnySilent ? "No leader seen" : "No leader", note };
   if (members.some(({ status }) => status !== null && status.errors.length > 0))
     return { tone: "problem", title: "Needs attention", note };
-  if (up < members.length) return { tone: worst ?? "warning", title: "Degraded", note };
-  if (worst !== undefined) return { tone: worst, title: "Needs attention", note };
+  if (isAnySilent) return { tone: worstSeverity ?? "warning", title: "Degraded", note };
+  if (worstSeverity !== undefined) return { tone: worstSeverity, title: "Needs attention", note };
   if (diagnosis.error !== null) return { tone: "warning", title: "Not checked", note };
   if (diagnosis.data === undefined || diagnosis.isStale)
     return { tone: "info", title: "Checking", note };
   const { gaps, notChecked } = diagnosis.data;
-  // The unchecked subject "data" does not count. The console never compares the members' data, because that reads whole stores.
+  // `gaps` is what the doctor could not see, and `notChecked` is what it did not check. The subject "data" does not count: the
+  // console never compares the members' data, because that reads whole stores.
   if (gaps.length > 0 || notChecked.some(({ subject }) => subject !== "data"))
     return { tone: "info", title: "Partly checked", note };
   return { tone: "ok", title: "Available", note };
