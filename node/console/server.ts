@@ -1,6 +1,9 @@
 /**
- * The console's HTTP server. It reads with the credentials of whoever started it, so it listens only on loopback, and its token
- * keeps out the machine's other users and other sites. The token is not a cookie, which a browser would send to every port.
+ * The HTTP server of `quorate ctl console`, a read-only web page about a cluster. It serves the page's files, JSON under /api/,
+ * and a stream of changes at /api/changes.
+ *
+ * It reads with the credentials of whoever started it, so it listens only on loopback, and its token keeps out the machine's
+ * other users and other sites. The token is not a cookie, which a browser would send to every port.
  */
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -17,7 +20,7 @@ import { type Asset, loadAssets } from "./assets.ts";
 import { sendChanges } from "./changes.ts";
 import { UndecodedError, Values } from "./values.ts";
 
-const API = "/api/";
+const API_PREFIX = "/api/";
 const WATCHES_MAX = 16;
 /** The limit for concurrent requests, not counting watches. A browser sends six at a time. */
 const REQUESTS_MAX = 32;
@@ -72,21 +75,28 @@ export class ConsoleServer implements AsyncDisposable {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     response.setHeaders(new Map(Object.entries(HEADERS)));
+    // A request without an Origin header counts as coming from the console's own page.
     const { host = "", origin = `http://${host}`, authorization = "" } = request.headers;
     const url = URL.parse(request.url ?? "", "http://localhost");
     if (!LOCAL_HOST.test(host) || origin !== `http://${host}`)
       return fail(response, 403, "the console serves only its own pages, at 127.0.0.1");
     if (request.method !== "GET") return fail(response, 405, "the console only reads");
+    // The page's files have no data of the cluster, so they need no token.
     const asset = this.#assets.get(url?.pathname ?? "");
     if (asset !== undefined) return send(response, 200, asset);
-    if (url?.pathname.startsWith(API) !== true) return fail(response, 404, "no such page");
+    if (url?.pathname.startsWith(API_PREFIX) !== true) return fail(response, 404, "no such page");
     if (!this.#isAuthorized(authorization))
       return fail(response, 401, "open the address that the console printed when it started");
     // Stops the work on the answer once the browser has left.
-    const left = new AbortController();
-    response.once("close", () => left.abort());
+    const browserLeft = new AbortController();
+    response.once("close", () => browserLeft.abort());
     try {
-      await this.#answer(url.pathname.slice(API.length), url.searchParams, response, left.signal);
+      await this.#answer(
+        url.pathname.slice(API_PREFIX.length),
+        url.searchParams,
+        response,
+        browserLeft.signal,
+      );
     } catch (thrown) {
       fail(response, statusOf(thrown), printable(toClientError(thrown).message));
     }

@@ -23,7 +23,9 @@ export interface StoppedEtcd {
   readonly pending: readonly EtcdEntry[];
   /** The members after the last entry. */
   readonly members: Members;
-  /** Whether this member is certain to have every entry that any other member has. */
+  /**
+   * Whether this member is certain to have every entry that any other member has, so that adopting its directory loses nothing.
+   */
   readonly isComplete: boolean;
   /** The keys of the v2 API, which are not in the database. */
   readonly v2Keys: readonly string[];
@@ -32,29 +34,60 @@ export interface StoppedEtcd {
 export interface EtcdPaths {
   readonly database: string;
   readonly wal: string;
-  /** A directory to create for the lock. */
+  /** A temporary directory that `lockFile` creates, and removes again. */
   readonly lock: string;
 }
 
 /**
- * Locks and reads etcd's files. No etcd can start on them until `held` is disposed of. Rejects with "configuration" if etcd is
+ * Locks and reads etcd's files. No etcd can start on them until `cleanup` is disposed of. Rejects with "configuration" if etcd is
  * running, and with "corruption" if the files are damaged.
  */
 export async function openStoppedEtcd(
   paths: EtcdPaths,
-  held: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
 ): Promise<StoppedEtcd> {
   const files = new Map<string, FileHandle>();
   // The files stay open, because closing a file ends this process's lock on it.
   for (const path of walFilesOf(paths.wal).map((name) => join(paths.wal, name)))
-    files.set(path, held.use(await open(path)));
+    files.set(path, cleanup.use(await open(path)));
   const lastWalFile = [...files.keys()].at(-1) ?? "";
-  await lockFile(lastWalFile, paths.lock, held);
-  const handle = held.use(await open(paths.database));
+  await lockFile(lastWalFile, paths.lock, cleanup);
+  const handle = cleanup.use(await open(paths.database));
   const database = await EtcdFile.open(sourceOf(handle, (await handle.stat()).size));
   const meta = await database.rows(EtcdBucket.meta);
   const appliedIndex = appliedIndexOf(meta);
   const log = await EtcdLog.read(files, appliedIndex);
+  const pending = pendingEntriesOf(log, appliedIndex);
+  const lastIndex = appliedIndex + pending.length;
+  const present = await database.rows(EtcdBucket.members);
+  const storedMembers = {
+    present,
+    removed: await database.rows(EtcdBucket.membersRemoved),
+    appliedIndex,
+  };
+  // Only etcd 3.6 and later write a storage version. Those releases no longer have the v2 store.
+  const isEtcd36OrLater = meta.some(([key]) => key.toString() === MetaKey.storageVersion);
+  const v2 = isEtcd36OrLater ? null : v2StoreOf(dirname(paths.database), log);
+  const members = membersAt(storedMembers, log, v2, lastIndex);
+  // This member is alone only if there was also no other voter at the commit index. An entry that removes another voter may not
+  // be committed, and that voter may then have entries that this member lacks.
+  const committedVoters = membersAt(storedMembers, log, v2, log.commit)
+    .list()
+    .filter(({ isLearner }) => !isLearner);
+  const isAlone = [...committedVoters, ...members.list()].every(({ id }) => id === log.memberId);
+  const isVoter = members.get(log.memberId)?.isLearner === false;
+  // After `etcdutl snapshot restore`, all members have the same entries until one of them writes a new one.
+  const isComplete = isVoter && (isAlone || isFreshlyRestored(log));
+  // The snapshot of the v2 store may be old, so the later requests in the WAL are searched for v2 keys too.
+  const requestsAfterV2Store = log.entries
+    .filter((entry) => entry.type === EntryType.normal && entry.index > (v2?.index ?? 0))
+    .map(({ data }) => data);
+  const v2Keys = isEtcd36OrLater ? [] : v2KeysOf(v2?.values.keys() ?? [], requestsAfterV2Store);
+  return { database, log, appliedIndex, pending, members, isComplete, v2Keys };
+}
+
+/** Returns the entries after `appliedIndex`. Throws "corruption" if they have a gap, or end before the commit index. */
+function pendingEntriesOf(log: EtcdLog, appliedIndex: number): readonly EtcdEntry[] {
   const pending = log.entries.filter((entry) => entry.index > appliedIndex);
   const lastIndex = appliedIndex + pending.length;
   const hasGap = pending.some((entry, at) => entry.index !== appliedIndex + 1 + at);
@@ -64,30 +97,15 @@ export async function openStoppedEtcd(
       `its database ends at entry ${appliedIndex}, and its WAL lacks entries after that`,
     );
   }
-  const present = await database.rows(EtcdBucket.members);
-  const stored = { present, removed: await database.rows(EtcdBucket.membersRemoved), appliedIndex };
-  // etcd 3.6 has introduced the storage version, and has dropped the v2 store.
-  const isSince36 = meta.some(([key]) => key.toString() === MetaKey.storageVersion);
-  const v2 = isSince36 ? null : v2StoreOf(dirname(paths.database), log);
-  const members = membersAt(stored, log, v2, lastIndex);
-  // The voters at the commit index count too, because the removal of a voter may not be committed.
-  const committedVoters = membersAt(stored, log, v2, log.commit)
-    .list()
-    .filter(({ isLearner }) => !isLearner);
-  const isAlone = [...committedVoters, ...members.list()].every(({ id }) => id === log.memberId);
-  const isVoter = members.get(log.memberId)?.isLearner === false;
-  // After `etcdutl snapshot restore`, all members have the same entries until one of them writes a new one.
-  const isComplete = isVoter && (isAlone || isFreshlyRestored(log));
-  const requestsAfterV2Store = log.entries
-    .filter((entry) => entry.type === EntryType.normal && entry.index > (v2?.index ?? 0))
-    .map(({ data }) => data);
-  const v2Keys = isSince36 ? [] : v2KeysOf(v2?.values.keys() ?? [], requestsAfterV2Store);
-  return { database, log, appliedIndex, pending, members, isComplete, v2Keys };
+  return pending;
 }
 
 /**
- * Returns the v2 store, the tree of keys from which etcd up to 3.5 takes its members when it starts. Without a snapshot file, the
- * v2 store is empty if the WAL has all entries. Otherwise etcd could not start, and the result is null.
+ * Returns the v2 store, the tree of keys from which etcd up to 3.5 takes its members when it starts. The result is:
+ *
+ * - the content of the snapshot file, if there is one;
+ * - an empty store, if there is none but the WAL has all entries from the first one on;
+ * - null otherwise. etcd could not start on such a directory.
  */
 function v2StoreOf(directory: string, log: EtcdLog): V2Store | null {
   const isFromStart = log.hasAllEntries && log.entries[0]?.index === 1;
@@ -109,12 +127,12 @@ function appliedIndexOf(meta: readonly BoltRow[]): number {
   return Number(index?.readBigUInt64BE() ?? 0);
 }
 
-/** Keeps etcd from starting on the WAL until `held` is disposed of. Rejects with "configuration" if etcd is running. */
+/** Keeps etcd from starting on the WAL until `cleanup` is disposed of. Rejects with "configuration" if etcd is running. */
 export function lockWal(
   { wal, lock }: Omit<EtcdPaths, "database">,
-  held: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
 ): Promise<void> {
-  return lockFile(join(wal, walFilesOf(wal).at(-1) ?? ""), lock, held);
+  return lockFile(join(wal, walFilesOf(wal).at(-1) ?? ""), lock, cleanup);
 }
 
 /**
@@ -124,15 +142,15 @@ export function lockWal(
 async function lockFile(
   path: string,
   directory: string,
-  held: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
 ): Promise<void> {
   const remove = (): void => rmSync(directory, { recursive: true, force: true });
   remove();
-  held.defer(remove);
+  cleanup.defer(remove);
   mkdirSync(directory, { mode: 0o700 });
   symlinkSync(resolve(path), join(directory, "LOCK"));
   try {
-    held.adopt(await lockDirectory(directory), (lock) => lock.close());
+    cleanup.adopt(await lockDirectory(directory), (lock) => lock.close());
   } catch (error) {
     if (!(error instanceof QuorateError) || error.code !== "alreadyExists") throw error;
     throw new QuorateError("configuration", "etcd is running on it. Stop etcd first", error);

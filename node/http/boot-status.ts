@@ -1,4 +1,7 @@
-/** The answer to `/boot`: how far the member has started. It is available before the member runs and after it has stopped. */
+/**
+ * Builds the response to `GET /boot`, which tells the operator and administrators how far the member's startup has come, and what
+ * keeps the member from serving. The process also answers before the member runs and after it has stopped.
+ */
 import type { BootPhase, BootReport, MemoryReport, TlsInUse } from "../../src/api/boot.ts";
 import { describeImpairment, type Impairment } from "../../src/api/impairments.ts";
 import type { MemberState } from "../../src/api/member-states.ts";
@@ -34,6 +37,7 @@ export interface LiveMember {
   readonly wal: { lastIndex(): number; term(index: number): number | null };
   /** `refusal` returns why this member's peers reject it, if too many do for it to be part of a quorum; otherwise "". */
   readonly links: { refusal(): string };
+  /** `problem` says why this member must not serve its data; null if it may. */
   readonly admission: { readonly problem: string | null };
   readonly health: { readonly impairment: Impairment | null };
   readonly states: { readonly own: MemberState };
@@ -46,7 +50,7 @@ export interface TlsSides {
   readonly peer: { readonly material: { readonly inUse: TlsInUse | null } };
 }
 
-const UNKNOWN: Progress = { lastTerm: null, lastIndex: null, appliedIndex: null };
+const UNKNOWN_PROGRESS: Progress = { lastTerm: null, lastIndex: null, appliedIndex: null };
 
 export class BootStatus {
   /** The namespace from which the pod or its disk was copied; null if neither is a copy. */
@@ -56,8 +60,10 @@ export class BootStatus {
   readonly #tls: TlsSides;
   #phase: BootPhase = "Starting";
   #reason = "the process is starting";
+  /** The report uses `#identity` and `#progress` only while no member is running. */
   #identity: Identity | null = null;
-  #progress: Progress = UNKNOWN;
+  #progress: Progress = UNKNOWN_PROGRESS;
+  /** The running member; null before it runs and after it has stopped. */
   #member: LiveMember | null = null;
 
   constructor(name: string, tls: TlsSides) {
@@ -95,9 +101,10 @@ export class BootStatus {
   /** Sets which member the data belong to, before that member runs. */
   identify(identity: Identity | null, progress: Progress | null = null): void {
     this.#identity = identity;
-    this.#progress = progress ?? UNKNOWN;
+    this.#progress = progress ?? UNKNOWN_PROGRESS;
   }
 
+  /** Called when the member has started. From then on, the report shows the member's current state. */
   run(member: LiveMember): void {
     this.#phase = "Running";
     this.#reason = "";
@@ -128,6 +135,7 @@ export class BootStatus {
       commit: this.#commit,
       memberId: identity?.memberId.toString(16) ?? null,
       clusterId: identity?.clusterId.toString(16) ?? null,
+      // The number that increases with each recovery. `identity.incarnation` is an unrelated value.
       incarnation: identity?.fenceIncarnation ?? null,
       usedNonce: identity?.usedNonce ?? null,
       ...(member === null ? this.#progress : progressOf(member)),
@@ -148,10 +156,10 @@ function dnsProblemOf({ identity, machine }: LiveMember): string {
   const hosts = peers.flatMap(({ peerUrls }) =>
     peerUrls.map((url) => dialHost(parseHostUrl(url)?.hostname ?? "")),
   );
-  const unanswered = hosts.find((host) => lookupFaultOf(host) === "dnsFailing");
-  if (unanswered !== undefined) return `, and DNS does not answer for ${unanswered}`;
-  const unknown = hosts.find((host) => lookupFaultOf(host) === "unknownName");
-  return unknown === undefined ? "" : `, and DNS has no record for ${unknown}`;
+  const unansweredHost = hosts.find((host) => lookupFaultOf(host) === "dnsFailing");
+  if (unansweredHost !== undefined) return `, and DNS does not answer for ${unansweredHost}`;
+  const unknownHost = hosts.find((host) => lookupFaultOf(host) === "unknownName");
+  return unknownHost === undefined ? "" : `, and DNS has no record for ${unknownHost}`;
 }
 
 function memoryOf({ config, machine }: LiveMember): MemoryReport {

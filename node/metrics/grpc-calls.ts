@@ -16,25 +16,29 @@ const METHOD_LABELS = ["grpc_method", "grpc_service", "grpc_type"];
 
 export interface CallParts {
   readonly calls: CallStats;
+  /** The server for client traffic. */
   readonly clients: GrpcServer;
 }
 
-/** The labels of a method, without and with each status. They are created once, because there are about a thousand. */
-interface MethodLabels {
+/**
+ * A method's counters, and its labels without and with each status code. The sets of labels are created only once, because there
+ * are about a thousand.
+ */
+interface LabeledMethod {
   readonly stats: MethodStats;
-  readonly own: Labels;
-  readonly byStatus: readonly Labels[];
+  readonly methodLabels: Labels;
+  readonly labelsByStatus: readonly Labels[];
 }
 
 export function exposeCalls(registry: Registry, { calls, clients }: CallParts): void {
-  const methods = Array.from(calls.byPath.values(), toLabels);
+  const methods = Array.from(calls.byPath.values(), labelMethod);
   exposeLabeled(
     registry,
     "counter",
     "grpc_server_started_total",
     "Total number of RPCs started on the server.",
     METHOD_LABELS,
-    () => methods.map(({ own, stats }): Sample => [own, stats.started]),
+    () => methods.map(({ methodLabels, stats }): Sample => [methodLabels, stats.started]),
   );
   exposeLabeled(
     registry,
@@ -43,11 +47,12 @@ export function exposeCalls(registry: Registry, { calls, clients }: CallParts): 
     "Total number of RPCs completed on the server, regardless of success or failure.",
     ["grpc_code", ...METHOD_LABELS],
     () =>
-      methods.flatMap(({ byStatus, stats }) =>
-        byStatus.map((labels, status): Sample => [labels, stats.handled[status] ?? 0]),
+      methods.flatMap(({ labelsByStatus, stats }) =>
+        labelsByStatus.map((labels, status): Sample => [labels, stats.handled[status] ?? 0]),
       ),
   );
   exposeMessages(registry, methods);
+  // As in etcd, durations by method are measured only with --metrics=extensive.
   if (calls.extensive) {
     exposeHistograms(
       registry,
@@ -55,8 +60,8 @@ export function exposeCalls(registry: Registry, { calls, clients }: CallParts): 
       "Histogram of response latency (seconds) of gRPC that had been application-level handled by the server.",
       METHOD_LABELS,
       () =>
-        methods.flatMap(({ own, stats }) =>
-          stats.handling === null ? [] : [[own, stats.handling] as const],
+        methods.flatMap(({ methodLabels, stats }) =>
+          stats.handling === null ? [] : [[methodLabels, stats.handling] as const],
         ),
     );
   }
@@ -87,14 +92,18 @@ export function exposeCalls(registry: Registry, { calls, clients }: CallParts): 
 /**
  * Exposes the message counts. Those of a unary method are derived: each call has one request, and a response if its status is OK.
  */
-function exposeMessages(registry: Registry, methods: readonly MethodLabels[]): void {
+function exposeMessages(registry: Registry, methods: readonly LabeledMethod[]): void {
   exposeLabeled(
     registry,
     "counter",
     "grpc_server_msg_received_total",
     "Total number of RPC stream messages received on the server.",
     METHOD_LABELS,
-    () => methods.map(({ own, stats }): Sample => [own, stats.messages?.received ?? stats.started]),
+    () =>
+      methods.map(({ methodLabels, stats }): Sample => [
+        methodLabels,
+        stats.messages?.received ?? stats.started,
+      ]),
   );
   exposeLabeled(
     registry,
@@ -103,19 +112,19 @@ function exposeMessages(registry: Registry, methods: readonly MethodLabels[]): v
     "Total number of gRPC stream messages sent by the server.",
     METHOD_LABELS,
     () =>
-      methods.map(({ own, stats }): Sample => [
-        own,
+      methods.map(({ methodLabels, stats }): Sample => [
+        methodLabels,
         stats.messages?.sent ?? stats.handled[Status.ok] ?? 0,
       ]),
   );
 }
 
-function toLabels(stats: MethodStats): MethodLabels {
-  const own: Labels = {
+function labelMethod(stats: MethodStats): LabeledMethod {
+  const methodLabels: Labels = {
     grpc_method: stats.method,
     grpc_service: stats.service,
     grpc_type: stats.type,
   };
-  const byStatus = STATUS_NAMES.map((grpc_code): Labels => ({ grpc_code, ...own }));
-  return { stats, own, byStatus };
+  const labelsByStatus = STATUS_NAMES.map((grpc_code): Labels => ({ grpc_code, ...methodLabels }));
+  return { stats, methodLabels, labelsByStatus };
 }

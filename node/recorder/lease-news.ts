@@ -1,6 +1,7 @@
 /**
  * Exchanges news with the peers about the holder of each lease: the client that uses it. So the leader can explain an expiry even
- * if the client used another member, which may be down by then.
+ * if the client used another member, which may be down by then. The news has grants and renewals, closed client connections,
+ * ended leases, and the sender's outages: the periods in which it could not renew leases.
  *
  * Changes are queued, and sent in rounds of one message to each peer. A message has ages instead of times, so the members' clocks
  * need not agree. The news travels with the Raft messages, and older members ignore it. Lost news is not sent again, because the
@@ -23,7 +24,9 @@ import type { LeaseOutages } from "./lease-outages.ts";
 const ROUNDS_PER_ELECTION = 4;
 /** The most leases in one message. Encoding or applying that many takes about 2 ms. */
 const LEASES_MAX = 4_000;
+/** The most ended leases in one message. */
 const ENDS_MAX = 200;
+/** The most outages in one message. The newest ones are sent. */
 const OUTAGES_MAX = 8;
 /**
  * The most connections that are remembered, which is more than a member accepts. Beyond that, the oldest ones are forgotten,
@@ -42,10 +45,12 @@ export class LeaseNewsExchange {
   readonly #outages: LeaseOutages;
   readonly #startedUnixMs = Date.now();
   /** The open connections of other members, by member and address. */
-  readonly #remote = new Map<string, ClientConnection>();
-  #changed: LeaseView[] = [];
-  #closed: ClientConnection[] = [];
-  #ends: LeaseEnd[] = [];
+  readonly #remoteConnections = new Map<string, ClientConnection>();
+  // These three queues become the next message.
+  #changedLeases: LeaseView[] = [];
+  #closedConnections: ClientConnection[] = [];
+  #endedLeases: LeaseEnd[] = [];
+  /** The number of the round for which news is being queued. */
   #round = 0;
   #sentMs = Number.NEGATIVE_INFINITY;
   #leader: MemberId = NO_MEMBER;
@@ -62,24 +67,30 @@ export class LeaseNewsExchange {
     this.#outages = outages;
   }
 
-  /** Queues the lease for the next news, because its holder has changed. */
+  /** Queues the lease for the next round, for example after a grant or a renewal. Does nothing if the queue is full. */
   tell(lease: LeaseView): void {
     const holder = holderOf(lease);
-    if (holder === null || this.#changed.length >= LEASES_MAX) return;
-    // Skip a lease that is already queued for this round. That is known only if `isKept`, because other holders may be shared by
-    // several leases.
-    if (holder.isKept && holder.round === this.#round) return;
+    if (holder === null || this.#changedLeases.length >= LEASES_MAX) return;
+    // A lease gets a holder of its own when a client first tries to renew it (`isKept`). Until then, it may share the holder with
+    // other leases, so `holder.round` does not show whether this lease is queued.
+    const isQueued = holder.isKept && holder.round === this.#round;
+    if (isQueued) return;
     holder.round = this.#round;
-    this.#changed.push(lease);
+    this.#changedLeases.push(lease);
   }
 
   tellClosed(connection: ClientConnection): void {
-    this.#closed.push(connection);
+    this.#closedConnections.push(connection);
   }
 
-  /** Queues an ended lease for the next news. Revocations can be frequent, so they may fill only a quarter of the queue. */
+  /**
+   * Queues an ended lease for the next round. Revocations can be frequent, so they may fill only a quarter of the queue. The rest
+   * is reserved for expiries.
+   */
   tellEnd(end: LeaseEnd): void {
-    if (this.#ends.length < (end.revoker === null ? ENDS_MAX : ENDS_MAX / 4)) this.#ends.push(end);
+    const hasExpired = end.revoker === null;
+    const queuedMax = hasExpired ? ENDS_MAX : ENDS_MAX / 4;
+    if (this.#endedLeases.length < queuedMax) this.#endedLeases.push(end);
   }
 
   /**
@@ -88,82 +99,90 @@ export class LeaseNewsExchange {
    */
   tick(nowMs: number, hasClients: boolean): void {
     const { config, links } = this.#context;
-    const isHalfFull = this.#changed.length >= LEASES_MAX / 2;
+    const isHalfFull = this.#changedLeases.length >= LEASES_MAX / 2;
     if (!isHalfFull && nowMs - this.#sentMs < config.electionMs / ROUNDS_PER_ELECTION) return;
     this.#sentMs = nowMs;
     const isRecapping = this.#continueRecap();
-    const count = this.#changed.length + this.#closed.length + this.#ends.length;
+    const count =
+      this.#changedLeases.length + this.#closedConnections.length + this.#endedLeases.length;
     if (count === 0 && !hasClients && !isRecapping) return;
     const active = links.all().filter(({ isActive }) => isActive);
     if (active.length > 0) {
-      const leaseNews = this.#build(nowMs);
+      const leaseNews = this.#buildNews(nowMs);
       const bytes = copyBytes(encodePeerMessages(peerMessages({ leaseNews })));
       for (const link of active) link.sendNews(bytes);
     }
-    this.#changed = [];
-    this.#closed = [];
-    this.#ends = [];
+    this.#changedLeases = [];
+    this.#closedConnections = [];
+    this.#endedLeases = [];
     this.#round++;
   }
 
   /** Applies a peer's news, except for the ended leases, which the caller handles. */
   hear(peer: MemberId, news: LeaseNews, nowMs: number): void {
-    const reported = news.outages
-      .slice(-OUTAGES_MAX)
-      .map(({ isLeaderless, fromAgeMs, toAgeMs }) => {
-        return { isLeaderless, fromMs: nowMs - fromAgeMs, toMs: nowMs - toAgeMs };
-      });
-    const heardBeforeRestartMs = this.#outages.onHeard(peer, news.startedUnixMs, reported, nowMs);
-    if (heardBeforeRestartMs !== null) this.#closeAll(peer, heardBeforeRestartMs);
-    for (const told of news.connections) {
-      const connection = this.#connectionOf(told, nowMs);
-      // A recap also covers the clients of other members. Such news has been delayed twice, which makes a renewal look later than
-      // it was. The slack keeps it from replacing a direct report of the same renewal.
-      const slackMs = told.member === peer ? 0 : this.#context.config.electionMs;
-      for (const holder of told.holders) this.#hearHolder(connection, holder, slackMs, nowMs);
+    const outages = news.outages.slice(-OUTAGES_MAX).map(({ isLeaderless, fromAgeMs, toAgeMs }) => {
+      return { isLeaderless, fromMs: nowMs - fromAgeMs, toMs: nowMs - toAgeMs };
+    });
+    // Null unless the peer has restarted since its previous message.
+    const heardBeforeRestartMs = this.#outages.onHeard(peer, news.startedUnixMs, outages, nowMs);
+    if (heardBeforeRestartMs !== null) this.#closeConnectionsOf(peer, heardBeforeRestartMs);
+    for (const reported of news.connections) {
+      const connection = this.#applyConnectionNews(reported, nowMs);
+      // In a recap, a peer also passes on what it has heard about the clients of other members. Ages do not include the time in
+      // transit, so a renewal looks later with each hop. The slack keeps such secondhand news from replacing a direct report of
+      // the same renewal.
+      const slackMs = reported.member === peer ? 0 : this.#context.config.electionMs;
+      for (const holder of reported.holders)
+        this.#applyHolderNews(connection, holder, slackMs, nowMs);
     }
   }
 
   /** Updates a lease's holder. A reported renewal counts only if it is more than `slackMs` later than the known one. */
-  #hearHolder(
+  #applyHolderNews(
     connection: ClientConnection,
-    told: HolderNews,
+    reported: HolderNews,
     slackMs: number,
     nowMs: number,
   ): void {
-    const lease = this.#context.machine.lessor.find(told.id);
+    const lease = this.#context.machine.lessor.find(reported.id);
     if (lease === undefined) return;
     const ttlMs = lease.ttl * 1000;
-    const grantedMs = timeOf(told.grantedAgeMs, nowMs);
+    const grantedMs = timeOf(reported.grantedAgeMs, nowMs);
     if (lease.holder === null && grantedMs !== null)
-      lease.holder = connection.holderOfGrant(told.user, ttlMs, grantedMs);
+      lease.holder = connection.holderOfGrant(reported.user, ttlMs, grantedMs);
     // No client has tried to renew the lease, so the news has nothing but the grant.
-    if (!told.isKept) return;
-    const holder = keptHolderOf(lease, connection, told.user);
-    const renewedMs = timeOf(told.renewedAgeMs, nowMs);
+    if (!reported.isKept) return;
+    const holder = keptHolderOf(lease, connection, reported.user);
+    const renewedMs = timeOf(reported.renewedAgeMs, nowMs);
     if (renewedMs !== null && (holder.renewedMs === null || renewedMs > holder.renewedMs + slackMs))
-      holder.renew(connection, told.user, ttlMs, renewedMs);
-    const rejectedMs = timeOf(told.rejectedAgeMs, nowMs);
+      holder.renew(connection, reported.user, ttlMs, renewedMs);
+    const rejectedMs = timeOf(reported.rejectedAgeMs, nowMs);
+    // A rejected renewal matters only if it came after the last successful renewal or the grant (`lastMs`).
     if (rejectedMs !== null && rejectedMs > holder.lastMs) holder.rejectedMs = rejectedMs;
   }
 
-  #connectionOf({ member, address, closedAgeMs }: ConnectionNews, nowMs: number): ClientConnection {
+  /** Returns this member's record of the reported connection. The record is remembered until the connection closes. */
+  #applyConnectionNews(
+    { member, address, closedAgeMs }: ConnectionNews,
+    nowMs: number,
+  ): ClientConnection {
     const name = `${member} ${address}`;
-    const connection = this.#remote.get(name) ?? new ClientConnection(member, address, "");
+    const connection =
+      this.#remoteConnections.get(name) ?? new ClientConnection(member, address, "");
     connection.closedMs = timeOf(closedAgeMs, nowMs);
-    if (connection.closedMs === null) setBounded(this.#remote, name, connection);
-    else this.#remote.delete(name);
+    if (connection.closedMs === null) setBounded(this.#remoteConnections, name, connection);
+    else this.#remoteConnections.delete(name);
     return connection;
   }
 
   /**
    * Marks all client connections of a peer that has restarted as closed. They ended at some time after the peer was last heard.
    */
-  #closeAll(peer: MemberId, heardMs: number): void {
-    for (const [name, connection] of this.#remote) {
+  #closeConnectionsOf(peer: MemberId, heardMs: number): void {
+    for (const [name, connection] of this.#remoteConnections) {
       if (connection.member !== peer) continue;
       connection.closedMs = heardMs + 1;
-      this.#remote.delete(name);
+      this.#remoteConnections.delete(name);
     }
   }
 
@@ -180,7 +199,7 @@ export class LeaseNewsExchange {
     this.#leader = leader;
     if (!this.#owesRecap || !isConnected) return false;
     this.#recap ??= machine.lessor.all();
-    for (let left = LEASES_MAX - this.#changed.length; left > 0; left--) {
+    for (let left = LEASES_MAX - this.#changedLeases.length; left > 0; left--) {
       const { done, value } = this.#recap.next();
       if (done === true) {
         this.#recap = null;
@@ -192,14 +211,14 @@ export class LeaseNewsExchange {
     return true;
   }
 
-  #build(nowMs: number): LeaseNews {
+  #buildNews(nowMs: number): LeaseNews {
     const ageOf = (atMs: number | null): number =>
       atMs === null ? NEVER : Math.max(1, Math.round(nowMs - atMs));
     // The holders are grouped by connection. A closed connection is reported even if it has none.
     const groups = new Map<ClientConnection, HolderNews[]>(
-      this.#closed.map((closed) => [closed, []]),
+      this.#closedConnections.map((closed) => [closed, []]),
     );
-    for (const lease of this.#changed) {
+    for (const lease of this.#changedLeases) {
       const holder = holderOf(lease);
       if (holder === null) continue;
       const group = groups.get(holder.connection) ?? [];
@@ -221,7 +240,7 @@ export class LeaseNewsExchange {
       outages: this.#outages.own.slice(-OUTAGES_MAX).map(({ isLeaderless, fromMs, toMs }) => {
         return { isLeaderless, fromAgeMs: ageOf(fromMs), toAgeMs: ageOf(toMs) };
       }),
-      ends: this.#ends,
+      ends: this.#endedLeases,
     };
   }
 }

@@ -16,12 +16,12 @@ export function info(means: string, remedy = ""): ReasonDoc {
   return { means, remedy };
 }
 
-// Remedies that several reasons share.
-const SNAPSHOT = "Specify another snapshot, or correct the name.";
+// Remedies that several reasons share. `QUORUM` is the remedy for a missing quorum.
+const FIX_SNAPSHOT = "Specify another snapshot, or correct the name.";
 const QUORUM = "Check the pods of the members that do not answer.";
-const UNHEALTHY = "Check the pod that the message names.";
+const CHECK_POD = "Check the pod that the message names.";
 
-const NOTHING = info("No action is needed.");
+const NO_PROBLEM = info("No action is needed.");
 const NOT_BEGUN = info(
   "The operator has not created the cluster yet.",
   "Look at the operator's log.",
@@ -62,12 +62,12 @@ const OUT_OF_MEMORY = info(
   "Raise the memory of the container quorate in spec.podTemplate.",
 );
 
-const FOREIGN = info(
+const FOREIGN_OBJECT = info(
   "An object has a name that the operator needs, and another owner.",
   "Delete or rename the object.",
 );
 
-const NOT_SERVED = info(
+const SNAPSHOTS_NOT_SERVED = info(
   "This Kubernetes cluster does not support VolumeSnapshots.",
   "Install the snapshot controller and its CustomResourceDefinitions, or use a file in a store.",
 );
@@ -98,28 +98,28 @@ export const WAIT_REASONS = {
   ),
   AwaitHashes: info("The members' data cannot be compared yet."),
   AwaitEviction: info("A pod eviction may be in progress, so no member is restarted or removed."),
-  AwaitIdle: info("The pod of a new member has not started yet.", UNHEALTHY),
+  AwaitIdle: info("The pod of a new member has not started yet.", CHECK_POD),
   AwaitJob: info("The Job that restores the snapshot is under way."),
   AwaitLeader: info("The members have no leader at the moment."),
   AwaitLearner: info("Another learner has to become a voter first."),
   AwaitMemberList: info("The member list cannot be read, because no quorum answers.", QUORUM),
-  AwaitMembers: info("A member is not healthy.", UNHEALTHY),
+  AwaitMembers: info("A member is not healthy.", CHECK_POD),
   AwaitMove: info(
     "A QuorateTask is moving the members to new volumes, and waits before its next step.",
   ),
-  AwaitParticipating: info("A member is not healthy after its restart.", UNHEALTHY),
+  AwaitParticipating: info("A member is not healthy after its restart.", CHECK_POD),
   AwaitPod: info("A member has no pod yet."),
   AwaitPodGone: info("The old pod of a member is stopping."),
   AwaitPods: info("The StatefulSet has not created the first pod yet."),
   AwaitPodsGone: info("The pods of the cluster are stopping."),
   AwaitPriorClaims: info(
     "A volume claim is older than the cluster, and the operator does not know yet whether it holds data.",
-    UNHEALTHY,
+    CHECK_POD,
   ),
   AwaitQuorum: info("The step would leave fewer healthy members than a quorum.", QUORUM),
   AwaitReplacement: info(
     "A healthy member is not removed before a missing one has joined.",
-    UNHEALTHY,
+    CHECK_POD,
   ),
   AwaitResize: info("The kubelet changes CPU and memory of a running pod."),
   AwaitRestarts: info(
@@ -127,11 +127,11 @@ export const WAIT_REASONS = {
     "Delete the pods one at a time.",
   ),
   AwaitRevision: info("The StatefulSet controller has not seen the newest template yet."),
-  AwaitSeed: info("The first member has not started yet.", UNHEALTHY),
+  AwaitSeed: info("The first member has not started yet.", CHECK_POD),
   AwaitSource: info("The operator is looking for the snapshot."),
-  AwaitStart: info("A new member has not started yet.", UNHEALTHY),
+  AwaitStart: info("A new member has not started yet.", CHECK_POD),
   AwaitStatefulSet: info("The StatefulSet is being recreated while its pods keep running."),
-  AwaitSurvivor: info("The survivor of a recovery does not answer yet.", UNHEALTHY),
+  AwaitSurvivor: info("The survivor of a recovery does not answer yet.", CHECK_POD),
   AwaitTrust: info("A member does not have the expected certificate authorities yet."),
   AwaitUsers: info(
     "A restore waits up to ten minutes for the operator to remove deleted users from the restored data.",
@@ -146,19 +146,19 @@ export const WAIT_REASONS = {
   Frozen: FROZEN,
   Paused: info("spec.paused is true: the operator changes nothing.", "Set spec.paused to false."),
   BackupNotComplete: info("The backup to restore is not complete yet."),
-  BackupNotFound: info("There is no QuorateBackup of that name.", SNAPSHOT),
+  BackupNotFound: info("There is no QuorateBackup of that name.", FIX_SNAPSHOT),
   StoreNotFound: info("There is no QuorateBackupStore of that name.", "Create it."),
   ClaimNotFound: info("There is no PersistentVolumeClaim of that name.", "Create it."),
   FollowedNotFound: info(
     "The cluster that spec.follow names, or a Secret for it, does not exist.",
     "Create what the message names.",
   ),
-  SnapshotNotFound: info("There is no VolumeSnapshot of that name.", SNAPSHOT),
+  SnapshotNotFound: info("There is no VolumeSnapshot of that name.", FIX_SNAPSHOT),
   SnapshotNotReady: info(
     "The storage is still making the VolumeSnapshot, or cannot make it.",
     "If the message has an error, correct its cause.",
   ),
-  SnapshotsNotServed: NOT_SERVED,
+  SnapshotsNotServed: SNAPSHOTS_NOT_SERVED,
 };
 
 /** The reasons of `Stalled` and `Ready` when the operator cannot continue until the user acts. */
@@ -192,7 +192,7 @@ export const STALLED_REASONS = {
     "A member's data is lost, or has writes that the others lack, and the operator may not or cannot replace it.",
     "Create a replaceMember QuorateTask, or a recoverQuorum task if there is no quorum; restore a backup if it was the only voter.",
   ),
-  ForeignObject: FOREIGN,
+  ForeignObject: FOREIGN_OBJECT,
   JournalUnreadable: info(
     "The ConfigMap NAME-journal was edited, or a newer operator wrote it.",
     "Restore the ConfigMap or upgrade the operator. Once it is deleted, the operator rebuilds it from the members.",
@@ -233,8 +233,8 @@ export const STALLED_REASONS = {
     "The member list has a member that belongs to no pod.",
     "Remove it with quorate ctl member remove.",
   ),
-  BackupUnusable: info("The backup to restore has failed or is being deleted.", SNAPSHOT),
-  NoSource: info("The restore names no snapshot.", SNAPSHOT),
+  BackupUnusable: info("The backup to restore has failed or is being deleted.", FIX_SNAPSHOT),
+  NoSource: info("The restore names no snapshot.", FIX_SNAPSHOT),
 };
 
 interface ConditionRow {
@@ -294,12 +294,12 @@ export const CLUSTER_CONDITIONS = {
   },
   Stalled: {
     means: "The operator cannot continue on its own. The message says what to do.",
-    reasons: { None: NOTHING },
+    reasons: { None: NO_PROBLEM },
   },
   Degraded: {
     means: "At least one member is not healthy.",
     reasons: {
-      None: NOTHING,
+      None: NO_PROBLEM,
       ClaimsDeleted: CLAIMS_DELETED,
       MembersImpaired: MEMBERS_IMPAIRED,
       MembersAbsent: info("Members are not healthy.", "The message says what is wrong with each."),
@@ -388,7 +388,7 @@ export const CLUSTER_CONDITIONS = {
     means:
       "No majority has answered for five minutes, or too many disks are empty, and no member knows a leader.",
     reasons: {
-      None: NOTHING,
+      None: NO_PROBLEM,
       Transient: info(
         "No quorum answers, but not for five minutes yet, or a missing pod may still come back.",
         "Wait for the pods.",
@@ -402,7 +402,7 @@ export const CLUSTER_CONDITIONS = {
   MemoryPressure: {
     means: "Members need more memory than they have, or soon will.",
     reasons: {
-      None: NOTHING,
+      None: NO_PROBLEM,
       OutOfMemory: OUT_OF_MEMORY,
       KeysNearLimit: info(
         "The keys take 80% or more of the memory that the container's limit or the JavaScript heap leaves for them.",
@@ -414,7 +414,7 @@ export const CLUSTER_CONDITIONS = {
     means:
       "The database is near its quota or has reached it, a disk is nearly or completely full, or a prefix has reached its limit. The message names each cause.",
     reasons: {
-      None: NOTHING,
+      None: NO_PROBLEM,
       NearQuota: info(
         "A member's database takes 80% or more of its quota.",
         "See kubectl quorate usage. Delete keys, or raise storage.size or server.quotaBackend.",
@@ -451,7 +451,7 @@ export const CLUSTER_CONDITIONS = {
         "The archive has not passed a test restore for two periods, or the last test restore failed.",
         "Look at the Job NAME-archive-prove. If no node has enough ephemeral-storage, give jobTemplate a volume with the name work.",
       ),
-      ForeignObject: FOREIGN,
+      ForeignObject: FOREIGN_OBJECT,
       Hibernating: info("spec.replicas is 0: nothing changes, and nothing is stored."),
       NotBegun: info("The cluster is being created or recovered. Its archive begins afterwards."),
       Restoring: info("The archive's pod is stopped, so that a restore can use its volume."),
@@ -480,7 +480,7 @@ export const CLUSTER_CONDITIONS = {
       ),
       Switching: info("This cluster is about to take over."),
       Done: info("This cluster takes writes. You can keep spec.follow to switch back later."),
-      NoAnswer: info("No member reports its replication status.", UNHEALTHY),
+      NoAnswer: info("No member reports its replication status.", CHECK_POD),
       Hibernating: info("spec.replicas is 0: following is paused."),
     },
   },
@@ -495,8 +495,8 @@ export const TRANSFER_REASONS = {
   ),
   Interrupted: info("The Job was stopped before it had finished."),
   Misconfigured: info("The Job has an invalid setting.", "The message says which."),
-  NotFound: info("The bucket or the file does not exist.", SNAPSHOT),
-  SnapshotDamaged: info("The stored file differs from what was written.", SNAPSHOT),
+  NotFound: info("The bucket or the file does not exist.", FIX_SNAPSHOT),
+  SnapshotDamaged: info("The stored file differs from what was written.", FIX_SNAPSHOT),
   StoreConflict: info("Another object has the name in the store.", "Choose another path."),
   StoreCredentials: info("The store rejects the credentials.", "Correct the Secret of the store."),
   StoreDenied: info("The credentials lack the permission.", "Correct the policy of the bucket."),
@@ -527,7 +527,7 @@ export const BACKUP_REASONS = {
     "A VolumeSnapshot with the name of the backup does not belong to it.",
     "Delete it, or name the backup differently.",
   ),
-  SnapshotsNotServed: NOT_SERVED,
+  SnapshotsNotServed: SNAPSHOTS_NOT_SERVED,
   SourceReplaced: info(
     "The member lost its volume while the VolumeSnapshot was taken.",
     "Create another backup.",

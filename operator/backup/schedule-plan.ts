@@ -1,4 +1,7 @@
-/** Decides the next action of a schedule. Pure. All times are milliseconds since 1970. */
+/**
+ * Decides whether a QuorateBackupSchedule creates a backup now, much as a CronJob does for Jobs. The functions are pure, and
+ * reconcile-schedule.ts carries out the decision. All times are milliseconds since 1970.
+ */
 import type { Schedule } from "./cron.ts";
 
 export interface ObservedSchedule {
@@ -6,8 +9,10 @@ export interface ObservedSchedule {
   readonly schedule: Schedule;
   readonly createdAt: number;
   readonly suspend: boolean;
+  /** Whether the first backup starts immediately instead of at the first scheduled time. */
   readonly immediate: boolean;
   readonly concurrencyPolicy: "Forbid" | "Replace";
+  /** How long after its scheduled time a backup may still start. */
   readonly startingDeadlineMs: number;
   /** The newest scheduled time that has a backup, according to the status and the existing backups. */
   readonly lastAt: number | null;
@@ -31,45 +36,49 @@ export interface ScheduleDecision {
   readonly missed: number;
 }
 
-export function planSchedule(facts: ObservedSchedule): ScheduleDecision {
-  const { now, schedule } = facts;
-  const next = facts.suspend ? null : schedule.next(now);
+export function planSchedule(observed: ObservedSchedule): ScheduleDecision {
+  const { now, schedule } = observed;
+  const next = observed.suspend ? null : schedule.next(now);
   const wait: ScheduleDecision = {
     action: { kind: "wait", until: next },
     next,
-    missed: missedOf(facts, null),
+    missed: countMissed(observed, null),
   };
-  const at = facts.suspend ? null : dueAt(facts);
+  const at = observed.suspend ? null : dueTimeOf(observed);
   if (at === null) return wait;
-  const missed = missedOf(facts, at);
-  if (facts.active.length === 0 || facts.concurrencyPolicy === "Replace")
-    return { action: { kind: "create", at, replace: facts.active }, next, missed };
-  const until = Math.min(at + facts.startingDeadlineMs, next ?? Number.POSITIVE_INFINITY);
+  const missed = countMissed(observed, at);
+  if (observed.active.length === 0 || observed.concurrencyPolicy === "Replace")
+    return { action: { kind: "create", at, replace: observed.active }, next, missed };
+  // The backup can wait until its starting deadline, or until the next scheduled time takes its place.
+  const until = Math.min(at + observed.startingDeadlineMs, next ?? Number.POSITIVE_INFINITY);
   return { action: { kind: "blocked", at, until }, next, missed };
 }
 
 /** The newest scheduled time that has no backup yet and whose starting deadline has not passed; null if there is none. */
-function dueAt(facts: ObservedSchedule): number | null {
-  const { now, schedule, createdAt, lastAt } = facts;
+function dueTimeOf(observed: ObservedSchedule): number | null {
+  const { now, schedule, createdAt, lastAt } = observed;
   // An immediate first backup gets the schedule's creation time, however late it is first seen.
-  if (facts.immediate && lastAt === null) return createdAt;
+  if (observed.immediate && lastAt === null) return createdAt;
   const at = schedule.last(now);
   if (at === null || at <= (lastAt ?? createdAt)) return null;
-  return now - at <= facts.startingDeadlineMs ? at : null;
+  return now - at <= observed.startingDeadlineMs ? at : null;
 }
 
 /** Counts the scheduled times that have passed without a backup. The time `due` does not count, because it can still get one. */
-function missedOf(
+function countMissed(
   { now, schedule, createdAt, lastAt }: ObservedSchedule,
   due: number | null,
 ): number {
-  const passed = schedule.count(lastAt ?? createdAt, now);
-  return due !== null && due > (lastAt ?? createdAt) ? Math.max(0, passed - 1) : passed;
+  const countedFrom = lastAt ?? createdAt;
+  const passed = schedule.count(countedFrom, now);
+  // An immediate first backup is due at `createdAt`, which is not among the counted times.
+  const includesDue = due !== null && due > countedFrom;
+  return includesDue ? Math.max(0, passed - 1) : passed;
 }
 
 /**
- * Returns the name of the backup for the time `at`, with at most 253 characters. The name is deterministic, so that a repeated
- * attempt finds the existing backup.
+ * Returns the name of the backup for the time `at`, such as nightly-20250131-020000, with at most 253 characters. The name is
+ * deterministic, so that a repeated attempt finds the existing backup.
  */
 export function backupNameOf(schedule: string, at: number): string {
   const [date = "", time = ""] = new Date(at).toISOString().split("T");

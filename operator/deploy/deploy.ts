@@ -66,7 +66,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
       "The image is ready, but nothing is upgraded yet: Quorate was installed here in another way. Follow the steps above.",
     );
   }
-  const { namespace, objects } = operatorObjects(image);
+  const { namespace: operatorNamespace, objects } = operatorObjects(image);
   const shell = shellDeployment(kubectl.namespace, image.name);
   const existing = findExisting(kubectl, objects, shell);
   // The fields of `spec.storage` for a new sample; null if the sample exists already.
@@ -78,7 +78,7 @@ export async function deploy(options: DeployOptions): Promise<void> {
   if (needsInstallation(existing, image.name)) {
     provideImage();
     say(`\nInstalling the operator in the namespace ${NAMESPACE}.`);
-    createMissing(kubectl, namespace);
+    createMissing(kubectl, operatorNamespace);
     kubectl.send(["apply", "--server-side"], objects);
     await progress.deployment(OPERATOR, NAMESPACE);
   }
@@ -113,22 +113,23 @@ function findExisting(
   shell: KubeObject,
 ): Existing {
   const installed = kubectl.find(objects);
-  const foreign = installed.find((object) => !isOurs(object));
-  if (foreign !== undefined) {
+  const foreignInstalled = installed.find((object) => !isOurs(object));
+  if (foreignInstalled !== undefined) {
     throw new Failure(
-      `Quorate is or was installed here in another way: there is the ${nameOf(foreign)}. Nothing was changed.\n` +
+      `Quorate is or was installed here in another way: there is the ${nameOf(foreignInstalled)}. Nothing was changed.\n` +
         'Continue with "Install by hand" or "Create a cluster" in docs/kubernetes.md.',
     );
   }
+  // Without the CustomResourceDefinitions, there is no sample, and asking for it would fail.
   const [sample] = installed.some(isDefinition)
     ? kubectl.get<QuorateCluster>([`quoratecluster/${SAMPLE}`])
     : [];
-  const taken = [sample, ...kubectl.find([shell])].find(
+  const foreignSampleOrShell = [sample, ...kubectl.find([shell])].find(
     (object) => object !== undefined && !isOurs(object),
   );
-  if (taken !== undefined)
+  if (foreignSampleOrShell !== undefined)
     throw new Failure(
-      `The ${nameOf(taken)} was not created by this command. Nothing was changed. Choose another --namespace.`,
+      `The ${nameOf(foreignSampleOrShell)} was not created by this command. Nothing was changed. Choose another --namespace.`,
     );
   return {
     operator: installed.find((object): object is Deployment => object.kind === "Deployment"),
@@ -137,8 +138,8 @@ function findExisting(
 }
 
 /**
- * Whether the image must be built and the operator installed. The same tag means the same sources, so a working installation is
- * not built again.
+ * Whether the image must be built and the operator installed. If the operator exists already, this also prints the reason. The
+ * same tag means the same sources, so a working installation is not built again.
  */
 function needsInstallation({ operator, sample }: Existing, image: string): boolean {
   if (operator === undefined) return true;
@@ -160,15 +161,16 @@ function createMissing(kubectl: Kubectl, objects: readonly KubeObject[]): void {
 
 /** Prints how to use the cluster. It runs the example put and get only on a new cluster, since an existing one may be in use. */
 function printUsage(kubectl: Kubectl, isNew: boolean, hasAuth: boolean): void {
-  const where = [`--context=${kubectl.name}`, `--namespace=${kubectl.namespace}`];
+  const targetFlags = [`--context=${kubectl.name}`, `--namespace=${kubectl.namespace}`];
   // With authentication, the shell pod's certificate belongs to no user. The plugin is used instead, since it logs in as root.
   const ctl = (...words: string[]): Command =>
     hasAuth
-      ? ["npx", "kubectl-quorate", "ctl", SAMPLE, ...where, "--", ...words]
+      ? ["npx", "kubectl-quorate", "ctl", SAMPLE, ...targetFlags, "--", ...words]
       : kubectl.command(["exec", `deployment/${SHELL}`, "--", "quorate", "ctl", ...words]);
   const [put, get] = [ctl("put", "greeting", "hello"), ctl("get", "greeting")];
   const advice = `See \`${typed(kubectl.command(["describe", `quoratecluster/${SAMPLE}`]))}\`.`;
+  // `show` prints the command and runs it. If the command fails, the error includes `advice`.
   if (isNew) for (const command of [put, get]) show(command, advice);
   say(`\nThe cluster ${SAMPLE} is ready. Try it:\n\n  ${typed(put)}\n  ${typed(get)}\n`);
-  say(`To remove it and keep its data: ${typed(["npm", "run", "undeploy", "--", ...where])}`);
+  say(`To remove it and keep its data: ${typed(["npm", "run", "undeploy", "--", ...targetFlags])}`);
 }

@@ -1,4 +1,4 @@
-/** Builds the image with docker, podman or buildah, and pushes or saves it. */
+/** Builds Quorate's image with docker, podman, or buildah, and pushes or saves it, for `npm run deploy` and `npm run release`. */
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { getCACertificates } from "node:tls";
@@ -9,7 +9,10 @@ import { type Command, Failure, capture, isInstalled, show, withFolder } from ".
 export const BUILDERS = ["docker", "podman", "buildah"] as const;
 export type Builder = (typeof BUILDERS)[number];
 
-/** A registry's host, and optionally a path. The host must not be mistakable for the name of an account on Docker Hub. */
+/**
+ * A registry's host, and optionally a port and a path. The host must be localhost, contain a dot, or have a port. Otherwise,
+ * builders would take it for the name of an account on Docker Hub, as in team/quorate.
+ */
 const REGISTRY = /^(localhost|[a-z0-9-]+(\.[a-z0-9-]+)+|[a-z0-9-]+(?=:))(:\d+)?(\/[a-z0-9._-]+)*$/;
 
 export function repositoryIn(registry: string, image = "quorate"): string {
@@ -53,12 +56,13 @@ export function findBuilder(wanted: string | undefined): Builder {
 
 export function buildImage(builder: Builder, image: string, flags: readonly string[]): void {
   withFolder((folder) => {
+    // npm's settings may contain credentials. As build secrets, they do not become part of the image.
     const secrets = Object.entries(npmSecrets()).map(([id, text]) => {
       writeFileSync(join(folder, id), text, { mode: 0o600 });
       return `--secret=id=${id},src=${join(folder, id)}`;
     });
-    // docker caches layers and keeps the base image by default. But some of its drivers leave the result in their cache without
-    // `--load`.
+    // docker caches layers and keeps the base image by default, and the other builders are told to do so. docker needs `--load`
+    // instead, because some of its drivers otherwise leave the result only in their cache.
     const caching = builder === "docker" ? ["--load"] : ["--layers", "--pull=missing"];
     const inputs = [
       ...secrets,

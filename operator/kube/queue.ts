@@ -1,6 +1,7 @@
 /**
- * The queue of keys to reconcile. A key is queued at most once, and no two workers reconcile it at the same time. A key that is
- * added while it is being reconciled is reconciled again afterward. Failures are retried with a growing delay.
+ * The operator's queue of keys to reconcile, like client-go's workqueue. A key is queued at most once, and no two workers
+ * reconcile it at the same time. A key that is added while it is being reconciled is reconciled again afterward. Failures are
+ * retried with a growing delay.
  *
  * Two token buckets limit how often reconciles start: one that all keys share (`RATE`), and one for each key (`KEY_RATE`).
  */
@@ -70,6 +71,7 @@ export class WorkQueue {
   readonly #waiting: string[] = [];
   readonly #running = new Set<Promise<void>>();
   readonly #abort = new AbortController();
+  /** When each running reconcile started, by key. */
   readonly #startedAt = new Map<string, number>();
   /** The token bucket of each key, stored as the time at which it will be full again. The least recently used key comes first. */
   readonly #keyBucketFullAt = new Map<string, number>();
@@ -219,6 +221,7 @@ export class WorkQueue {
       if (error === null) this.add(key);
     }
     if (afterMs !== null) this.addAfter(key, afterMs);
+    // An early check only brings a scheduled reconcile forward, so it is not started if none is scheduled.
     if (earlyCheck !== undefined && item.scheduled !== null)
       this.#startEarlyCheck(key, item, earlyCheck);
     if (item.state === "idle" && item.scheduled === null) this.#items.delete(key);
@@ -248,24 +251,25 @@ export class WorkQueue {
 
   #retryMs(failures: number, thrown: unknown): number {
     const { random, backoff = BACKOFF } = this.#options;
-    const ownMs = backoffMs(backoff, failures, random);
+    const delayMs = backoffMs(backoff, failures, random);
     const retryAfterMs = thrown instanceof KubeError ? (thrown.retryAfter ?? 0) * 1000 : 0;
-    return Math.max(ownMs, retryAfterMs);
+    return Math.max(delayMs, retryAfterMs);
   }
 
   /** Takes a token from the key's bucket and returns 0, or returns the milliseconds until the bucket has one. */
   #takeKeyToken(key: string): number {
     const now = this.#options.time.now();
     // A full bucket needs no entry.
-    for (const [other, at] of this.#keyBucketFullAt) {
-      if (at > now) break;
-      this.#keyBucketFullAt.delete(other);
+    for (const [otherKey, otherFullAt] of this.#keyBucketFullAt) {
+      if (otherFullAt > now) break;
+      this.#keyBucketFullAt.delete(otherKey);
     }
-    // Each token that is taken postpones the time at which the bucket is full by `everyMs`. The bucket has no token left if that
-    // time would be more than `burst` such intervals away.
+    // Each token that is taken postpones the time at which the bucket is full by `everyMs`. An empty bucket takes 100 * 500 ms to
+    // fill. So if `fullAt` would be 50.2 s away, the bucket has no token now, and has one in 200 ms.
     const fullAt = Math.max(now, this.#keyBucketFullAt.get(key) ?? now) + KEY_RATE.everyMs;
     const pauseMs = Math.ceil(fullAt - now - KEY_RATE.burst * KEY_RATE.everyMs);
     if (pauseMs > 0) return pauseMs;
+    // Deleting the key first moves it to the end of the map.
     this.#keyBucketFullAt.delete(key);
     this.#keyBucketFullAt.set(key, fullAt);
     return 0;

@@ -47,6 +47,7 @@ const METHODS: ReadonlyMap<string, Method> = new Map([
 
 export const JWT_METHODS: readonly string[] = [...METHODS.keys()];
 
+/** The values of `KeyObject.asymmetricKeyType` that each family of methods can use. */
 const KEY_TYPES: Readonly<Record<Exclude<Family, "HS">, readonly string[]>> = {
   RS: ["rsa"],
   PS: ["rsa", "rsa-pss"],
@@ -66,6 +67,7 @@ export interface JwtOptions {
 
 export interface JwtClaims {
   readonly user: string;
+  /** The revision of the users and roles when the token was issued, not that of the keys. */
   readonly revision: number;
 }
 
@@ -74,6 +76,7 @@ type Body = Readonly<Record<string, unknown>>;
 /** Number of tokens in the cache of verified tokens. */
 const VERIFIED_MAX = 1_000;
 
+/** An HS method has only `secret`. Any other method has `verifying`, and also `signing` if there is a private key. */
 interface Keys {
   readonly secret: Uint8Array | null;
   readonly signing: KeyObject | null;
@@ -81,7 +84,7 @@ interface Keys {
 }
 
 export class JwtTokens {
-  readonly #name: string;
+  readonly #methodName: string;
   readonly #method: Method;
   readonly #keys: Keys;
   readonly #ttlMs: number;
@@ -94,7 +97,7 @@ export class JwtTokens {
     if (found === undefined) {
       throw configurationError(`sign-method must be one of ${JWT_METHODS.join(", ")}`);
     }
-    this.#name = options.method;
+    this.#methodName = options.method;
     this.#method = found;
     this.#ttlMs = options.ttlMs;
     this.#keys = readKeys(options, found);
@@ -107,9 +110,9 @@ export class JwtTokens {
 
   /** Returns a new token. `nowMs` is the time since the epoch. Requires `canSign`. */
   sign(claims: JwtClaims, nowMs: number): string {
-    const header = toPart({ alg: this.#name, typ: "JWT" });
+    const header = encodePart({ alg: this.#methodName, typ: "JWT" });
     const exp = Math.floor((nowMs + this.#ttlMs) / 1000);
-    const body = toPart({ exp, revision: claims.revision, username: claims.user });
+    const body = encodePart({ exp, revision: claims.revision, username: claims.user });
     const text = `${header}.${body}`;
     return `${text}.${this.#sign(Buffer.from(text)).toString("base64url")}`;
   }
@@ -122,7 +125,7 @@ export class JwtTokens {
   }
 
   #verifyAndCache(token: string): Body | null {
-    const body = this.#bodyOf(token);
+    const body = this.#verifiedBodyOf(token);
     if (body === null) return null;
     if (this.#verified.size >= VERIFIED_MAX) {
       for (const oldest of this.#verified.keys()) {
@@ -135,16 +138,16 @@ export class JwtTokens {
   }
 
   /** Returns the body of the token, or null unless the token has the configured method and a valid signature. */
-  #bodyOf(token: string): Body | null {
+  #verifiedBodyOf(token: string): Body | null {
     const parts = token.split(".");
     const [header, body, signature] = parts;
     if (header === undefined || body === undefined || signature === undefined) return null;
-    if (parts.length !== 3 || fromPart(header)?.["alg"] !== this.#name) return null;
+    if (parts.length !== 3 || decodePart(header)?.["alg"] !== this.#methodName) return null;
     const bytes = Buffer.from(signature, "base64url");
     // Node's decoder skips invalid characters. Without this check, many different texts would pass as the same signature.
     if (bytes.toString("base64url") !== signature) return null;
     if (!this.#hasValidSignature(Buffer.from(`${header}.${body}`), bytes)) return null;
-    return fromPart(body);
+    return decodePart(body);
   }
 
   #sign(text: Uint8Array): Buffer {
@@ -153,7 +156,7 @@ export class JwtTokens {
     if (secret !== null) return createHmac(digest, secret).update(text).digest();
     if (signing === null) throw configurationError("a public key cannot sign tokens");
     if (family === "EdDSA") return sign(null, text, signing);
-    return sign(digest, text, { key: signing, ...this.#options() });
+    return sign(digest, text, { key: signing, ...this.#signatureOptions() });
   }
 
   #hasValidSignature(text: Uint8Array, signature: Buffer): boolean {
@@ -165,10 +168,10 @@ export class JwtTokens {
     }
     if (verifying === null) return false;
     if (family === "EdDSA") return verify(null, text, verifying, signature);
-    return verify(digest, text, { key: verifying, ...this.#options() }, signature);
+    return verify(digest, text, { key: verifying, ...this.#signatureOptions() }, signature);
   }
 
-  #options(): object {
+  #signatureOptions(): object {
     switch (this.#method.family) {
       case "PS":
         // Signs with the longest salt, and accepts a salt of any length.
@@ -177,6 +180,7 @@ export class JwtTokens {
           saltLength: constants.RSA_PSS_SALTLEN_AUTO,
         };
       case "ES":
+        // RFC 7518 requires the two numbers of the signature side by side, not in Node's default encoding, DER.
         return { dsaEncoding: "ieee-p1363" };
       default:
         return {};
@@ -201,9 +205,9 @@ function readKeys(options: JwtOptions, { family, curve }: Method): Keys {
     );
   }
   for (const key of signing === null ? [verifying] : [signing, verifying]) {
-    const fits = KEY_TYPES[family].includes(key.asymmetricKeyType ?? "");
-    const onCurve = curve === "" || key.asymmetricKeyDetails?.namedCurve === curve;
-    if (!fits || !onCurve)
+    const hasKeyType = KEY_TYPES[family].includes(key.asymmetricKeyType ?? "");
+    const isOnCurve = curve === "" || key.asymmetricKeyDetails?.namedCurve === curve;
+    if (!hasKeyType || !isOnCurve)
       throw configurationError(`the key has the wrong type for ${options.method}`);
   }
   if (signing !== null && !createPublicKey(signing).equals(verifying)) {
@@ -225,20 +229,21 @@ function parseKey(parse: (pem: Buffer) => KeyObject, pem: Uint8Array, name: stri
   }
 }
 
-function readClaims(claims: Body, now: number): JwtClaims | null {
+/** Returns null if the token has expired (`exp`), is not valid yet (`nbf`), or has a missing or malformed claim. */
+function readClaims(claims: Body, nowSeconds: number): JwtClaims | null {
   const { username, revision, exp, nbf } = claims;
-  if (exp !== undefined && (typeof exp !== "number" || now >= exp)) return null;
-  if (nbf !== undefined && (typeof nbf !== "number" || now < nbf)) return null;
+  if (exp !== undefined && (typeof exp !== "number" || nowSeconds >= exp)) return null;
+  if (nbf !== undefined && (typeof nbf !== "number" || nowSeconds < nbf)) return null;
   if (typeof username !== "string" || typeof revision !== "number") return null;
   return { user: username, revision };
 }
 
-function toPart(value: object): string {
+function encodePart(value: object): string {
   return Buffer.from(JSON.stringify(value)).toString("base64url");
 }
 
 /** Decodes a part of a token. Returns null unless the part is a JSON object. */
-function fromPart(part: string): Body | null {
+function decodePart(part: string): Body | null {
   try {
     const value: unknown = JSON.parse(Buffer.from(part, "base64url").toString("utf8"));
     const isObject = typeof value === "object" && value !== null && !Array.isArray(value);

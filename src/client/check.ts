@@ -28,12 +28,12 @@ export function check<T>(
 
 /** Makes a rule whose message names only the type of a rejected value, because the value may be a secret. */
 export function rule<T>(expected: string, isValid: (value: unknown) => boolean): Rule<T> {
-  return (value) => (isValid(value) ? null : ` must be ${expected}, not ${typeOf(value)}`);
+  return (value) => (isValid(value) ? null : ` must be ${expected}, not ${describeType(value)}`);
 }
 
 /** Like `rule`, for arguments that are no secret: the message shows a rejected string or number. */
-function showing<T>(expected: string, isValid: (value: unknown) => boolean): Rule<T> {
-  return (value) => (isValid(value) ? null : ` must be ${expected}, not ${textOf(value)}`);
+function ruleShowingValue<T>(expected: string, isValid: (value: unknown) => boolean): Rule<T> {
+  return (value) => (isValid(value) ? null : ` must be ${expected}, not ${describeValue(value)}`);
 }
 
 export const STRING: Rule<string> = rule("a string", (value) => typeof value === "string");
@@ -44,34 +44,39 @@ export const FUNCTION: Rule<(...values: never[]) => unknown> = rule(
 );
 
 /** The values that are accepted as booleans. "false" and "0" are rejected, because JavaScript treats them as true. */
-const FLAGS = new Set<unknown>([true, 1, "true", "1", false, 0, ""]);
+const BOOLEAN_VALUES = new Set<unknown>([true, 1, "true", "1", false, 0, ""]);
 
-export const BOOLEAN: Rule<boolean> = showing("true or false", (value) => FLAGS.has(value));
+export const BOOLEAN: Rule<boolean> = ruleShowingValue("true or false", (value) =>
+  BOOLEAN_VALUES.has(value),
+);
 
 /** Also accepts decimal digits, as they come from an environment variable. */
-export const INTEGER: Rule<number> = showing("an integer", (value) =>
+export const INTEGER: Rule<number> = ruleShowingValue("an integer", (value) =>
   typeof value === "string"
     ? /^-?\d{1,16}$/.test(value)
     : Number.isInteger(value) && Math.abs(value as number) < 2 ** 63,
 );
 
-/** An upper limit. It may be a fraction, which the encoders drop, or Infinity, which they turn into 0 for no limit. */
+/**
+ * An upper limit. Besides integers, it accepts any number from 1 up: the encoders round 2.5 down to 2, and turn Infinity into 0,
+ * which means no limit.
+ */
 export const LIMIT: Rule<number> = (value) =>
   typeof value === "number" && value >= 1 ? null : INTEGER(value);
 
 /** A time to live, which may have a fraction, as `ms / 1000` does. */
-export const SECONDS: Rule<number> = showing(
+export const SECONDS: Rule<number> = ruleShowingValue(
   "a number of seconds",
   (value) => INTEGER(typeof value === "number" ? Math.ceil(value) : value) === null,
 );
 
-export const MILLISECONDS: Rule<number> = showing(
+export const MILLISECONDS: Rule<number> = ruleShowingValue(
   "a number of milliseconds",
   (value) => typeof value === "number" && !Number.isNaN(value),
 );
 
 /** Also accepts the string of a bigint, since JSON has no other form for one. A number would have lost digits. */
-export const ID: Rule<bigint> = showing("a bigint of 64 bits", (value) => {
+export const ID: Rule<bigint> = ruleShowingValue("a bigint of 64 bits", (value) => {
   const id =
     typeof value === "string" && /^(-?\d+|0x[\da-f]+)$/i.test(value) ? BigInt(value) : value;
   return typeof id === "bigint" && id >= -(2n ** 63n) && id < 2n ** 64n;
@@ -90,7 +95,9 @@ export function oneOf<Name extends string>(
 ): Rule<Name> {
   const names = Object.keys(table);
   const all = new Set<unknown>([...names, ...aliases]);
-  return showing(`one of ${names.map(textOf).join(", ")}`, (value) => all.has(value));
+  return ruleShowingValue(`one of ${names.map(describeValue).join(", ")}`, (value) =>
+    all.has(value),
+  );
 }
 
 export function optional<T>(inner: Rule<T>): Rule<T | undefined> {
@@ -104,7 +111,7 @@ export function nullable<T>(inner: Rule<T>): Rule<T | null | undefined> {
 
 export function arrayOf<T>(inner: Rule<T>): Rule<readonly T[]> {
   return (value) => {
-    if (!Array.isArray(value)) return ` must be an array, not ${typeOf(value)}`;
+    if (!Array.isArray(value)) return ` must be an array, not ${describeType(value)}`;
     for (let at = 0; at < value.length; at++) {
       const problem = inner(value[at]);
       if (problem !== null) return `[${at}]${problem}`;
@@ -120,7 +127,7 @@ export function object<T>(
 ): Rule<T> {
   const rules = Object.entries<Rule<never>>(fields);
   return (value) => {
-    if (!isRecord(value)) return ` must be an object, not ${typeOf(value)}`;
+    if (!isRecord(value)) return ` must be an object, not ${describeType(value)}`;
     // Unknown fields come first: a misspelled name explains why a field is missing.
     if (rejectsUnknown !== undefined) {
       for (const name in value) {
@@ -155,6 +162,7 @@ export function isObject(value: unknown): value is Readonly<Record<string, unkno
 /** False for arrays, maps, promises, signals and the like, whose content is not in fields. */
 export function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
   if (!isObject(value) || Array.isArray(value)) return false;
+  // Such built-in types have a tag. So does the result of `import * as`, but its content is in fields.
   return !(Symbol.toStringTag in value) || value[Symbol.toStringTag] === "Module";
 }
 
@@ -163,15 +171,17 @@ export function isByteArray(value: unknown): value is Uint8Array {
   return ArrayBuffer.isView(value) && (value as Uint8Array).BYTES_PER_ELEMENT === 1;
 }
 
-function typeOf(value: unknown): string {
+/** Returns the type for a message, such as "a string", "an Array", or "undefined". */
+function describeType(value: unknown): string {
   if (value === undefined || value === null || Number.isNaN(value)) return String(value);
   const tag = Object.prototype.toString.call(value).slice("[object ".length, -1);
   const type = typeof value === "object" && tag !== "Object" ? tag : typeof value;
+  // There is no u in the pattern because of "a Uint8Array" and "a URL".
   return `${/^[aeio]/i.test(type) ? "an" : "a"} ${type}`;
 }
 
-function textOf(value: unknown): string {
+function describeValue(value: unknown): string {
   if (typeof value === "string") return JSON.stringify(value.slice(0, 40));
   if (typeof value === "bigint") return `${value}n`;
-  return typeof value === "number" ? String(value) : typeOf(value);
+  return typeof value === "number" ? String(value) : describeType(value);
 }

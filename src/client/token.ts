@@ -1,4 +1,4 @@
-/** Gets and caches the authentication token. Concurrent calls share one request for it. */
+/** Gets and caches the token with which the client authenticates its calls. Concurrent calls share one login. */
 
 export interface UserPassword {
   readonly name: string;
@@ -11,43 +11,46 @@ export type Identity = UserPassword | { readonly token: string };
 export class Tokens {
   /** Null if there is no password. A rejected token cannot be replaced then. */
   readonly user: UserPassword | null;
-  readonly #issued: string;
+  /** The token that was issued elsewhere; empty if there is none. */
+  readonly #givenToken: string;
   readonly #authenticate: (user: UserPassword) => Promise<string>;
-  #current: Promise<string> | null = null;
-  /** The result of `#current`, once it has one. */
-  #known: string | null = null;
+  /** The running or successful login; null if the next `get` must start one. */
+  #login: Promise<string> | null = null;
+  /** The result of `#login`, once it has one. */
+  #loginToken: string | null = null;
 
   /** `authenticate` returns an empty token if authentication is disabled in the cluster. */
   constructor(identity: Identity | null, authenticate: (user: UserPassword) => Promise<string>) {
     const isToken = identity !== null && "token" in identity;
     this.user = isToken ? null : identity;
-    this.#issued = isToken ? identity.token : "";
+    this.#givenToken = isToken ? identity.token : "";
     this.#authenticate = authenticate;
   }
 
   /** The token, or null if `get` has to wait for a login. */
   get known(): string | null {
-    return this.user === null ? this.#issued : this.#known;
+    return this.user === null ? this.#givenToken : this.#loginToken;
   }
 
   /** Returns the token, and logs in if necessary. Empty if no token is needed. After a failure, the next call tries again. */
   async get(): Promise<string> {
-    if (this.user === null) return this.#issued;
-    const requested = (this.#current ??= this.#authenticate(this.user));
+    if (this.user === null) return this.#givenToken;
+    const login = (this.#login ??= this.#authenticate(this.user));
     try {
-      const token = await requested;
-      if (this.#current === requested) this.#known = token;
+      const token = await login;
+      // Another call may have discarded or replaced this login in the meantime.
+      if (this.#login === login) this.#loginToken = token;
       return token;
     } catch (thrown) {
-      if (this.#current === requested) this.#current = null;
+      if (this.#login === login) this.#login = null;
       throw thrown;
     }
   }
 
   /** Called when a member has rejected `token`. Discards it, unless another call has already replaced it. */
   discard(token: string): void {
-    if (this.#known !== token) return;
-    this.#current = null;
-    this.#known = null;
+    if (this.#loginToken !== token) return;
+    this.#login = null;
+    this.#loginToken = null;
   }
 }

@@ -1,5 +1,6 @@
 /**
- * Handles the inputs of a leader. The handlers only record what is due. The messages are built together, for the next Ready.
+ * Handles the inputs of a leader. The handlers only record what is due, and set `core.dirty`. `flushLeader` then builds the
+ * messages for all inputs together, when the caller takes the next Ready.
  *
  * A leader that has applied its own removal (`core.removed`) accepts no proposals, but keeps leading until it has transferred
  * leadership.
@@ -39,7 +40,7 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
   if (core.heartbeatElapsed < config.heartbeatTicks) return;
   core.heartbeatElapsed = 0;
   for (const progress of leader.others) {
-    if (!maySkip(core, leader, progress)) progress.heartbeatDue = true;
+    if (!maySkipHeartbeat(core, leader, progress)) progress.heartbeatDue = true;
     progress.hasReplied = false;
   }
   core.dirty = true;
@@ -50,15 +51,17 @@ export function tickLeader(core: Core, leader: LeaderRole): void {
 
 /**
  * Whether the leader may skip this heartbeat, because the follower is up to date and has exchanged messages with it in the last
- * interval. So a busy leader sends few heartbeats, and an idle leader sends every other one.
+ * interval. So a busy leader sends few heartbeats. An idle leader sends every other one: a heartbeat and its reply allow it to
+ * skip the next one, and the silence that follows does not.
  */
-function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
+function maySkipHeartbeat(core: Core, leader: LeaderRole, progress: Progress): boolean {
   const { heartbeatTicks, skipsHeartbeats = false } = core.config;
   return (
     skipsHeartbeats &&
     core.ticks - progress.sentTick <= heartbeatTicks &&
     progress.hasReplied &&
-    // Each quorum check clears this flag. Only a reply sets it again, and the choice of a transfer's target depends on it.
+    // After a quorum check has cleared this flag, a heartbeat is needed so that the reply sets it again. The choice of a
+    // transfer's target depends on the flag.
     progress.recentlyActive &&
     progress.state === "replicate" &&
     progress.match === core.log.last &&
@@ -68,7 +71,7 @@ function maySkip(core: Core, leader: LeaderRole, progress: Progress): boolean {
 
 /** Returns whether a quorum was heard from since the last check, and clears `recentlyActive` for the next one. */
 function runQuorumCheck(core: Core, leader: LeaderRole): boolean {
-  // The leader and each active follower have the value 1, and the other followers have 0.
+  // `quorumReached` returns the greatest value that a quorum has. The leader and each active follower get 1, and the others 0.
   const reached = quorumReached(core, leader, 1, ({ recentlyActive }) => Number(recentlyActive));
   for (const progress of leader.others) progress.recentlyActive = false;
   return reached > 0;
@@ -78,13 +81,13 @@ export function propose(core: Core, leader: LeaderRole, entries: readonly Propos
   if (core.removed || leader.transferTarget !== NO_MEMBER) return "transferring";
   const { log, config } = core;
   let bytes = 0;
-  let changes = 0;
+  let membershipChanges = 0;
   for (const entry of entries) {
     bytes += entry.data.length;
-    if (entry.kind === EntryKind.membership) changes++;
+    if (entry.kind === EntryKind.membership) membershipChanges++;
   }
-  if (changes > 0) {
-    if (changes > 1 || hasMembershipPending(core, leader)) return "membershipPending";
+  if (membershipChanges > 0) {
+    if (membershipChanges > 1 || hasMembershipPending(core, leader)) return "membershipPending";
   }
   // One proposal is always accepted. Otherwise one that is larger than the budget never would be.
   if (leader.uncommittedBytes > 0 && leader.uncommittedBytes + bytes > config.uncommittedBytesMax) {
@@ -100,7 +103,10 @@ export function propose(core: Core, leader: LeaderRole, entries: readonly Propos
   return "done";
 }
 
-/** Whether an entry that changes the membership, or may do so, is not applied yet. */
+/**
+ * Whether an entry that changes the membership, or may do so, is not applied yet. A change also counts as applied once its
+ * membership has taken effect (`membershipIndex`), even if `log.applied` has not reached it.
+ */
 function hasMembershipPending(core: Core, leader: LeaderRole): boolean {
   return (
     leader.pendingMembershipIndex > core.log.applied &&
@@ -123,11 +129,16 @@ export function onAppendReply(core: Core, leader: LeaderRole, message: AppendRep
   const confirmsProbe = progress.state === "probe" && message.index === progress.match;
   const hasAdvanced = progress.maybeMatch(message.index);
   if (!hasAdvanced && !confirmsProbe) return;
-  if (progress.state === "probe") progress.becomeReplicate();
-  else if (progress.state === "replicate") progress.inflights.release(message.index);
-  // The state is "snapshot". Whichever snapshot the follower has installed, entries can follow as soon as the leader's log
-  // continues where the follower's log ends.
-  else if (progress.match + 1 >= log.first) progress.becomeReplicate();
+  if (progress.state === "probe") {
+    progress.becomeReplicate();
+  } else if (progress.state === "replicate") {
+    progress.inflights.release(message.index);
+  } else {
+    // The state is "snapshot". Whichever snapshot the follower has installed, entries can follow if the leader's log still has
+    // the next one that the follower needs.
+    const hasNextEntry = progress.match + 1 >= log.first;
+    if (hasNextEntry) progress.becomeReplicate();
+  }
   if (!progress.isLearner) maybeCommit(core, leader);
   if (message.from === leader.transferTarget) checkTransfer(core, leader);
 }
@@ -175,14 +186,16 @@ export function onUnreachable(core: Core, leader: LeaderRole, peer: MemberId): v
 }
 
 /**
- * Called when the transfer of a snapshot to `peer` ended, whether or not it succeeded. A follower also rejects a snapshot if it
- * already has those entries, for example after a rebuild. So the next probe tests the snapshot's index in either case.
+ * Called when the transfer of a snapshot to `peer` ended, whether or not it succeeded. The next probe tests the snapshot's index
+ * in either case, because a failure can also mean that the follower rejected the snapshot since it already has those entries, for
+ * example after a rebuild.
  */
 export function onSnapshotEnded(leader: LeaderRole, peer: MemberId): void {
   const progress = leader.progress.get(peer);
   if (progress?.state !== "snapshot") return;
   progress.becomeProbe();
-  // After a success, an acknowledgement follows. After a failure, the next heartbeat reply starts the probe.
+  // No append is sent until the follower replies. After a success, it acknowledges the snapshot. After a failure, its next
+  // heartbeat reply starts the probe.
   progress.waiting = true;
 }
 
@@ -197,7 +210,10 @@ export function onMembership(core: Core, leader: LeaderRole): void {
   core.dirty = true;
 }
 
-/** Called when committed entries were handed out. Those of this term no longer count toward `uncommittedBytesMax`. */
+/**
+ * Called when a Ready has handed committed entries to the caller. Those of this term no longer count toward
+ * `uncommittedBytesMax`.
+ */
 export function onHandedOut(leader: LeaderRole, entries: readonly Entry[]): void {
   for (let at = entries.length - 1; at >= 0; at--) {
     const entry = assertDefined(entries[at], "within the batch");
@@ -214,9 +230,11 @@ export function leastMatch(leader: LeaderRole): number {
   return least;
 }
 
-/** Builds the messages of a turn. Reads come first, because they need heartbeats. */
+/** Builds the messages for the next Ready. Reads come first, because they need heartbeats. */
 export function flushLeader(core: Core, leader: LeaderRole): void {
   batchReads(core, leader);
+  // A sole voter elects itself before its term is on disk. If it sent entries now and crashed, it could later fill the same term
+  // with other entries.
   if (!leader.voteDurable) return;
   sendAppends(core, leader);
   sendHeartbeats(core, leader);

@@ -1,14 +1,19 @@
 /**
  * Linearizable reads (Ongaro's thesis, section 6.4). A read is confirmed at a commit index once a quorum has shown, after the
- * read arrived, that it knows no newer leader. All reads between two Readys form one batch. Each batch gets a new number, its
- * context, which heartbeats carry. Once a quorum has echoed this context or a newer one, the batch and all older ones are
- * confirmed.
+ * read arrived, that it knows no newer leader. A read that cannot be confirmed is reported as lost.
  *
- * A follower's request for a read index proves as much as its echo would: it was sent after the read arrived, and in the leader's
- * term. So with three voters, the leader answers that request without asking another member.
+ * Reads are handled once per turn, which is the time between two Readys:
  *
- * Two kinds of numbers are named `request`. The caller numbers each read. A follower also numbers each request that it sends to
- * the leader, which stands for all its reads between two Readys.
+ * - A follower sends the leader one request for all its reads of the turn.
+ * - The leader forms one batch of its own reads and the followers' requests. Each batch gets a new number, its context, which
+ *   heartbeats carry. Once a quorum has echoed this context or a newer one, the batch and all older ones are confirmed.
+ *
+ * A follower's request proves as much as its echo would: it was sent after the read arrived, and in the leader's term. So with
+ * three voters, the leader answers that request without asking another member.
+ *
+ * Two kinds of numbers are named `request`. In messages and as a key of `requestedReads`, it is the follower's number for its
+ * request to the leader. In a Ready, it is the caller's number for one read. A `PendingRead` has the first kind if it is from a
+ * follower, and the second kind if it is the leader's own.
  */
 import type {
   RequestedReads,
@@ -78,8 +83,10 @@ export function repeatReadRequests(core: Core): void {
   const { role } = core;
   if (role.kind !== "follower") return;
   const interval = Math.ceil(core.config.electionTicks / 2);
-  for (const [request, { since }] of role.requestedReads)
-    if ((core.ticks - since) % interval === 0) askLeader(core, role, request);
+  for (const [request, requested] of role.requestedReads) {
+    const waitedTicks = core.ticks - requested.since;
+    if (waitedTicks % interval === 0) askLeader(core, role, request);
+  }
 }
 
 /**
@@ -91,7 +98,8 @@ export function batchReads(core: Core, leader: LeaderRole): void {
   const index = core.log.committed;
   const reads: PendingRead[] = [];
   for (const pending of leader.newReads) {
-    // The read needs no heartbeats if the leader and the member that asked are a quorum. Each of them has the value 1.
+    // The read needs no heartbeats if the leader and the member that asked are a quorum. `quorumReached` returns the greatest
+    // value that a quorum has, so these two members get 1, and all others 0.
     const hasQuorum = quorumReached(core, leader, 1, ({ id }) => Number(id === pending.from)) > 0;
     if (hasQuorum) confirm(core, pending, index);
     else reads.push(pending);
@@ -114,10 +122,15 @@ export function onReadAck(core: Core, leader: LeaderRole, message: HeartbeatRepl
 /** Answers all batches that a quorum has confirmed. */
 export function confirmReads(core: Core, leader: LeaderRole): void {
   if (leader.readBatches.length === 0) return;
-  const confirmed = quorumReached(core, leader, leader.lastReadContext, ({ readAck }) => readAck);
+  const confirmedContext = quorumReached(
+    core,
+    leader,
+    leader.lastReadContext,
+    ({ readAck }) => readAck,
+  );
   let count = 0;
   for (const batch of leader.readBatches) {
-    if (batch.context > confirmed) break;
+    if (batch.context > confirmedContext) break;
     for (const pending of batch.reads) confirm(core, pending, batch.index);
     count++;
   }
@@ -132,8 +145,9 @@ export function loseReads(core: Core): void {
   core.reads = [];
   const { role } = core;
   if (role.kind === "leader") {
-    for (const pending of role.newReads) lose(core, pending);
-    for (const batch of role.readBatches) for (const pending of batch.reads) lose(core, pending);
+    for (const pending of role.newReads) losePending(core, pending);
+    for (const batch of role.readBatches)
+      for (const pending of batch.reads) losePending(core, pending);
     role.newReads = [];
     role.readBatches = [];
   } else if (role.kind === "follower") {
@@ -149,17 +163,18 @@ export function expireReads(core: Core): void {
   const { role } = core;
   const lastExpiredTick = core.ticks - READ_TIMEOUTS_MAX * core.config.electionTicks;
   if (role.kind === "follower") {
-    for (const [number, requested] of role.requestedReads) {
+    for (const [request, requested] of role.requestedReads) {
       if (requested.since > lastExpiredTick) break; // they are in the order in which they were sent
       loseRequested(core, requested);
-      role.requestedReads.delete(number);
+      role.requestedReads.delete(request);
     }
   } else if (role.kind === "leader") {
     role.newReads = dropExpired(core, role.newReads, lastExpiredTick);
     while (role.readBatches.length > 0) {
       const [batch] = role.readBatches;
+      // A batch expires as a whole, when its newest read does.
       if (batch === undefined || (batch.reads.at(-1)?.since ?? 0) > lastExpiredTick) break;
-      for (const pending of batch.reads) lose(core, pending);
+      for (const pending of batch.reads) losePending(core, pending);
       role.readBatches.shift();
     }
   }
@@ -177,11 +192,12 @@ export function countReads(core: Core): number {
   return count;
 }
 
+/** Reports the expired reads as lost, and returns the others. `reads` is in the order of arrival. */
 function dropExpired(core: Core, reads: PendingRead[], lastExpiredTick: number): PendingRead[] {
   let count = 0;
   for (const pending of reads) {
     if (pending.since > lastExpiredTick) break;
-    lose(core, pending);
+    losePending(core, pending);
     count++;
   }
   return count === 0 ? reads : reads.slice(count);
@@ -208,6 +224,6 @@ function loseRequested(core: Core, requested: RequestedReads): void {
 }
 
 /** Reports one of this member's own reads as lost. A follower gets no reply: it notices a new leader or a timeout by itself. */
-function lose(core: Core, pending: PendingRead): void {
+function losePending(core: Core, pending: PendingRead): void {
   if (pending.from === core.id) core.readsLost.push(pending.request);
 }

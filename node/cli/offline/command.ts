@@ -1,4 +1,4 @@
-/** Declares and runs the commands that work on files or on a single member. */
+/** Declares and runs the subcommands of `quorate` that work on files or on a single member. */
 import { QuorateError } from "../../../src/base/errors.ts";
 import {
   type Command,
@@ -16,19 +16,21 @@ import { variablesOf } from "../base/variables.ts";
 
 /**
  * Declares a command. Its name and its line in `quorate --help` are in ../commands.ts, which needs them without loading the
- * command's module.
+ * command's module. Operands are the arguments that are not flags, and their type follows from the usage text `Usage`.
  */
-interface Declaration<Own extends FlagTable, Usage extends string> extends Omit<
-  Command<Own, Usage>,
+interface Declaration<Flags extends FlagTable, Usage extends string> extends Omit<
+  Command<Flags, Usage>,
   "words" | "help"
 > {
   readonly about: string;
   /**
-   * The flags that `quorate ctl` has too. Unless they are on the command line, they are read from ctl's environment variables.
+   * The names of the flags that `quorate ctl` has too. Unless they are on the command line, they are read from ctl's environment
+   * variables, QUORATECTL_NAME or ETCDCTL_NAME.
    */
   readonly variables?: readonly string[];
+  /** `isOnLine` returns whether a flag was given on the command line, rather than by a variable or its default. */
   readonly run: (
-    flags: FlagValues<Own>,
+    flags: FlagValues<Flags>,
     io: CommandIo,
     operands: Operands<Usage>,
     isOnLine: (name: string) => boolean,
@@ -39,19 +41,21 @@ export type OfflineCommand = Declaration<FlagTable, "">;
 
 const DIALECT: Dialect = { ...PLAIN, takesOperands: true, takesDashedValues: true };
 
-export function command<Own extends FlagTable = NoFlags, Usage extends string = "">(
-  declaration: Declaration<Own, Usage>,
+export function command<Flags extends FlagTable = NoFlags, Usage extends string = "">(
+  declaration: Declaration<Flags, Usage>,
 ): OfflineCommand {
   // The cast is safe, because `runOffline` parses the flags with the declared table, and counts the operands.
   return declaration as unknown as OfflineCommand;
 }
 
+/** Parses `args`, runs the command or prints its help, and returns the exit code. `words` is the command's name for the help. */
 export async function runOffline(
   words: string,
   declared: OfflineCommand,
   args: readonly string[],
   io: CommandIo,
 ): Promise<number> {
+  // With `isFinal`, the arguments after --help are not read, so they cause no errors.
   const table = { ...declared.flags, help: { ...HELP_FLAG.help, isFinal: true } };
   const { given, operands } = scanFlags(table, args, DIALECT);
   if (given.has("help")) {
@@ -61,9 +65,10 @@ export async function runOffline(
   const variables = variablesOf(io.environment, declared.variables ?? []);
   const { values } = readFlags(table, new Map([...variables, ...given]), DIALECT);
   const { required, max } = operandsOf(declared);
-  const [missing, extra] = [required[operands.length], operands[max]];
-  if (missing !== undefined) throw usageError(`missing argument: ${missing}`);
-  if (extra !== undefined) throw usageError(`unexpected argument '${extra}'`);
+  const firstMissing = required[operands.length];
+  const firstExtra = operands[max];
+  if (firstMissing !== undefined) throw usageError(`missing argument: ${firstMissing}`);
+  if (firstExtra !== undefined) throw usageError(`unexpected argument '${firstExtra}'`);
   await declared.run(values, io, operands, (name) => given.has(name));
   return 0;
 }

@@ -7,7 +7,8 @@ import { annotations, celString, labels } from "./shared.ts";
  * The form of a label or annotation key. It is checked in the spec, because the API server would reject an object with an invalid
  * key, and that would block the operator's other work on the cluster.
  */
-const KEY = "^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
+const KEY_REGEX =
+  "^([a-z0-9]([-a-z0-9.]*[a-z0-9])?/)?[A-Za-z0-9]([-A-Za-z0-9_.]{0,61}[A-Za-z0-9])?$";
 const LABEL_VALUE = {
   regex: "^([A-Za-z0-9]([-A-Za-z0-9_.]*[A-Za-z0-9])?)?$",
   says: "must be the value of a label: letters, digits, hyphens, underscores and dots, with a letter or digit at both ends",
@@ -16,30 +17,36 @@ const LABEL_VALUE = {
 const OWN_LABELS = ["name", "instance", "managed-by", "component"].map(
   (name) => `app.kubernetes.io/${name}`,
 );
-const COUNT_MAX = 32;
+/** The most labels or annotations in one field. */
+const ENTRIES_MAX = 32;
 
-function keyRules(what: string, reserved: readonly string[]): readonly Rule[] {
-  const others = reserved.length === 0 ? "" : ` || key in [${reserved.map(celString).join(",")}]`;
-  const names = ["quorate.io/", ...reserved].join(", ");
+/**
+ * Returns the CEL rules for the keys of a map of "labels" or "annotations" (`noun`). A key must be well formed, must not begin
+ * with quorate.io/, and must not be one of `reserved`.
+ */
+function keyRules(noun: string, reserved: readonly string[]): readonly Rule[] {
+  const orIsReserved =
+    reserved.length === 0 ? "" : ` || key in [${reserved.map(celString).join(",")}]`;
+  const reservedText = ["quorate.io/", ...reserved].join(", ");
   return [
     {
-      rule: `self.all(key, key.matches(${celString(KEY)}))`,
-      message: `names of ${what} have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team`,
+      rule: `self.all(key, key.matches(${celString(KEY_REGEX)}))`,
+      message: `names of ${noun} have letters, digits, hyphens, underscores and dots, and may have a prefix: example.org/team`,
     },
     {
-      rule: `!self.exists(key, key.startsWith('quorate.io/')${others})`,
-      message: `these ${what} belong to the operator: ${names}. Use others`,
+      rule: `!self.exists(key, key.startsWith('quorate.io/')${orIsReserved})`,
+      message: `these ${noun} belong to the operator: ${reservedText}. Use others`,
     },
   ];
 }
 
 export function addedLabels(doc: string): ReturnType<typeof labels> {
   const value = string("Value of the label.", { maxLength: 63, pattern: LABEL_VALUE });
-  return { ...labels(doc, COUNT_MAX), item: value, rules: keyRules("labels", OWN_LABELS) };
+  return { ...labels(doc, ENTRIES_MAX), item: value, rules: keyRules("labels", OWN_LABELS) };
 }
 
 export function addedAnnotations(doc: string): ReturnType<typeof annotations> {
-  return { ...annotations(doc, COUNT_MAX), rules: keyRules("annotations", []) };
+  return { ...annotations(doc, ENTRIES_MAX), rules: keyRules("annotations", []) };
 }
 
 function addedMetadata(doc: string): ObjectNode {

@@ -1,6 +1,7 @@
 /**
- * Declares the rules that validate cron expressions. operator/backup/cron.ts must be able to parse every expression that these
- * rules accept, and to find its next time. The tests in test/conformance/operator check this with many examples.
+ * Declares the pattern and the CEL rules with which the API server validates cron expressions in custom resources.
+ * operator/backup/cron.ts must be able to parse every expression that they accept, and to find its next time. The tests in
+ * test/conformance/operator check this with many examples.
  */
 import type { Pattern, Rule } from "./node.ts";
 import { celString } from "./shared.ts";
@@ -12,7 +13,7 @@ const DAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
  * Returns the regular expression for one field of a cron expression, which is a list of values, ranges, and steps. `numbers`
  * matches the field's values, and `steps` matches what may follow a slash. The ends of a range are both numbers or both names.
  */
-function field(numbers: string, steps: string, names?: readonly string[]): string {
+function fieldRegex(numbers: string, steps: string, names?: readonly string[]): string {
   const step = `(/(${steps}))?`;
   const range = (value: string): string => `(${value})(-(${value})${step})?`;
   const parts = [
@@ -26,11 +27,11 @@ function field(numbers: string, steps: string, names?: readonly string[]): strin
 
 /** Minute, hour, day of month, month, and day of week. */
 const FIELDS = [
-  field("[0-5]?[0-9]", "[1-9]|[1-5][0-9]"),
-  field("[01]?[0-9]|2[0-3]", "[1-9]|1[0-9]|2[0-3]"),
-  field("0?[1-9]|[12][0-9]|3[01]", "[1-9]|[12][0-9]|3[01]"),
-  field("0?[1-9]|1[0-2]", "[1-9]|1[0-2]", MONTHS),
-  field("[0-7]", "[1-7]", DAYS),
+  fieldRegex("[0-5]?[0-9]", "[1-9]|[1-5][0-9]"),
+  fieldRegex("[01]?[0-9]|2[0-3]", "[1-9]|1[0-9]|2[0-3]"),
+  fieldRegex("0?[1-9]|[12][0-9]|3[01]", "[1-9]|[12][0-9]|3[01]"),
+  fieldRegex("0?[1-9]|1[0-2]", "[1-9]|1[0-2]", MONTHS),
+  fieldRegex("[0-7]", "[1-7]", DAYS),
 ];
 
 export const CRON: Pattern = {
@@ -60,6 +61,7 @@ function numbersBelow(end: number): string {
  * parsing a range in CEL would exceed the API server's cost limit.
  */
 function backwardRanges(): string {
+  // Pairs each number from 1 to 59, the highest minute, with the numbers below it, as in 18-(0?[0-9]|1[0-7]).
   const numbers = Array.from({ length: 59 }, (_, at) => {
     const from = at + 1;
     return `${from < 10 ? "0?" : ""}${from}-${numbersBelow(from)}`;

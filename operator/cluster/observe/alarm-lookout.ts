@@ -1,6 +1,7 @@
 /**
- * Polls the members between reconciles, one member every two seconds. Kubernetes sends no event for an alarm, a full disk, or a
- * prefix at its limit, and it notices a failed machine only after almost a minute. The polling puts no load on the API server.
+ * Polls a cluster's members between reconciles, one member every two seconds. This is the work queue's early check, or lookout.
+ * It is needed because Kubernetes sends no event for an alarm, a full disk, or a prefix at its limit, and notices a failed
+ * machine only after almost a minute. The polling puts no load on the API server.
  */
 import type { Admin } from "../../members/port.ts";
 import type { Reconcile } from "../../kube/runner.ts";
@@ -13,34 +14,37 @@ const EVERY_MS = 2_000;
 /**
  * The number of polls between two checks of all members' space. A check costs a member about as much as a scrape of its metrics.
  */
-const SPACE_TURNS = 8;
+const POLLS_PER_SPACE_CHECK = 8;
 
 /**
- * Returns a lookout that requests a reconcile when a member stops answering, or when the errors or rejections that a member
- * reports have changed since the last reconcile.
+ * Returns a lookout that requests a reconcile when a member stops answering, or when one of these differs from what the last
+ * reconcile observed: the errors in a member's status, which include alarms, or its reasons to reject writes.
  */
 export function alarmLookout(
   admin: Admin,
   { members, pods }: Pick<ObservedState, "members" | "pods">,
 ): Lookout {
-  const seen = [...members].flatMap(([name, { state }]) => {
-    const before = valueOf(state);
-    return before === null ? [] : [{ name, before }];
+  // Only the members that answered in the last reconcile are polled, one after the other.
+  const answered = [...members].flatMap(([name, { state }]) => {
+    const observedState = valueOf(state);
+    return observedState === null ? [] : [{ name, observedState }];
   });
-  const hasSpaceChanged = async ({ name, before }: (typeof seen)[number]): Promise<boolean> =>
-    rejectionsOf(await askSpace(admin, name, pods.get(name))) !== rejectionsOf(before);
-  let turn = 0;
+  const hasSpaceChanged = async ({
+    name,
+    observedState,
+  }: (typeof answered)[number]): Promise<boolean> =>
+    rejectionsOf(await askSpace(admin, name, pods.get(name))) !== rejectionsOf(observedState);
+  let polls = 0;
   return {
     everyMs: EVERY_MS,
     isDue: async () => {
-      const asked = seen[turn++ % seen.length];
-      if (asked === undefined) return false;
-      const state = await admin.status(asked.name).catch(() => null);
+      const member = answered[polls++ % answered.length];
+      if (member === undefined) return false;
+      const state = await admin.status(member.name).catch(() => null);
       // Also true if the member did not answer.
-      if (state?.errors.join() !== asked.before.errors.join()) return true;
-      return (
-        turn % SPACE_TURNS === 0 && (await Promise.all(seen.map(hasSpaceChanged))).includes(true)
-      );
+      if (state?.errors.join() !== member.observedState.errors.join()) return true;
+      if (polls % POLLS_PER_SPACE_CHECK !== 0) return false;
+      return (await Promise.all(answered.map(hasSpaceChanged))).includes(true);
     },
   };
 }

@@ -1,6 +1,12 @@
 /**
- * Changes the size and the attributes of volumes in place. This also happens while members are unhealthy, since a full disk may
- * be the cause. The database quota follows the size that the volumes actually have.
+ * Plans the changes that follow from a new size or VolumeAttributesClass in `spec.storage`. Volumes are changed in place, also
+ * while members are unhealthy, since a full disk may be the cause. A larger size takes three steps:
+ *
+ * 1. The members' claims are expanded.
+ * 2. The operation GrowVolumes recreates the StatefulSet with a new claim template.
+ * 3. The database quota is raised, once the volumes have actually grown.
+ *
+ * While the volumes are too small for the quota in the spec, the journal overrides it with a smaller one, `pinned.quotaBytes`.
  */
 import { quantityOf } from "../../api/quantity.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -14,11 +20,11 @@ import { REMEDIES } from "../model/remedies.ts";
 import type { Operation } from "../model/journal.ts";
 
 /** After this time a change that is not complete is reported as stalled. */
-const CHANGE_MS = 600_000;
+const STALLED_AFTER_MS = 600_000;
 /** How long a rollout waits for volumes. Some grow only when their pod restarts. */
 const ROLLOUT_DELAY_MS = 180_000;
 const WAIT_MS = 10_000;
-const IN_USE = `See the claim's events for details. ${REMEDIES.restartForVolumes()}`;
+const STALLED_ADVICE = `See the claim's events for details. ${REMEDIES.restartForVolumes()}`;
 
 /**
  * Changes the next claim that differs from the newest spec. Also called while an operation waits, since a full disk may be the
@@ -38,14 +44,16 @@ export function planVolumeGrowthStart(view: ClusterView): Action | null {
   return begin(view, { type: "GrowVolumes", step: "RemakeStatefulSet", statefulSetUid });
 }
 
+/** Whether the StatefulSet's claim template needs another size, StorageClass, or VolumeAttributesClass to match the spec. */
 export function isTemplateOutdated(view: ClusterView): boolean {
   const { size, storageClassName, volumeAttributesClassName } = view.spec.storage;
   const template = templateOf(view.observed.statefulSet);
-  const before = template?.resources?.requests?.storage;
-  if (before === undefined) return false;
-  if (quantityOf(before) !== quantityOf(size)) return true;
+  const templateSize = template?.resources?.requests?.storage;
+  if (templateSize === undefined) return false;
+  if (quantityOf(templateSize) !== quantityOf(size)) return true;
   if (template?.storageClassName !== storageClassName) return true;
-  // The template gets a new class only after the claims have it, because an API server that does not know the field drops it.
+  // The template gets a new VolumeAttributesClass only after all claims have it. An API server that does not know the field drops
+  // it, and the template would then be outdated forever.
   return (
     volumeAttributesClassName !== undefined &&
     template?.volumeAttributesClassName !== volumeAttributesClassName &&
@@ -55,7 +63,10 @@ export function isTemplateOutdated(view: ClusterView): boolean {
   );
 }
 
-/** A claim template cannot be changed. So the StatefulSet is deleted without its pods, and created again around them. */
+/**
+ * A claim template cannot be changed, so the StatefulSet is deleted without its pods (orphaned), and created again around them.
+ * This step only deletes the old StatefulSet, which it recognizes by its UID.
+ */
 export function planVolumeGrowthStep(
   view: ClusterView,
   operation: Operation<"GrowVolumes">,
@@ -74,8 +85,8 @@ export function planVolumeGrowthStep(
 }
 
 /**
- * Raises the quota once every volume has grown, and the members then restart with it. `pinned.quotaBytes` is set only while the
- * volumes are too small for the quota in the spec.
+ * Raises the pinned quota, or removes it, once every volume has grown. The members then restart with the new quota. Does nothing
+ * after a failed rollout (`journal.failed`).
  */
 export function planQuota(view: ClusterView): Action | null {
   const { spec, journal } = view;
@@ -103,11 +114,13 @@ export function planVolumeWait(view: ClusterView): Action | null {
   if (change === null) return null;
   const { claim, text } = change;
   const conditions = (claim.status?.conditions ?? []).filter(({ status }) => status === "True");
-  const last = conditions.find(({ type }) => type.endsWith("Error")) ?? conditions[0];
-  const why = last?.message ?? "";
-  const what = why === "" ? text : `${text}: ${why}`;
-  const isLate = view.observed.now - Date.parse(last?.lastTransitionTime ?? "") > CHANGE_MS;
+  const cause = conditions.find(({ type }) => type.endsWith("Error")) ?? conditions[0];
+  const causeText = cause?.message ?? "";
+  const message = causeText === "" ? text : `${text}: ${causeText}`;
+  // NaN if the claim has no condition. Such a change is never late.
+  const waitedMs = view.observed.now - Date.parse(cause?.lastTransitionTime ?? "");
+  const isLate = waitedMs > STALLED_AFTER_MS;
   return isLate
-    ? stalled("AwaitVolumes", `${what}. ${IN_USE}`)
-    : wait("AwaitVolumes", what, WAIT_MS);
+    ? stalled("AwaitVolumes", `${message}. ${STALLED_ADVICE}`)
+    : wait("AwaitVolumes", message, WAIT_MS);
 }

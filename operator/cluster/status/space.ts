@@ -10,7 +10,10 @@ import { SPACE_LOW, isDiskLow } from "../model/space.ts";
 import { capacityOf } from "../model/volumes.ts";
 import { quotaShare, spaceAlarms, spaceRemedy } from "../plan/space-repair.ts";
 
-/** The message must not contain a number that changes with writes, because each new message causes an event. */
+/**
+ * One cause of the condition SpaceLow. The message must not contain a number that changes with writes, because each new message
+ * causes an event.
+ */
 interface SpaceWarning {
   readonly reason: ClusterReason<"SpaceLow">;
   readonly message: string;
@@ -49,9 +52,9 @@ export function hasSpaceAlarm(view: ClusterView): boolean {
   );
 }
 
-function quotaMessage(view: ClusterView, what: string): string {
-  const look = `To see what uses the space, run kubectl quorate usage ${view.observed.cluster.metadata.name}`;
-  return `the database ${what} its quota${fillerText(view)}. ${look}. Then ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
+function quotaMessage(view: ClusterView, verbPhrase: string): string {
+  const usageHint = `To see what uses the space, run kubectl quorate usage ${view.observed.cluster.metadata.name}`;
+  return `the database ${verbPhrase} its quota${fillerText(view)}. ${usageHint}. Then ${REMEDIES.shrinkKeys()}, or ${spaceRemedy(view)}`;
 }
 
 /**
@@ -65,13 +68,13 @@ export function fillerText({ observed: { largestPrefix } }: ClusterView): string
   return `; the largest prefix is ${largestPrefix.name}, with ${share} of the data`;
 }
 
-function withFullDisks({ slots }: ClusterView): MemberSlot[] {
+function slotsWithFullDisks({ slots }: ClusterView): MemberSlot[] {
   return slots.filter(({ state }) => state?.disk?.isFull === true);
 }
 
 /** Returns the message about full disks, or null if no disk is full. */
 export function fullDisksMessage(view: ClusterView): string | null {
-  return disksMessage(withFullDisks(view), "writes are rejected, because the disk is full on");
+  return disksMessage(slotsWithFullDisks(view), "writes are rejected, because the disk is full on");
 }
 
 /**
@@ -79,7 +82,9 @@ export function fullDisksMessage(view: ClusterView): string | null {
  */
 export function areFullDisksGrowing(view: ClusterView): boolean {
   const wanted = quantityOf(view.observed.cluster.spec.storage.size);
-  return withFullDisks(view).every(({ claim }) => claim !== null && capacityOf(claim) < wanted);
+  return slotsWithFullDisks(view).every(
+    ({ claim }) => claim !== null && capacityOf(claim) < wanted,
+  );
 }
 
 function lowDisksMessage({ slots }: ClusterView): string | null {
@@ -90,10 +95,10 @@ function lowDisksMessage({ slots }: ClusterView): string | null {
   return disksMessage(low, `less than ${100 - SPACE_LOW * 100}% of the disk is left for writes on`);
 }
 
-function disksMessage(slots: readonly MemberSlot[], what: string): string | null {
+function disksMessage(slots: readonly MemberSlot[], problem: string): string | null {
   if (slots.length === 0) return null;
   const names = slots.map(({ name }) => name).join(", ");
-  return `${what} ${names}: ${REMEDIES.raiseVolumeSize()}, or ${REMEDIES.removeOtherFiles()}`;
+  return `${problem} ${names}: ${REMEDIES.raiseVolumeSize()}, or ${REMEDIES.removeOtherFiles()}`;
 }
 
 function reachedLimitsMessage({ slots }: ClusterView): string | null {
@@ -104,6 +109,7 @@ function reachedLimitsMessage({ slots }: ClusterView): string | null {
         `${prefix} has reached its limit of ${roundedQuantity(limitBytes, 4)}`,
     );
   if (reached.length === 0) return null;
-  const what = [...new Set(reached)].toSorted().join(", and ");
-  return `new keys are rejected, because the prefix ${what}: ${REMEDIES.deletePrefixKeys()}, or ${REMEDIES.raiseReachedLimit()}`;
+  // Several members may report the same prefix.
+  const prefixes = [...new Set(reached)].toSorted().join(", and ");
+  return `new keys are rejected, because the prefix ${prefixes}: ${REMEDIES.deletePrefixKeys()}, or ${REMEDIES.raiseReachedLimit()}`;
 }

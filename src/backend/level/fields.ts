@@ -1,17 +1,22 @@
 /**
- * Turns the records in adjacent blocks of a LevelDB table into consecutive protobuf fields of a long response. The fields are
- * built in the buffer into which the blocks were read, without an object for each record.
+ * The core of `Backend.getFields`, which speeds up range requests for many keys. A record's payload is already an encoded
+ * protobuf message, so it needs only a tag and a length to become a field of the response.
+ *
+ * This file turns the records in adjacent blocks of a LevelDB table into consecutive fields. It works in place, without an object
+ * for each record: each payload is moved toward the start of the buffer into which the blocks were read.
  *
  * ```
  * record value = payload | crc(record key + payload)
  * field        = tag | length of the payload | payload
  * ```
- * The CRC that the fields should have follows from the stored CRCs, so one call into zlib checks all records. That uses the
- * identity `crc(A + B) = shift(crc(A), |B|) ^ crc(B)`, where `+` joins bytes and `shift` is linear. With K for a record key, P
- * for its payload, and F for all bytes of the fields before that payload, it gives:
+ * The records are not checked one by one. Instead, the CRC that all fields together should have is computed from the stored CRCs,
+ * and one call into zlib checks it. Below, K is a record key, P its payload, and F all bytes of the fields before that payload.
+ * `+` joins bytes, and `shift(c, n)` is what the CRC `c` contributes to the CRC after n more bytes.
  *
  * ```
- * crc(F + P) = shift(crc(F) ^ crc(K), |P|) ^ crc(K + P)
+ * crc(K + P) = shift(crc(K), |P|) ^ crc(P)                the stored CRC
+ * crc(F + P) = shift(crc(F), |P|) ^ crc(P)                the wanted CRC
+ *            = shift(crc(F) ^ crc(K), |P|) ^ crc(K + P)   because `shift` is linear
  * ```
  */
 import { copyBytes } from "../../base/bytes.ts";
@@ -26,7 +31,7 @@ import type { LiveTable } from "./manifest.ts";
 /** The most that the tag and the length of a field take: one byte and four bytes. */
 const HEAD_BYTES_MAX = 5;
 /** If the fields fill a smaller share of their buffer, they are copied, so that the buffer can be reused. */
-const FULL_SHARE = 0.75;
+const FILLED_SHARE_MIN = 0.75;
 
 /** Adjacent blocks, and the range [from, end) of the requested keys that lie in them. */
 export interface Chunk {
@@ -38,8 +43,8 @@ export interface Chunk {
 const reader = new BlockReader();
 
 /**
- * Returns the payloads of the chunk's keys as fields, or null if one is missing or damaged. Overwrites `bytes`, which contains
- * the blocks of the chunk.
+ * Returns the payloads of the chunk's keys as fields. Returns null if a record is missing or damaged, or if there is no room for
+ * a field's tag and length. Overwrites `bytes`, which contains the blocks of the chunk.
  */
 export function packFields(
   table: LiveTable,
@@ -48,15 +53,16 @@ export function packFields(
   keys: PackedKeys,
   tag: number,
 ): PackedFields | null {
-  const origin = blocks[0]?.offset ?? 0;
+  const chunkOffset = blocks[0]?.offset ?? 0;
   const { keyBytes } = keys;
   // The fields so far take the first `written` bytes of the buffer, and should have `expectedCrc`.
   let written = 0;
   let expectedCrc = 0;
   let nextKey = firstKey;
+  // For each key, the offset at which its field ends.
   const ends = new Uint32Array(endKey - firstKey);
   for (const { offset, size } of blocks) {
-    reader.enter(table, bytes, { offset: offset - origin, size });
+    reader.enter(table, bytes, { offset: offset - chunkOffset, size });
     while (nextKey < endKey && reader.next()) {
       const order = compareKey(keys, nextKey, reader.key, reader.keyLength);
       // The wanted key comes later, so this record was not requested.
@@ -64,6 +70,7 @@ export function packFields(
       const { valueFrom, valueEnd } = reader;
       const length = valueEnd - valueFrom - CRC_BYTES;
       const isFound = order === 0 && !reader.deleted && length >= 0;
+      // The tag and the length are written before the payload is moved, so they must end before the payload begins.
       const mayOverwritePayload = written + HEAD_BYTES_MAX > valueFrom;
       if (!isFound || mayOverwritePayload) return null;
       const fieldFrom = written;
@@ -80,8 +87,8 @@ export function packFields(
   }
   const fields = bytes.subarray(0, written);
   if (nextKey < endKey || crc32(fields) !== expectedCrc >>> 0) return null;
-  const isFull = written >= FULL_SHARE * bytes.buffer.byteLength;
-  return { bytes: isFull ? fields : copyBytes(fields), from: firstKey, ends };
+  const fillsBuffer = written >= FILLED_SHARE_MIN * bytes.buffer.byteLength;
+  return { bytes: fillsBuffer ? fields : copyBytes(fields), from: firstKey, ends };
 }
 
 /** Compares the key number `at` with the first `length` bytes of `other`. */

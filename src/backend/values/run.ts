@@ -1,4 +1,9 @@
-/** Groups records into runs. The records of a run lie so close together in a value file that one read gets all of them. */
+/**
+ * Saves system calls when reader.ts reads many values from value files. A run is a series of requested records that lie so close
+ * together in one file that a single read gets all of them. It is unrelated to a run of a member's process.
+ *
+ * The caller creates a `Run`, reads the file's bytes into its buffer, and calls `finish`, which delivers each payload.
+ */
 import { assert } from "../../base/assert.ts";
 import { giveBuffer, takeBuffer } from "../../base/buffer-pool.ts";
 import type { ValueRead } from "../backend.ts";
@@ -9,7 +14,7 @@ const GAP_BYTES_MAX = 16 * 1024;
 /** The largest run, small enough to stay in the processor's cache until it is checked and copied. */
 const RUN_BYTES_MAX = 128 * 1024;
 
-/** Returns the part of `into`, starting at `at`, that receives the payload of the record at `place`. */
+/** Returns the part of `into`, starting at the offset `at`, that receives the payload of the record at `place`. */
 export function roomFor(place: Place, into: Uint8Array, at: number): Uint8Array {
   const size = place.file.index.sizeOf(place.at);
   assert(at + size <= into.length, "a payload fits into its buffer");
@@ -17,12 +22,13 @@ export function roomFor(place: Place, into: Uint8Array, at: number): Uint8Array 
 }
 
 export class Run {
-  /** The place of the first record. */
+  /** The file, and the number of the run's first record in it. */
   readonly place: Place;
+  /** All reads that the caller wants. The run covers `count` of them, starting at the position `#firstRead`. */
   readonly #reads: readonly ValueRead[];
-  readonly #from: number;
-  /** For each read, the number of its record in the file. */
-  readonly #numbers: number[];
+  readonly #firstRead: number;
+  /** For each read of the run, the number of its record in the file. */
+  readonly #recordNumbers: number[];
   /** The length from the start of the first payload to the end of the last one. */
   readonly bytes: number;
   /** The buffer into which the caller reads the file's bytes, before it calls `finish`. */
@@ -30,45 +36,47 @@ export class Run {
 
   /** Begins with `reads[from]`, which is at `place`, and takes as many of the next ones as it can. */
   constructor(place: Place, reads: readonly ValueRead[], from: number) {
-    const { file, at } = place;
+    const { file, at: first } = place;
     this.place = place;
     this.#reads = reads;
-    this.#from = from;
-    this.#numbers = [at];
+    this.#firstRead = from;
+    this.#recordNumbers = [first];
     const { index } = file;
-    const origin = index.offsetOf(at);
+    const firstOffset = index.offsetOf(first);
     // A faulty file is read without gaps, so that a bad sector in a deleted record does not fail the live ones around it.
     const gapBytesMax = file.isFaulty ? 0 : GAP_BYTES_MAX;
     // The loop walks over the file's next records, and skips those that no read asks for. `last` is the last record of the run.
-    let last = at;
-    for (let next = at + 1; next < index.count; next++) {
+    let last = first;
+    for (let next = first + 1; next < index.count; next++) {
       const read = reads[from + this.count];
-      if (read === undefined || index.offsetOf(next + 1) - origin > RUN_BYTES_MAX) break;
+      if (read === undefined || index.offsetOf(next + 1) - firstOffset > RUN_BYTES_MAX) break;
+      // Records are sorted by revision (`main` and `sub`), so a positive result means that the walk is past the wanted record.
       const order = index.compare(next, read.main, read.sub);
-      // The run ends if the walk is already past the wanted revision, or if the gap has become too large.
-      if (order > 0 || index.offsetOf(next) - index.offsetOf(last + 1) > gapBytesMax) break;
+      if (order > 0) break;
+      const gapBytes = index.offsetOf(next) - index.offsetOf(last + 1);
+      if (gapBytes > gapBytesMax) break;
       if (order === 0) {
         last = next;
-        this.#numbers.push(next);
+        this.#recordNumbers.push(next);
       }
     }
-    this.bytes = index.offsetOf(last) - origin + index.sizeOf(last);
-    this.room = this.#findRoom();
+    this.bytes = index.offsetOf(last) - firstOffset + index.sizeOf(last);
+    this.room = this.#chooseBuffer();
   }
 
-  /** Number of reads. */
+  /** The number of reads that the run covers. */
   get count(): number {
-    return this.#numbers.length;
+    return this.#recordNumbers.length;
   }
 
   /** Returns the buffer for the read. A single record is read straight into its destination. */
-  #findRoom(): Uint8Array {
+  #chooseBuffer(): Uint8Array {
     if (this.count > 1) return takeBuffer(this.bytes).subarray(0, this.bytes);
-    const { into, at } = this.#reads[this.#from] as ValueRead;
+    const { into, at } = this.#reads[this.#firstRead] as ValueRead;
     return roomFor(this.place, into, at);
   }
 
-  /** Checks the records, and puts them in their places. Throws "corruption" if one is damaged. */
+  /** Checks the records, and copies each payload to the destination of its read. Throws "corruption" if one is damaged. */
   finish(): void {
     const bytes = this.room;
     const { file, at: first } = this.place;
@@ -76,15 +84,15 @@ export class Run {
     const { buffer, byteOffset } = bytes;
     // The read began at the first payload. All headers have the same size, so payloads are as far apart as their records.
     const firstOffset = file.index.offsetOf(first);
-    let next = this.#from;
-    for (const number of this.#numbers) {
+    let nextRead = this.#firstRead;
+    for (const number of this.#recordNumbers) {
       const payload = new Uint8Array(
         buffer,
         byteOffset + file.index.offsetOf(number) - firstOffset,
         file.index.sizeOf(number),
       );
       file.check(number, payload);
-      const { into, at } = this.#reads[next++] as ValueRead;
+      const { into, at } = this.#reads[nextRead++] as ValueRead;
       into.set(payload, at);
     }
     giveBuffer(bytes);

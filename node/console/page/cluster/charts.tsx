@@ -1,6 +1,6 @@
 /**
- * Declares the charts of the cluster page, and computes each value from two consecutive samples. A sample has either the members'
- * vitals (counters of calls, disk, and CPU) or the cluster's overview, with the status of each member.
+ * Declares the charts of the console's cluster page, and computes each value from two consecutive samples. A sample has either
+ * the members' vitals (counters of calls, disk, and CPU) or the cluster's overview, with the status of each member.
  */
 import type { VNode } from "preact";
 import { useMemo } from "preact/hooks";
@@ -12,7 +12,7 @@ import { Chart, type Unit } from "./chart.tsx";
 import type { Member, Overview, Pulse, Sample, Vitals } from "./pulse.ts";
 
 /** A line breaks between two samples that are further apart than this, for example after the tab was hidden. */
-const HOLE_MS = 20_000;
+const SAMPLE_GAP_MS_MAX = 20_000;
 
 const RATE: Unit = { format: rough, topMin: 4 };
 const ENTRIES: Unit = { format: rough, topMin: 10 };
@@ -22,37 +22,44 @@ const BYTES: Unit = {
   // Keeps the labels short: drops ".0", and the decimal of a number with two or more digits.
   format: (value) => bytes(value).replace(/\.0|(?<=\d\d)\.\d/, ""),
   topMin: 1024,
+  // The labels of the axis are a power of two apart, from 1 byte to 8 TiB.
   steps: Array.from({ length: 44 }, (_, at) => 2 ** at),
 };
 
 /** The value of each line of a chart at one time. */
 type Point = readonly (readonly [line: string, value: number | null])[];
-type Report = Answer<"vitals">;
+type VitalsReport = Answer<"vitals">;
 type Traffic = Vitals["traffic"];
 
 /** The declaration of one chart. `point` computes its values from a sample and the previous one. */
-interface Figure<Data> {
+interface ChartSpec<Data> {
   readonly title: string;
   readonly unit: Unit;
-  readonly point: (now: Data, before: Data | undefined) => Point;
+  readonly point: (current: Data, previous: Data | undefined) => Point;
 }
 
-const VITAL_FIGURES: readonly Figure<Report>[] = [
+const VITAL_CHARTS: readonly ChartSpec<VitalsReport>[] = [
   {
     title: "Calls per second",
     unit: RATE,
-    point: (now, before) => [
-      ["Reads", rateOf("reads", now, before)],
-      ["Writes", rateOf("writes", now, before)],
-      ["Failed", rateOf("failedCalls", now, before)],
+    point: (current, previous) => [
+      ["Reads", rateOf("reads", current, previous)],
+      ["Writes", rateOf("writes", current, previous)],
+      ["Failed", rateOf("failedCalls", current, previous)],
     ],
   },
   {
     title: "Mean call duration",
     unit: TIME,
-    point: (now, before) => [
-      ["Reads", meanMs(rateOf("readMicros", now, before), rateOf("reads", now, before))],
-      ["Writes", meanMs(rateOf("writeMicros", now, before), rateOf("writes", now, before))],
+    point: (current, previous) => [
+      [
+        "Reads",
+        meanMs(rateOf("readMicros", current, previous), rateOf("reads", current, previous)),
+      ],
+      [
+        "Writes",
+        meanMs(rateOf("writeMicros", current, previous), rateOf("writes", current, previous)),
+      ],
     ],
   },
   {
@@ -67,8 +74,8 @@ const VITAL_FIGURES: readonly Figure<Report>[] = [
   {
     title: "CPU",
     unit: SHARE,
-    point: (now, before) =>
-      pairsOf(now, before).map(([newer, older]) => [
+    point: (current, previous) =>
+      pairsOf(current, previous).map(([newer, older]) => [
         newer.member,
         (newer.process.cpuMicros - older.process.cpuMicros) / (newer.unixMs - older.unixMs) / 1000,
       ]),
@@ -80,17 +87,17 @@ const VITAL_FIGURES: readonly Figure<Report>[] = [
   },
 ];
 
-const LAG = statusFigure("Lag in entries", ENTRIES, "lag");
+const LAG_CHART = statusChart("Lag in entries", ENTRIES, "lag");
 
 /** The charts for etcd and older releases, which report no vitals. */
-const STATUS_FIGURES: readonly Figure<Overview>[] = [
+const STATUS_CHARTS: readonly ChartSpec<Overview>[] = [
   {
     title: "Revisions per second",
     unit: RATE,
-    point: (now, before) => [["Cluster", revisionRate(now, before)]],
+    point: (current, previous) => [["Cluster", revisionRate(current, previous)]],
   },
-  statusFigure("Store size", BYTES, "storeBytes"),
-  LAG,
+  statusChart("Store size", BYTES, "storeBytes"),
+  LAG_CHART,
 ];
 
 export function Charts({ pulse: { overviews, vitals } }: { readonly pulse: Pulse }): VNode {
@@ -98,11 +105,11 @@ export function Charts({ pulse: { overviews, vitals } }: { readonly pulse: Pulse
   const hasVitals = vitals.some(({ data }) => data.vitals.length > 0);
   return (
     <div class="charts">
-      {(hasVitals ? VITAL_FIGURES : []).map((figure) => (
-        <FigureChart key={figure.title} figure={figure} samples={vitals} members={members} />
+      {(hasVitals ? VITAL_CHARTS : []).map((spec) => (
+        <SampledChart key={spec.title} spec={spec} samples={vitals} members={members} />
       ))}
-      {(hasVitals ? [LAG] : STATUS_FIGURES).map((figure) => (
-        <FigureChart key={figure.title} figure={figure} samples={overviews} members={members} />
+      {(hasVitals ? [LAG_CHART] : STATUS_CHARTS).map((spec) => (
+        <SampledChart key={spec.title} spec={spec} samples={overviews} members={members} />
       ))}
     </div>
   );
@@ -112,24 +119,28 @@ export function revisionOf({ members }: Overview): number {
   return Math.max(0, ...members.map(({ status }) => status?.revision ?? 0));
 }
 
-export function revisionRate(now: Overview, before: Overview | undefined): number | null {
-  if (before === undefined || revisionOf(before) === 0 || now.unixMs <= before.unixMs) return null;
-  return Math.max(0, revisionOf(now) - revisionOf(before)) / ((now.unixMs - before.unixMs) / 1000);
+export function revisionRate(current: Overview, previous: Overview | undefined): number | null {
+  if (previous === undefined || revisionOf(previous) === 0 || current.unixMs <= previous.unixMs)
+    return null;
+  return (
+    Math.max(0, revisionOf(current) - revisionOf(previous)) /
+    ((current.unixMs - previous.unixMs) / 1000)
+  );
 }
 
-function FigureChart<Data>(props: {
-  readonly figure: Figure<Data>;
+function SampledChart<Data>(props: {
+  readonly spec: ChartSpec<Data>;
   readonly samples: readonly Sample<Data>[];
   readonly members: readonly Member[];
 }): VNode {
-  const { figure, samples, members } = props;
+  const { spec, samples, members } = props;
   const { times, lines } = useMemo(() => {
     const points = samples.flatMap(({ unixMs, data }, at) => {
-      const before = samples[at - 1];
-      const isJoined = before !== undefined && unixMs - before.unixMs < HOLE_MS;
-      const values = new Map(figure.point(data, isJoined ? before.data : undefined));
-      // After a hole, an extra point without values breaks the lines.
-      const lineBreak = isJoined ? [] : [{ unixMs: unixMs - 1, values: null }];
+      const previous = samples[at - 1];
+      const continuesLine = previous !== undefined && unixMs - previous.unixMs < SAMPLE_GAP_MS_MAX;
+      const values = new Map(spec.point(data, continuesLine ? previous.data : undefined));
+      // After a gap, an extra point without values breaks the lines.
+      const lineBreak = continuesLine ? [] : [{ unixMs: unixMs - 1, values: null }];
       return [...lineBreak, { unixMs, values }];
     });
     const names = new Set(points.flatMap(({ values }) => [...(values?.keys() ?? [])]));
@@ -143,10 +154,10 @@ function FigureChart<Data>(props: {
       }),
     };
   }, [samples]);
-  return <Chart title={figure.title} unit={figure.unit} times={times} lines={lines} />;
+  return <Chart title={spec.title} unit={spec.unit} times={times} lines={lines} />;
 }
 
-function statusFigure(title: string, unit: Unit, field: "lag" | "storeBytes"): Figure<Overview> {
+function statusChart(title: string, unit: Unit, field: "lag" | "storeBytes"): ChartSpec<Overview> {
   return {
     title,
     unit,
@@ -155,9 +166,12 @@ function statusFigure(title: string, unit: Unit, field: "lag" | "storeBytes"): F
 }
 
 /** Pairs each member's vitals with its previous ones. Leaves out a member that has restarted, since that resets its counters. */
-function pairsOf(now: Report, before: Report | undefined): (readonly [Vitals, Vitals])[] {
-  return now.vitals.flatMap((newer) => {
-    const older = before?.vitals.find(({ memberId }) => memberId === newer.memberId);
+function pairsOf(
+  current: VitalsReport,
+  previous: VitalsReport | undefined,
+): (readonly [Vitals, Vitals])[] {
+  return current.vitals.flatMap((newer) => {
+    const older = previous?.vitals.find(({ memberId }) => memberId === newer.memberId);
     return older?.startedUnixMs === newer.startedUnixMs && older.unixMs < newer.unixMs
       ? [[newer, older] as const]
       : [];
@@ -165,8 +179,12 @@ function pairsOf(now: Report, before: Report | undefined): (readonly [Vitals, Vi
 }
 
 /** Returns the counter's increase per second, summed over all members, or null if no member has two samples. */
-function rateOf(counter: keyof Traffic, now: Report, before: Report | undefined): number | null {
-  const rates = pairsOf(now, before).map(
+function rateOf(
+  counter: keyof Traffic,
+  current: VitalsReport,
+  previous: VitalsReport | undefined,
+): number | null {
+  const rates = pairsOf(current, previous).map(
     ([newer, older]) =>
       ((newer.traffic[counter] - older.traffic[counter]) * 1000) / (newer.unixMs - older.unixMs),
   );

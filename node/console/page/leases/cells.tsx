@@ -1,4 +1,4 @@
-/** Table cells that the lists of leases, locks, and watchers share. */
+/** Table cells that the console's lists of leases, locks, and watchers share. */
 import type { VNode } from "preact";
 import { span } from "../../../../src/base/time-text.ts";
 import type { ShownClient, ShownLease } from "../../../../src/reports/holders-report.ts";
@@ -8,6 +8,7 @@ import { linkTo } from "../base/route.ts";
 
 const KEYS_SHOWN_MAX = 3;
 
+/** Shows a client's address, its user, and the member that it uses. The cell is empty if none of them is known. */
 export function clientCell(client: ShownClient | null | undefined): VNode | null {
   if (!client || (client.address ?? client.user ?? client.member) === null) return null;
   const { address, user, member, closedUnixMs } = client;
@@ -20,6 +21,7 @@ export function clientCell(client: ShownClient | null | undefined): VNode | null
   );
 }
 
+/** Links to the first keys of a lease, and counts the others. `keys` may list fewer keys than `keyCount`, or none. */
 export function keysCell({ keys, keyCount }: ShownLease): VNode {
   const shown = keys.slice(0, KEYS_SHOWN_MAX);
   return (
