@@ -11,6 +11,9 @@
  * - It is impaired: one of its delays has been much longer than those of a quorum of its peers for some time.
  * - It is distant: it is healthy, but its links are much slower than those of its peers, as in another region.
  * - It is outrun: its write to the WAL hangs, while its peers have committed the same entries.
+ *
+ * Two judges (impairment.ts) decide the first two cases. Each compares the delays over time, and reaches a verdict: the delay
+ * that is at fault, or null. A verdict takes effect only if the cluster can do without this member (see `#applyVerdicts`).
  */
 import { Peer } from "../../src/api/gen/methods.ts";
 import { encodePeerMessages, type HealthReport, peerMessages } from "../../src/api/gen/peer.ts";
@@ -32,8 +35,8 @@ import type { Replica } from "./replica.ts";
 
 const REPORTS_PER_ELECTION = 5;
 /**
- * How many report intervals an echo may age before it is overdue. Until the next echo arrives, the last one ages by up to an
- * interval on each side. The third interval allows for late reports.
+ * How old, in report intervals, the last echoed report may be before the next echo is overdue. On a healthy link, it gets up to
+ * two intervals old: one until the peer echoes it, and one until the peer's next report. The third allows for late reports.
  */
 const ECHO_INTERVALS = 3;
 /** An event loop that has used more than this share of the elapsed time was late because of its own work. */
@@ -59,8 +62,9 @@ interface PeerHealth {
 }
 
 /**
- * The delays assumed for a leader that a peer hears, but this member does not. Its `leaderLink` is 0, like that of any leader, so
- * that it counts among the peers that reach the leader faster than this member does.
+ * Stands in for the report of a leader that a peer hears, but this member does not. Its `leaderLink` is 0, like that of any
+ * leader, so it counts among the peers that reach the leader faster than this member does. Its other delays are unknown, and are
+ * set so high that this member never looks slower.
  */
 const UNHEARD_LEADER: PeerHealth = {
   delays: { process: ENDLESS_MS, disk: ENDLESS_MS, network: ENDLESS_MS, leaderLink: 0 },
@@ -68,7 +72,7 @@ const UNHEARD_LEADER: PeerHealth = {
 };
 
 /** The last report of a peer, which arrived at `atMs`. */
-interface Heard extends PeerHealth {
+interface ReceivedReport extends PeerHealth {
   readonly report: HealthReport;
   readonly atMs: number;
   /**
@@ -85,11 +89,14 @@ export class HealthMonitor {
   readonly #linkLoad: LinkLoad;
   /** The time between two reports to a peer, rounded up to whole heartbeats. */
   readonly #intervalMs: number;
-  /** The interval, less a margin for timers that fire early or late. */
-  readonly #dueMs: number;
-  readonly #heard = new Map<MemberId, Heard>();
-  /** This member's delays during the last election timeout. Peers are sent the longest ones, so that equal faults look equal. */
-  #recent: { readonly delays: Delays; readonly atMs: number }[] = [];
+  /** When the next report is due: half a heartbeat before the interval ends, so that a timer that fires early still sends it. */
+  readonly #dueAfterMs: number;
+  readonly #lastReports = new Map<MemberId, ReceivedReport>();
+  /**
+   * This member's delays during the last election timeout. Reports carry the longest ones. Otherwise, of two members with the
+   * same fault, one could compare its bad moment with the other's good moment.
+   */
+  #recentDelays: { readonly delays: Delays; readonly atMs: number }[] = [];
   /** The verdict of `#healthJudge`, or null while `#applyVerdicts` does not put that verdict into effect. */
   #impairment: Impairment | null = null;
   #isCutOff = false;
@@ -109,7 +116,7 @@ export class HealthMonitor {
     this.#linkLoad = new LinkLoad(electionMs);
     this.#readProbe = new ReadProbe(context.dataDir.identityPath);
     this.#intervalMs = Math.ceil(electionMs / REPORTS_PER_ELECTION / heartbeatMs) * heartbeatMs;
-    this.#dueMs = this.#intervalMs - heartbeatMs / 2;
+    this.#dueAfterMs = this.#intervalMs - heartbeatMs / 2;
   }
 
   stop(): void {
@@ -123,7 +130,7 @@ export class HealthMonitor {
 
   /** Whether the member is impaired so badly that the delay which causes it exceeds an election timeout. */
   get isStalled(): boolean {
-    const { delays = NO_DELAYS } = this.#recent.at(-1) ?? {};
+    const { delays = NO_DELAYS } = this.#recentDelays.at(-1) ?? {};
     return this.#impairment !== null && delays[this.#impairment] > this.#context.config.electionMs;
   }
 
@@ -148,21 +155,21 @@ export class HealthMonitor {
 
   /** Whether the peer has echoed a new report of this member within the last election timeout. */
   isAnswering(peer: MemberId): boolean {
-    const { answeredAtMs = NEVER } = this.#heard.get(peer) ?? {};
+    const { answeredAtMs = NEVER } = this.#lastReports.get(peer) ?? {};
     return performance.now() - answeredAtMs < this.#context.config.electionMs;
   }
 
-  /**
-   * Returns the state in the peer's last report, or null if the peer has sent no report lately. A peer of 0.2.0 reports only
-   * whether it is impaired, so its state is inferred.
-   */
+  /** Returns the state in the peer's last report, or null if the peer has sent no report lately. */
   stateOf(peer: MemberId): MemberState | null {
-    const heard = this.#heard.get(peer);
+    const heard = this.#lastReports.get(peer);
     if (heard === undefined || performance.now() - heard.atMs > this.#context.config.electionMs)
       return null;
     const { state, isImpaired, leader } = heard.report;
-    if (state === "" && leader === NO_MEMBER) return "leaderless";
-    return toMemberState(state) ?? (state === "" && !isImpaired ? "serving" : "slow");
+    // A state that this release does not know counts as slow.
+    if (state !== "") return toMemberState(state) ?? "slow";
+    // A peer of 0.2.0 reports no state, so its state is inferred.
+    if (leader === NO_MEMBER) return "leaderless";
+    return isImpaired ? "slow" : "serving";
   }
 
   /**
@@ -171,17 +178,17 @@ export class HealthMonitor {
    */
   takesCalls(peer: MemberId): boolean {
     if (this.#context.links.activeSinceMs(peer) === null) return false;
-    return (this.#heard.get(peer)?.report.state ?? "") !== "";
+    return (this.#lastReports.get(peer)?.report.state ?? "") !== "";
   }
 
   /** Returns the round-trip time of a call that goes to the peer, and from there to the peer's leader. */
   detourMs(peer: MemberId): number {
-    const heard = this.#heard.get(peer);
+    const heard = this.#lastReports.get(peer);
     return heard === undefined ? ENDLESS_MS : lastRoundTripOf(heard) + heard.delays.leaderLink;
   }
 
   isPeerImpaired(peer: MemberId): boolean {
-    return this.#heard.get(peer)?.isImpaired === true;
+    return this.#lastReports.get(peer)?.isImpaired === true;
   }
 
   onReport(peer: MemberId, report: HealthReport): void {
@@ -192,21 +199,27 @@ export class HealthMonitor {
       network: networkMs,
       leaderLink: leaderLinkMs,
     };
-    const before = this.#heard.get(peer);
+    const previous = this.#lastReports.get(peer);
     const atMs = performance.now();
-    const silentMs = atMs - (before?.atMs ?? 0);
+    const silentMs = atMs - (previous?.atMs ?? 0);
     // A peer that returns after a silence and knows no leader was down or cut off itself. Its silence was not this member's
     // fault, so the evidence against this member is dropped.
     if (silentMs > this.#context.config.electionMs && report.leader === NO_MEMBER)
       for (const judge of [this.#healthJudge, this.#distanceJudge]) judge.forget();
-    const isAnswer = report.echoMs !== 0 && report.echoMs !== before?.report.echoMs;
-    const answeredAtMs = isAnswer ? atMs : (before?.answeredAtMs ?? NEVER);
-    this.#heard.set(peer, { report, delays, isImpaired: report.isImpaired, atMs, answeredAtMs });
+    const isNewEcho = report.echoMs !== 0 && report.echoMs !== previous?.report.echoMs;
+    const answeredAtMs = isNewEcho ? atMs : (previous?.answeredAtMs ?? NEVER);
+    this.#lastReports.set(peer, {
+      report,
+      delays,
+      isImpaired: report.isImpaired,
+      atMs,
+      answeredAtMs,
+    });
   }
 
   /** Returns the report for a peer, or null if none is due. The caller must send the report at once. */
   reportFor(peer: MemberId): HealthReport | null {
-    return this.#takeReport(peer, performance.now(), this.#dueMs);
+    return this.#takeReport(peer, performance.now(), this.#dueAfterMs);
   }
 
   /**
@@ -216,16 +229,16 @@ export class HealthMonitor {
    */
   tick(nowMs: number, lateMs: number, cpuMs: number): void {
     const { config, identity, links, machine } = this.#context;
-    const all = links.all();
-    if (all.length === 0 && !this.#wantsSuccessor) return;
+    const allLinks = links.all();
+    if (allLinks.length === 0 && !this.#wantsSuccessor) return;
     const { voters } = machine.membership();
-    const otherVoters = all.filter(({ peer }) => voters.includes(peer));
+    const otherVoters = allLinks.filter(({ peer }) => voters.includes(peer));
     const quorum = majority(voters.length);
     // The number of peers that form a quorum together with this member.
     const peersNeeded = quorum - Number(voters.includes(identity.memberId));
     const own = this.#measure(nowMs, lateMs, otherVoters, peersNeeded);
-    this.#recent = this.#recent.filter(({ atMs }) => nowMs - atMs < config.electionMs);
-    this.#recent.push({ delays: own, atMs: nowMs });
+    this.#recentDelays = this.#recentDelays.filter(({ atMs }) => nowMs - atMs < config.electionMs);
+    this.#recentDelays.push({ delays: own, atMs: nowMs });
     this.#noteSlowLeader(own, nowMs);
 
     const verdictBefore = this.#healthJudge.impairment;
@@ -239,9 +252,9 @@ export class HealthMonitor {
     this.#updateCutOff(otherVoters, peersNeeded, lateMs);
     this.#isOutrun = this.#context.isLeader() && this.#isOutrunBy(otherVoters, quorum, nowMs);
 
-    this.#measureTraffic(all, nowMs);
-    // Report at once if the verdict or the state has changed, or if this heartbeat was late. After a pause of the process, a Raft
-    // message may just have carried a report with the delays from before the pause.
+    this.#measureTraffic(allLinks, nowMs);
+    // Make all reports due at once if the verdict or the state has changed. Do so after a late heartbeat too: the process may
+    // have been paused, and a Raft message may just have carried a report with the delays from before the pause.
     const state = this.#context.states.own;
     if (
       lateMs > this.#healthJudge.harmlessMs ||
@@ -250,7 +263,7 @@ export class HealthMonitor {
     )
       this.#reportedAtMs.clear();
     this.#reportedState = state;
-    this.#sendReports(all, nowMs);
+    this.#sendReports(allLinks, nowMs);
     if (this.#wantsSuccessor && this.#context.isLeader()) void this.#maybeTransfer(nowMs);
   }
 
@@ -277,7 +290,7 @@ export class HealthMonitor {
       return false;
     const { harmlessMs } = this.#healthJudge;
     return otherVoters.every(
-      ({ peer }) => (this.#heard.get(peer)?.delays.disk ?? Infinity) <= harmlessMs,
+      ({ peer }) => (this.#lastReports.get(peer)?.delays.disk ?? Infinity) <= harmlessMs,
     );
   }
 
@@ -290,35 +303,38 @@ export class HealthMonitor {
   ): boolean {
     const { config, machine } = this.#context;
     const quorum = majority(machine.membership().voters.length);
-    const peers = this.#healthOf(this.#standIns(otherVoters));
-    const delays = peers.map((peer) => peer.delays);
+    const peers = this.#healthOf(this.#usableVoters(otherVoters));
+    const peerDelays = peers.map((peer) => peer.delays);
     const elapsedMs = config.heartbeatMs + own.process;
     const isLoopBusy = cpuMs > BUSY_CPU_SHARE * elapsedMs;
-    const judged = this.#withoutOwnWork(own, nowMs, isLoopBusy);
-    const cause = this.#healthJudge.causeOf(judged, delays, quorum);
+    const ownWithoutLoad = this.#withoutOwnWork(own, nowMs, isLoopBusy);
+    const cause = this.#healthJudge.causeOf(ownWithoutLoad, peerDelays, quorum);
     this.#healthJudge.observe(cause, elapsedMs);
-    this.#distanceJudge.observe(this.#distanceJudge.causeOf(judged, delays, quorum), elapsedMs);
+    this.#distanceJudge.observe(
+      this.#distanceJudge.causeOf(ownWithoutLoad, peerDelays, quorum),
+      elapsedMs,
+    );
     if (cause === "disk") this.#probeDisk();
     this.#applyVerdicts(own, peers, quorum);
-    return [own, ...delays].some(({ disk }) => disk > this.#healthJudge.harmlessMs);
+    return [own, ...peerDelays].some(({ disk }) => disk > this.#healthJudge.harmlessMs);
   }
 
   /** Puts the judges' verdicts into effect, if peers that are better off can form a quorum without this member. */
   #applyVerdicts(own: Delays, peers: readonly PeerHealth[], quorum: number): void {
     const { avoidImpaired, electionMs } = this.#context.config;
     const verdict = this.#healthJudge.impairment;
-    const mayYield = avoidImpaired && !this.#context.isLearner() && peers.length >= quorum;
+    const mayBeAvoided = avoidImpaired && !this.#context.isLearner() && peers.length >= quorum;
     const hasHealthyQuorum = peers.filter(({ isImpaired }) => !isImpaired).length >= quorum;
     // Even impaired peers are the better choice if the cause is this member's disk, which is then much slower than theirs, or if
     // the delay has recently exceeded an election timeout.
     const isWorseThanImpairedPeers =
       verdict === "disk" ||
-      (verdict !== null && this.#recent.some(({ delays }) => delays[verdict] > electionMs));
+      (verdict !== null && this.#recentDelays.some(({ delays }) => delays[verdict] > electionMs));
     this.#setImpairment(
-      mayYield && (hasHealthyQuorum || isWorseThanImpairedPeers) ? verdict : null,
+      mayBeAvoided && (hasHealthyQuorum || isWorseThanImpairedPeers) ? verdict : null,
       own,
     );
-    this.#isDistant = mayYield && hasHealthyQuorum && this.#distanceJudge.impairment !== null;
+    this.#isDistant = mayBeAvoided && hasHealthyQuorum && this.#distanceJudge.impairment !== null;
   }
 
   /**
@@ -330,8 +346,9 @@ export class HealthMonitor {
     if (nowMs - (wal.writeBeganMs ?? nowMs) < config.electionMs) return false;
     const { commit, persisted } = this.#context.raftStatus();
     const isFast = ({ peer }: Link): boolean =>
-      (this.#heard.get(peer)?.delays.disk ?? 0) < config.electionMs / 2;
-    return commit > persisted && this.#standIns(otherVoters).filter(isFast).length >= quorum;
+      (this.#lastReports.get(peer)?.delays.disk ?? 0) < config.electionMs / 2;
+    // The commit index can be ahead of this leader's disk only if a quorum has written the entries without it.
+    return commit > persisted && this.#usableVoters(otherVoters).filter(isFast).length >= quorum;
   }
 
   /** Returns this member's current delays. `peersNeeded` is how many peers form a quorum together with this member. */
@@ -363,10 +380,11 @@ export class HealthMonitor {
   }
 
   /**
-   * Returns `delays` without the part that the member's own load causes. That load would follow the leadership and the clients to
-   * the next member.
+   * Returns `delays` without the part that the member's own load causes. Avoiding the member would not cure that part, because
+   * the load would move with the leadership and the clients to the next member.
    */
   #withoutOwnWork(delays: Delays, nowMs: number, isLoopBusy: boolean): Delays {
+    // A leader's slow links count as inherited if those of the previous leader were slow too, which points to the load.
     const areLinksBusy =
       this.#linkLoad.isBusy(nowMs) ||
       (this.#context.isLeader() && this.#linkLoad.isInherited(nowMs));
@@ -386,7 +404,7 @@ export class HealthMonitor {
   #noteSlowLeader({ network }: Delays, nowMs: number): void {
     const { harmlessMs } = this.#healthJudge;
     const isLeader = this.#context.isLeader();
-    const leader = this.#heard.get(this.#context.leader());
+    const leader = this.#lastReports.get(this.#context.leader());
     // Only an echo that came late counts. A leader that has fallen silent says nothing about the load.
     const isSlow = isLeader
       ? network > harmlessMs
@@ -396,21 +414,26 @@ export class HealthMonitor {
 
   /** Returns the round-trip time of the link. The time grows without bound while the link fails in either direction. */
   #roundTripOf(link: Link, nowMs: number): number {
-    const heard = this.#heard.get(link.peer);
+    const heard = this.#lastReports.get(link.peer);
     if (heard === undefined || heard.report.echoMs === 0) return ENDLESS_MS;
     const overdueMs = nowMs - heard.report.echoMs - ECHO_INTERVALS * this.#intervalMs;
     return Math.max(lastRoundTripOf(heard), overdueMs);
   }
 
   /**
-   * Returns the reported health of `otherVoters`, except for peers that have fallen silent while others have not. If all peers
-   * fell silent at once, this member is probably the one that is cut off, so their last reports still count. A silent peer that
-   * another peer names as its leader counts as `UNHEARD_LEADER`.
+   * Returns the health of those `otherVoters` that this member can compare itself with. A peer counts as silent if its last
+   * report is an election timeout older than the newest report of any of them.
+   * - A peer that is not silent counts with its last report. So if all peers stop reporting at once, they all still count,
+   *   because this member is probably the one that is cut off.
+   * - A silent peer that another peer names as its leader counts as `UNHEARD_LEADER`.
+   * - Any other silent peer is left out.
    */
   #healthOf(otherVoters: readonly Link[]): PeerHealth[] {
-    const newestMs = Math.max(...otherVoters.map(({ peer }) => this.#heard.get(peer)?.atMs ?? 0));
-    const recentReport = (peer: MemberId): Heard | null => {
-      const heard = this.#heard.get(peer);
+    const newestMs = Math.max(
+      ...otherVoters.map(({ peer }) => this.#lastReports.get(peer)?.atMs ?? 0),
+    );
+    const recentReport = (peer: MemberId): ReceivedReport | null => {
+      const heard = this.#lastReports.get(peer);
       return heard !== undefined && newestMs - heard.atMs < this.#context.config.electionMs
         ? heard
         : null;
@@ -426,7 +449,7 @@ export class HealthMonitor {
    * Returns the voters that could keep the cluster running without this member. A voter that is behind is included, because it
    * still votes, and this member may be the reason why it is behind.
    */
-  #standIns(otherVoters: readonly Link[]): Link[] {
+  #usableVoters(otherVoters: readonly Link[]): Link[] {
     const { machine, states } = this.#context;
     return otherVoters.filter(
       ({ peer, isGone }) =>
@@ -452,7 +475,7 @@ export class HealthMonitor {
   }
 
   #measureTraffic(links: readonly Link[], nowMs: number): void {
-    if (nowMs - this.#trafficAtMs < this.#dueMs) return;
+    if (nowMs - this.#trafficAtMs < this.#dueAfterMs) return;
     this.#trafficAtMs = nowMs;
     const { peerBytesReceived } = this.#context.stats;
     const bytesOf = ({ peer, bytesSent }: Link): [MemberId, number] => [
@@ -470,10 +493,10 @@ export class HealthMonitor {
     const context = this.#context;
     for (const link of links) {
       const hasRaftTraffic = context.isLeader() || link.peer === context.leader();
-      // A Raft message takes a report along after `#dueMs` (see `reportFor`), so waiting a little longer here lets it go first.
+      // A Raft message can carry the report after `#dueAfterMs` (see `reportFor`). Waiting longer here lets that happen first.
       const afterMs = hasRaftTraffic
         ? this.#intervalMs + context.config.heartbeatMs / 4
-        : this.#dueMs;
+        : this.#dueAfterMs;
       const health = link.isActive ? this.#takeReport(link.peer, nowMs, afterMs) : null;
       if (health !== null) link.sendNews(encodePeerMessages(peerMessages({ health })));
     }
@@ -484,18 +507,18 @@ export class HealthMonitor {
    * nothing has been measured yet.
    */
   #takeReport(peer: MemberId, nowMs: number, afterMs: number): HealthReport | null {
-    const current = this.#recent.at(-1)?.delays;
+    const current = this.#recentDelays.at(-1)?.delays;
     if (current === undefined || nowMs - (this.#reportedAtMs.get(peer) ?? NEVER) < afterMs)
       return null;
     this.#reportedAtMs.set(peer, nowMs);
     const longest = (cause: Impairment): number => {
       let ms = current[cause];
       // A peer or a leader that was unknown a moment ago says nothing about the network.
-      for (const { delays } of this.#recent)
+      for (const { delays } of this.#recentDelays)
         if (delays[cause] < ENDLESS_MS) ms = Math.max(ms, delays[cause]);
       return Math.ceil(Math.min(ENDLESS_MS, ms));
     };
-    const heard = this.#heard.get(peer);
+    const heard = this.#lastReports.get(peer);
     return {
       processMs: longest("process"),
       diskMs: longest("disk"),
@@ -539,6 +562,6 @@ export class HealthMonitor {
  * Returns the round-trip time that a peer's last report shows, or 0 if it echoes nothing. `echoMs` is when this member sent the
  * echoed report, and `heldMs` is how long the peer had that report before it sent its own.
  */
-function lastRoundTripOf({ report: { echoMs, heldMs }, atMs }: Heard): number {
+function lastRoundTripOf({ report: { echoMs, heldMs }, atMs }: ReceivedReport): number {
   return echoMs === 0 ? 0 : Math.max(0, atMs - echoMs - heldMs);
 }

@@ -1,6 +1,9 @@
 /**
- * The interface through which the leader reads the source: the followed cluster, which is an etcd or a Quorate cluster. A
- * position in an etcd is a revision, and a position in a Quorate cluster is a log index.
+ * A standby, a read replica, and the target of a live migration all follow another cluster, their source. The leader reads the
+ * source's changes through these interfaces, and proposes them to its own log.
+ *
+ * A position says how far the source's history goes. It is a revision if the source is an etcd, and a log index if the source is
+ * a Quorate cluster.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { CommandField } from "../../src/state-machine/command.ts";
@@ -11,7 +14,7 @@ export interface FollowedCommand {
   readonly body: Uint8Array;
 }
 
-/** Where a source puts what it reads. */
+/** This cluster's log, to which `Source.read` adds what it reads. */
 export interface FollowedLog {
   /** Called once the source has begun to send the changes after the position that is applied here. */
   onReading(): void;
@@ -33,7 +36,7 @@ export interface Source {
   read(log: FollowedLog, signal: AbortSignal): Promise<void>;
   /** Returns a position that covers everything that the source has acknowledged before this call. */
   position(signal: AbortSignal): Promise<number>;
-  /** The last position that this cluster has applied. */
+  /** The last position of the source that this cluster has applied. */
   readonly applied: number;
   /** The highest revision that the source has reported with a position; 0 before the first. */
   readonly revision: number;

@@ -23,6 +23,7 @@ import type { MemberTls } from "../tls/open.ts";
 export interface MetricsParts {
   readonly member: Member;
   readonly calls: CallStats;
+  /** The server that clients connect to. */
   readonly clients: GrpcServer;
   readonly slow: SlowRequests;
   readonly tls: MemberTls;
@@ -42,6 +43,6 @@ export function buildMetrics(parts: MetricsParts): Registry {
   exposeFollow(registry, parts.member);
   exposeTls(registry, parts.tls);
   exposeProcess(registry);
-  exposeAbsent(registry);
+  exposeAbsent(registry); // constant zeros, for the parts of etcd that Quorate does not have
   return registry;
 }

@@ -1,6 +1,7 @@
 /**
- * The file `authors`, which stores the user who made each revision. It holds the runs of author-runs.ts: ranges of revisions with
- * the same author. Each save appends a frame with the new runs.
+ * The file `authors`, which stores the user who made each revision, so that a member can tell who changed a key. It holds the two
+ * lists of author-runs.ts: the names of the authors, and the runs. Here, a run is a range of revisions with the same author. Each
+ * save appends a frame with what is new in both lists.
  *
  * The file is advisory: most appends are not synced, and it is read up to the first damage. Older releases neither update nor
  * delete it, so it may be older than the store, or even belong to another history. Each frame therefore names the last entry that
@@ -15,9 +16,9 @@
  *         4  4 bytes  size of the frame
  *         8  8 bytes  index of the last entry that was applied, as a double
  *        16  8 bytes  its term, as a double
- *        24  4 bytes  index of the frame's first run in the list. Earlier frames' runs from that index on are discarded
+ *        24  4 bytes  position of the frame's first run in the list of runs. Earlier frames' runs from there on are dropped
  *        28  4 bytes  size of the names
- *        32           names to add to the list, as a JSON array in UTF-8
+ *        32           names to add to the list of names, as a JSON array in UTF-8
  *                     runs, as in author-runs.ts
  * ```
  */
@@ -60,7 +61,10 @@ export class AuthorFile {
   readonly #path: string;
   readonly #space: AuthorFileOptions["space"];
   readonly #header: Buffer;
-  /** How much the file holds. Null if the file must be rewritten, so that nothing is ever appended to a damaged file. */
+  /**
+   * How many runs, names, and frames the file holds. Null if the file must be rewritten, so that nothing is ever appended to a
+   * damaged file.
+   */
   #saved: { runs: number; names: number; frames: number } | null = null;
 
   constructor({ path, identity, space }: AuthorFileOptions) {
@@ -82,20 +86,20 @@ export class AuthorFile {
     } catch (error) {
       return { runs: new AuthorRuns(), isWhole: codeOf(error) === "ENOENT" };
     }
-    const isOurs = bytes.subarray(0, this.#header.length).equals(this.#header);
-    const intact = isOurs ? framesOf(bytes.subarray(this.#header.length)) : [];
+    const hasOurHeader = bytes.subarray(0, this.#header.length).equals(this.#header);
+    const intact = hasOurHeader ? intactFramesOf(bytes.subarray(this.#header.length)) : [];
     const lastConfirmed = intact.findLastIndex((frame) => isConfirmed(frame, log));
     const frames = intact.slice(0, lastConfirmed + 1);
     const runs = new AuthorRuns();
-    const isRestored = frames.every((frame) => restore(runs, frame));
+    const isRestored = frames.every((frame) => restoreFrame(runs, frame));
     if (!isRestored) return { runs: new AuthorRuns(), isWhole: false };
     runs.cutAfter(revision);
-    const headerBytes = isOurs ? this.#header.length : 0;
+    const headerBytes = hasOurHeader ? this.#header.length : 0;
     const usedBytes = frames.reduce((sum, { length }) => sum + length, headerBytes);
-    // Cut off the unconfirmed frames. Otherwise a log that was restored from an older copy could later reach their terms with
-    // other entries, and confirm them by mistake.
+    // Cut off whatever was not used. If unconfirmed frames stayed, a log that was restored from an older copy could later reach
+    // their terms with other entries, and confirm them by mistake. `#saved` stays null, so the next save rewrites the file.
     if (usedBytes < bytes.length) await this.#truncate(usedBytes).catch(() => {});
-    else if (isOurs)
+    else if (hasOurHeader)
       this.#saved = { runs: runs.count, names: runs.names.length, frames: frames.length };
     return { runs, isWhole: usedBytes === bytes.length };
   }
@@ -105,22 +109,25 @@ export class AuthorFile {
     this.#saved = null;
   }
 
-  /** Appends a frame with the new runs, or rewrites the file with all runs. Calls must not overlap. */
+  /**
+   * Appends a frame with the new runs, or rewrites the file with all runs. An append is synced only if `syncs` is true. Calls
+   * must not overlap.
+   */
   async save(runs: AuthorRuns, applied: Applied, syncs: boolean): Promise<void> {
-    // What the file holds before this frame. Null for a rewrite, which starts from an empty file.
-    const before = this.#saved !== null && this.#saved.frames < FRAMES_MAX ? this.#saved : null;
-    // Only a rewrite needs free space, because a second copy could take the room that the store needs. Appends are small, and
-    // keep the file confirmed on a full disk.
-    if (before === null && !this.#space.fits(runs.count * RUN_BYTES))
+    // What the file keeps in front of the new frame. Null for a rewrite, which starts from an empty file.
+    const kept = this.#saved !== null && this.#saved.frames < FRAMES_MAX ? this.#saved : null;
+    // A rewrite makes a second copy, which could take the room that the store needs. Appends go on even if the disk is nearly
+    // full: they are small, and the file needs a recent frame for the log to confirm it.
+    if (kept === null && !this.#space.fits(runs.count * RUN_BYTES))
       throw new Error("the disk is nearly full");
     // The frame repeats the last run that was saved, because that run may have become longer.
-    const firstRun = Math.max(0, (before?.runs ?? 0) - 1);
-    const firstName = before?.names ?? 0;
+    const firstRun = Math.max(0, (kept?.runs ?? 0) - 1);
+    const firstName = kept?.names ?? 0;
     const frame = encodeFrame(runs, applied, firstRun, firstName);
-    const frames = (before?.frames ?? 0) + 1;
+    const frames = (kept?.frames ?? 0) + 1;
     this.#saved = { runs: runs.count, names: runs.names.length, frames };
     try {
-      await (before === null ? this.#rewrite(frame) : this.#append(frame, syncs));
+      await (kept === null ? this.#rewrite(frame) : this.#append(frame, syncs));
     } catch (error) {
       this.#saved = null;
       throw error;
@@ -165,7 +172,7 @@ function encodeFrame(
 }
 
 /** Returns the frames before the first damaged one. */
-function framesOf(bytes: Buffer): Buffer[] {
+function intactFramesOf(bytes: Buffer): Buffer[] {
   const frames: Buffer[] = [];
   for (let at = 0; at + HEAD_BYTES <= bytes.length;) {
     const frame = bytes.subarray(at, at + bytes.readUInt32BE(at + SIZE_AT));
@@ -178,8 +185,11 @@ function framesOf(bytes: Buffer): Buffer[] {
 }
 
 /**
- * Whether the log has the frame's term at the frame's index. If the log starts after that index or ends before it, the term at
- * that end of the log is compared. A term has only one leader, so a frame and a log that share a term have the same history.
+ * Whether the frame and the log belong to the same history. That is so if they share a term, because a term has only one leader.
+ * The frame's term is compared with the log's term at one of these places:
+ * - At the frame's index, if the log covers that index.
+ * - Just before the log's first entry, if the log starts later.
+ * - At the log's last entry, if the log ends earlier.
  */
 function isConfirmed(frame: Buffer, log: ConfirmingLog): boolean {
   const index = frame.readDoubleBE(INDEX_AT);
@@ -187,7 +197,8 @@ function isConfirmed(frame: Buffer, log: ConfirmingLog): boolean {
   return log.term(nearest as Index) === frame.readDoubleBE(TERM_AT);
 }
 
-function restore(runs: AuthorRuns, frame: Buffer): boolean {
+/** Adds the frame's names and runs to `runs`. Returns false if they are malformed, or do not fit the earlier frames. */
+function restoreFrame(runs: AuthorRuns, frame: Buffer): boolean {
   const runsAt = HEAD_BYTES + frame.readUInt32BE(NAMES_SIZE_AT);
   const names = parseNames(frame.toString("utf8", HEAD_BYTES, runsAt));
   return (

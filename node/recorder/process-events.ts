@@ -1,11 +1,18 @@
-/** Records CPU throttling, memory pressure, and jumps of the wall clock. */
+/**
+ * Adds CPU throttling, memory pressure, and jumps of the wall clock to the member's record of events. The figures for CPU and
+ * memory come from the process's control group (cgroup). A condition that lasts is recorded as one event, called an episode,
+ * which each further reading extends.
+ */
 import type { ProcessVitals } from "../../src/api/gen/events.ts";
 import type { ControlGroup, CpuQuota } from "../runtime/control-group.ts";
 import { fromProc, memoryLimitBytes } from "../runtime/process-limits.ts";
 import { type EventRecord, JUMP_MS_MIN } from "./event-record.ts";
 import { Recent } from "./recent.ts";
 
-/** The least share that is recorded: of the scheduler's periods that were throttled, or of the time spent waiting for memory. */
+/**
+ * The threshold for two events. Throttling is recorded if at least this percentage of the scheduler's periods was throttled.
+ * Memory pressure is recorded if at least this percentage of the time was spent waiting for memory.
+ */
 const PERCENT_MIN = 10;
 /** Resident memory above this share of the memory limit is recorded. */
 const MEMORY_SHARE_MIN = 0.9;
@@ -15,11 +22,15 @@ const UNKNOWN_WORST_MS = 0;
 export class ProcessEvents {
   readonly #record: EventRecord;
   readonly #group: ControlGroup;
-  #lookedMs = performance.now();
-  #lookedUnixMs = Date.now();
+  /** The time of the last tick, on the monotonic clock and on the wall clock. */
+  #lastTickMs = performance.now();
+  #lastTickUnixMs = Date.now();
+  /** The last readings from the control group. Their counters only grow, so events use the difference between two readings. */
   #quota: CpuQuota | null = null;
   #memoryWaitMs: number | null = null;
+  /** 0 if there is no limit. */
   #memoryLimitBytes = 0;
+  /** For each of the last seconds, the number of the scheduler's periods, and how many of them were throttled. */
   readonly #periods = new Recent();
   readonly #throttledPeriods = new Recent();
 
@@ -28,26 +39,28 @@ export class ProcessEvents {
     this.#group = group;
   }
 
-  /** Called once a second. Reads the files of the process's control group only if `looksAtGroup`, because that is costly. */
-  tick(looksAtGroup: boolean = true): void {
-    const elapsedMs = performance.now() - this.#lookedMs;
-    const jumpMs = Date.now() - this.#lookedUnixMs - elapsedMs;
-    this.#lookedMs += elapsedMs;
-    this.#lookedUnixMs += elapsedMs + jumpMs;
+  /** Called once a second. Reads the files of the process's control group only if `readsGroup`, because that is costly. */
+  tick(readsGroup: boolean = true): void {
+    const elapsedMs = performance.now() - this.#lastTickMs;
+    // Both clocks advance by the same amount, unless the wall clock has jumped.
+    const wallElapsedMs = Date.now() - this.#lastTickUnixMs;
+    const jumpMs = wallElapsedMs - elapsedMs;
+    this.#lastTickMs += elapsedMs;
+    this.#lastTickUnixMs += elapsedMs + jumpMs;
     if (Math.abs(jumpMs) >= JUMP_MS_MIN) {
       const cause = jumpMs > 0 ? "forward" : "backward";
       this.#record.add({ kind: "clockJump", cause, worstMs: Math.abs(jumpMs) });
     }
     if (!this.#group.isKnown) return;
-    if (looksAtGroup) {
-      this.#lookAtCpu(elapsedMs);
-      this.#lookAtMemory(elapsedMs);
+    if (readsGroup) {
+      this.#recordThrottling(elapsedMs);
+      this.#recordMemoryWait(elapsedMs);
     } else {
-      // Both lists have one figure for each second. The next reading will include the periods of this second.
+      // Every second needs a figure, even without a reading. The next reading will include the periods of this second.
       this.#periods.push(0);
       this.#throttledPeriods.push(0);
     }
-    this.#compareWithLimit();
+    this.#recordMemoryNearLimit();
   }
 
   vitals(): ProcessVitals {
@@ -61,24 +74,30 @@ export class ProcessEvents {
     };
   }
 
-  #lookAtCpu(elapsedMs: number): void {
-    const before = this.#quota;
-    const now = this.#group.cpuQuota();
-    this.#quota = now;
+  #recordThrottling(elapsedMs: number): void {
+    const previous = this.#quota;
+    const current = this.#group.cpuQuota();
+    this.#quota = current;
     // Two readings can be compared only if the quota belongs to the same control group.
-    const isSame = now !== null && before !== null && now.directory === before.directory;
-    const periods = isSame ? now.periods - before.periods : 0;
-    const throttled = isSame ? now.throttledPeriods - before.throttledPeriods : 0;
+    const isComparable =
+      current !== null && previous !== null && current.directory === previous.directory;
+    const periods = isComparable ? current.periods - previous.periods : 0;
+    const throttled = isComparable ? current.throttledPeriods - previous.throttledPeriods : 0;
     this.#periods.push(periods);
     this.#throttledPeriods.push(throttled);
     const percent = percentOf(throttled, periods);
-    if (!isSame || percent < PERCENT_MIN) return;
+    if (!isComparable || percent < PERCENT_MIN) return;
     const episode = this.#record.episode({ kind: "cpuThrottled", cause: "" }, elapsedMs);
-    this.#record.tally(episode, throttled, now.throttledMs - before.throttledMs, UNKNOWN_WORST_MS);
+    this.#record.tally(
+      episode,
+      throttled,
+      current.throttledMs - previous.throttledMs,
+      UNKNOWN_WORST_MS,
+    );
     episode.percent = Math.max(episode.percent, percent);
   }
 
-  #compareWithLimit(): void {
+  #recordMemoryNearLimit(): void {
     const limitBytes = this.#memoryLimitBytes;
     const bytes = limitBytes === 0 ? 0 : residentBytes();
     if (bytes > limitBytes * MEMORY_SHARE_MIN) {
@@ -87,12 +106,14 @@ export class ProcessEvents {
     }
   }
 
-  #lookAtMemory(elapsedMs: number): void {
+  /** Records the time that the control group has waited for memory. Also refreshes the memory limit. */
+  #recordMemoryWait(elapsedMs: number): void {
     this.#memoryLimitBytes = memoryLimitBytes() ?? 0;
-    const before = this.#memoryWaitMs;
-    const now = this.#group.memoryWaitMs();
-    this.#memoryWaitMs = now;
-    const waitedMs = before === null || now === null ? 0 : Math.min(now - before, elapsedMs);
+    const previous = this.#memoryWaitMs;
+    const current = this.#group.memoryWaitMs();
+    this.#memoryWaitMs = current;
+    const waitedMs =
+      previous === null || current === null ? 0 : Math.min(current - previous, elapsedMs);
     const percent = percentOf(waitedMs, elapsedMs);
     if (percent < PERCENT_MIN) return;
     const episode = this.#record.episode({ kind: "memoryPressure", cause: "reclaim" }, elapsedMs);

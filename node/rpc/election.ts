@@ -1,4 +1,9 @@
-/** The Election service. The candidate with the oldest key leads. The value of the key is what it proclaims. */
+/**
+ * Implements etcd's Election service with transactions on this member's own KV service. Each candidate puts a key into a queue
+ * (lock-queue.ts), and the candidate with the oldest key leads. The value of the key is what the candidate proclaims.
+ *
+ * Transactions are sent with `NEVER_ABORTED`: they run to their end even if the client cancels, so that their outcome is known.
+ */
 import { API_ERRORS, toError } from "../../src/api/api-errors.ts";
 import {
   decodeCampaignRequest,
@@ -50,14 +55,14 @@ export function campaign(local: LocalCalls, call: UnaryCall, message: Uint8Array
 /** Resolves once the client leads. If the client cancels the campaign, its key is deleted. */
 async function runForLeader(
   session: Session,
-  { name, lease: given, value }: CampaignRequest,
+  { name, lease: requestedLease, value }: CampaignRequest,
   signal: AbortSignal,
 ): Promise<CampaignResponse> {
   const { local, caller } = session;
-  const lease = await leaseOrGrant(session, given, signal);
+  const lease = await leaseOrGrant(session, requestedLease, signal);
   const prefix = queuePrefix(name);
   const key = queueKey(prefix, lease);
-  // Create the candidate's key, or read it if it exists.
+  // Create the candidate's key, or read it if it exists. A key that does not exist has the create revision 0.
   const txn = txnRequest({
     compare: [createdAt(key, 0)],
     success: [putOp(key, value, lease)],
@@ -66,20 +71,21 @@ async function runForLeader(
   const { header, succeeded, responses } = await local.unary(caller, KV.txn, txn, NEVER_ABORTED);
   const [existing] = succeeded ? [] : rowsOf(responses[0]);
   const rev = existing?.createRevision ?? header?.revision ?? 0;
-  const leader: LeaderKey = { name, key, rev, lease };
+  const candidate: LeaderKey = { name, key, rev, lease };
   // The key already exists if the client has campaigned with this lease before. It may then still need the new value.
   let isValueStored = existing === undefined || equalBytes(existing.value, value);
   try {
-    if (!isValueStored) await putValue(session, leader, value, lease);
+    if (!isValueStored) await putValue(session, candidate, value, lease);
     isValueStored = true;
+    // Wait until all keys that were created before this one are gone.
     await awaitPredecessors(session, prefix, rev - 1, signal);
   } catch (error) {
     // If only the wait has failed, the key stays, as in etcd: the client can campaign again with the same lease.
     const hasOnlyWaitFailed = !signal.aborted && isValueStored;
-    if (!hasOnlyWaitFailed) await deleteKey(session, leader).catch(() => {});
+    if (!hasOnlyWaitFailed) await deleteKey(session, candidate).catch(() => {});
     throw error;
   }
-  return { header, leader };
+  return { header, leader: candidate };
 }
 
 export function proclaim(local: LocalCalls, call: UnaryCall, message: Uint8Array): void {

@@ -2,8 +2,12 @@
  * Holds the calls of clients after a start, until the member has applied as much as it had before. Otherwise the member would
  * answer from an earlier revision, and honor permissions that it had revoked.
  *
- * The applied index is not synced with each write. But a member applies only entries that are durable in its log, so the end of
- * the log is an upper bound. If the last entries are not known to be committed, only a leader can decide whether they are.
+ * The member does not know exactly how much that was, because the applied index is not synced with each write. So it waits for an
+ * upper bound:
+ * - After a proper shutdown, that is the saved commit index.
+ * - After a crash, it is the end of the log, because a member applies only entries that are durable in its log. If the last
+ *   entries are not known to be committed, the member must wait for a leader to commit or remove them.
+ * - After damaged data was replaced by a peer's snapshot, the disk gives no bound, and the member waits for a linearizable read.
  */
 import type { Method } from "../../src/grpc/service.ts";
 import { NO_MEMBER } from "../../src/raft/types.ts";
@@ -14,8 +18,8 @@ import type { Admission } from "../admission/admission.ts";
 import type { LastRun } from "../storage/last-run.ts";
 import { HeldCalls } from "./held-calls.ts";
 
-/** What the member found on its disk. */
-interface Start {
+/** What the member found on its disk when it started. */
+interface FoundOnDisk {
   readonly lastRun: LastRun;
   readonly hardState: { readonly commit: number };
   /** Whether the member's data was damaged, and a snapshot from a peer has replaced it. */
@@ -41,11 +45,11 @@ export class RestartGate {
    */
   #isOverdue = false;
 
-  constructor(context: GateContext, { lastRun, hardState, rebuilt }: Start) {
+  constructor(context: GateContext, { lastRun, hardState, rebuilt }: FoundOnDisk) {
     this.#context = context;
     this.#held = new HeldCalls(context);
     this.#lastRun = lastRun;
-    // `mayBeBehind` is true after a crash. After a proper shutdown, the saved commit index covers everything that was applied.
+    // `mayBeBehind` is true after a crash.
     if (rebuilt) this.#appliedMax = null;
     else this.#appliedMax = lastRun.mayBeBehind ? context.wal.lastIndex() : hardState.commit;
   }
@@ -54,7 +58,10 @@ export class RestartGate {
     return this.#isOpen;
   }
 
-  /** Called after a linearizable read, which covers everything that any member has applied. */
+  /**
+   * Called after a linearizable read. Such a read waits for everything that any member had applied when it began, so what this
+   * member has applied by now is enough.
+   */
   onLinearized(): void {
     this.#appliedMax = this.#context.loop.applied;
   }
@@ -75,21 +82,23 @@ export class RestartGate {
     // rejects those that such a member must not answer.
     const mayPass = (): boolean =>
       this.#isOpen || this.#context.admission.problem !== null || (isDiagnostic && this.#isOverdue);
-    // A read that was canceled needs no answer, so the server must not wait for one.
+    // Without `onCancel`, the server counts a canceled call as running until its handler answers. A canceled read needs no
+    // answer, so the method gets an `onCancel` that does nothing.
     const cancelable =
       method.kind === "unary"
         ? { ...method, onCancel: method.onCancel ?? ((): void => {}) }
         : method;
+    // For each call, `HeldCalls` expects null to let it pass at once, or else a function to poll until the call may pass.
     return this.#held.guard(cancelable, () => (mayPass() ? null : mayPass));
   }
 
-  /**
-   * Whether the member has applied as much as before. A leader may have shortened the log since, but never by an applied entry.
-   */
+  /** Whether the member has applied as much as before this start. */
   #hasCaughtUp(): boolean {
     const { admission, loop, wal } = this.#context;
     // Only the peers know whether this is the disk that the member used last.
     if (!admission.isAdmitted) return false;
+    // A leader may have cut uncommitted entries off the log since the start. Those were never applied, so the bound drops to the
+    // new end of the log.
     return this.#appliedMax !== null && loop.applied >= Math.min(this.#appliedMax, wal.lastIndex());
   }
 
@@ -97,7 +106,9 @@ export class RestartGate {
     const { config, logger, loop, wal } = this.#context;
     // Without a leader and with nothing left to apply, the member cannot advance, so it becomes overdue sooner.
     const isStuck = this.#context.leader() === NO_MEMBER && loop.applyBacklog === 0;
-    if (this.#isOverdue || ageMs < (isStuck ? config.electionMs : requestTimeoutMs(config))) return;
+    if (this.#isOverdue) return;
+    const overdueAfterMs = isStuck ? config.electionMs : requestTimeoutMs(config);
+    if (ageMs < overdueAfterMs) return;
     this.#isOverdue = true;
     logger.warn(
       { applied: loop.applied, lastIndex: wal.lastIndex() },

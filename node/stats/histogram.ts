@@ -1,5 +1,6 @@
 /**
- * A histogram that is cheap to update: an observation takes a dozen nanoseconds, and the text is built at the scrape.
+ * A Prometheus histogram that is cheap to update: an observation takes a dozen nanoseconds. It only counts, and the text for
+ * Prometheus is built elsewhere, when the metrics are scraped.
  */
 export class Histogram {
   /** Upper bounds, ascending; the last bucket, +Inf, is implied. */
@@ -23,9 +24,9 @@ export class Histogram {
   /** Adds the same value several times. */
   observeMany(value: number, times: number): void {
     const { bounds, counts } = this;
-    let at = 0;
-    while (at < bounds.length && value > (bounds[at] ?? 0)) at++;
-    counts[at] = (counts[at] ?? 0) + times;
+    let bucket = 0;
+    while (bucket < bounds.length && value > (bounds[bucket] ?? 0)) bucket++;
+    counts[bucket] = (counts[bucket] ?? 0) + times;
     this.sum += value * times;
     this.count += times;
   }

@@ -24,7 +24,9 @@ const NEW_RECORDS_SHARE = 1 / 8;
 /** This smaller share is enough once nothing has been written for `QUIET_MS`. */
 const QUIET_RECORDS_SHARE = 1 / 32;
 const QUIET_MS = 10_000;
-/** Pause after a checkpoint that a compaction caused, and after a failure. */
+/**
+ * The pause before the next checkpoint, after one that failed or that replaced a checkpoint which a compaction had made useless.
+ */
 const PAUSE_MS = 60_000;
 
 export function checkpointPath(storePath: string): string {
@@ -41,36 +43,39 @@ export async function openCheckpoint(storePath: string): Promise<CheckpointFile 
 export class CheckpointFile implements CheckpointSource {
   readonly #file: FileHandle;
   #bytes = Buffer.alloc(READ_BYTES);
-  #at = 0;
-  #end = 0;
+  #unreadFrom = 0;
+  #unreadEnd = 0;
 
   constructor(file: FileHandle) {
     this.#file = file;
   }
 
   async read(size: number): Promise<Buffer | null> {
-    if (this.#end - this.#at < size && !(await this.#refill(size))) return null;
-    const from = this.#at;
-    this.#at += size;
-    return this.#bytes.subarray(from, this.#at);
+    if (this.#unreadEnd - this.#unreadFrom < size && !(await this.#refill(size))) return null;
+    const from = this.#unreadFrom;
+    this.#unreadFrom += size;
+    return this.#bytes.subarray(from, this.#unreadFrom);
   }
 
   async close(): Promise<void> {
     await this.#file.close();
   }
 
+  /**
+   * Moves the unread bytes to the front of the buffer, and reads until there are `size` of them. Returns false if the file ends.
+   */
   async #refill(size: number): Promise<boolean> {
-    const left = this.#bytes.subarray(this.#at, this.#end);
+    const unread = this.#bytes.subarray(this.#unreadFrom, this.#unreadEnd);
     const bytes = size > this.#bytes.length ? Buffer.alloc(size) : this.#bytes;
-    bytes.set(left);
+    bytes.set(unread);
     this.#bytes = bytes;
-    this.#at = 0;
-    this.#end = left.length;
-    while (this.#end < size) {
-      const read = this.#file.read(bytes, this.#end, bytes.length - this.#end);
+    this.#unreadFrom = 0;
+    this.#unreadEnd = unread.length;
+    while (this.#unreadEnd < size) {
+      const read = this.#file.read(bytes, this.#unreadEnd, bytes.length - this.#unreadEnd);
       const { bytesRead } = await read.catch(() => ({ bytesRead: 0 }));
       if (bytesRead === 0) return false;
-      this.#end += bytesRead;
+      this.#unreadEnd += bytesRead;
     }
     return true;
   }
@@ -97,13 +102,14 @@ export class IndexCheckpoints {
   /** The revision of the last checkpoint (`main` in its header), or 0 if there is none. */
   #lastRevision = 0;
   /**
-   * The value of `buffer.recordsPut`, which counts the records written since the store was opened, at the last checkpoint. It is
-   * negative if the store was opened with records that no checkpoint covers.
+   * `buffer.recordsPut` counts the records written since the store was opened. This is its value at the last checkpoint, so the
+   * difference is the number of new records. If the store was opened with 100 records that no checkpoint covers, this starts 100
+   * below `recordsPut`, and so may be negative.
    */
   #recordsPutAtCheckpoint = 0;
   #waitUntilMs = 0;
   /** `recordsPut` has had this value since `#quietSinceMs`. */
-  #quietRecords = 0;
+  #lastSeenRecordsPut = 0;
   #quietSinceMs = 0;
   #writing: Promise<void> | null = null;
   #stopped = false;
@@ -119,7 +125,7 @@ export class IndexCheckpoints {
   tick(nowMs: number): void {
     if (this.#stopped || this.#writing !== null) return;
     const machine = this.#machine();
-    if (machine !== this.#trackedMachine) this.#begin(machine);
+    if (machine !== this.#trackedMachine) this.#startTracking(machine);
     if (!this.#isDue(machine, nowMs)) return;
     this.#writing = this.#write(machine, nowMs).finally(() => {
       this.#writing = null;
@@ -132,7 +138,8 @@ export class IndexCheckpoints {
     await this.#writing;
   }
 
-  #begin(machine: StateMachine): void {
+  /** Resets the counts for a new state machine: at the start, and after a received snapshot. */
+  #startTracking(machine: StateMachine): void {
     const { loadedCheckpoint: loaded } = machine.store;
     this.#trackedMachine = machine;
     this.#lastRevision = loaded?.main ?? 0;
@@ -152,8 +159,8 @@ export class IndexCheckpoints {
     if (count < RECORDS_MIN) return false;
     const newRecords = buffer.recordsPut - this.#recordsPutAtCheckpoint;
     if (newRecords >= Math.max(RECORDS_MIN, count * NEW_RECORDS_SHARE)) return true;
-    if (buffer.recordsPut !== this.#quietRecords) {
-      this.#quietRecords = buffer.recordsPut;
+    if (buffer.recordsPut !== this.#lastSeenRecordsPut) {
+      this.#lastSeenRecordsPut = buffer.recordsPut;
       this.#quietSinceMs = nowMs;
     }
     const isQuiet = nowMs - this.#quietSinceMs >= QUIET_MS;
@@ -166,19 +173,20 @@ export class IndexCheckpoints {
    * Writes a checkpoint. A failure is only logged, and the write is repeated later, since the member works without a checkpoint.
    */
   async #write(machine: StateMachine, nowMs: number): Promise<void> {
-    const records = machine.buffer.recordsPut;
+    const recordsPut = machine.buffer.recordsPut;
     const path = checkpointPath(this.#storePath());
-    // Set in advance, so that the pause also follows a failure.
+    // The pause is set in advance, so that it also follows a failure.
     this.#waitUntilMs = nowMs + PAUSE_MS;
     try {
-      const header = await replaceFile(path, (file) => this.#draft(machine, file), {
+      const header = await replaceFile(path, (file) => this.#writeDraft(machine, file), {
         draft: `${path}.tmp`,
       });
-      // The pause remains after a compaction, so that frequent compactions do not cause as many checkpoints.
-      const wasPreviousCompacted = header.compactRevision > this.#lastRevision;
-      if (!wasPreviousCompacted) this.#waitUntilMs = 0;
+      // Success lifts the pause. But if a compaction had made the previous checkpoint useless, the pause stays, so that frequent
+      // compactions do not each cause a checkpoint.
+      const wasPreviousUseless = header.compactRevision > this.#lastRevision;
+      if (!wasPreviousUseless) this.#waitUntilMs = 0;
       this.#lastRevision = header.main;
-      this.#recordsPutAtCheckpoint = records;
+      this.#recordsPutAtCheckpoint = recordsPut;
     } catch (error) {
       const { code, message: reason } = QuorateError.from(error);
       if (!this.#stopped && code !== "cancelled")
@@ -186,7 +194,8 @@ export class IndexCheckpoints {
     }
   }
 
-  async #draft(machine: StateMachine, file: FileHandle): Promise<CheckpointHeader> {
+  /** Writes the checkpoint to a temporary file, and waits until it may replace the old one. Throws if it must be discarded. */
+  async #writeDraft(machine: StateMachine, file: FileHandle): Promise<CheckpointHeader> {
     const header = await machine.writeCheckpoint(async (block) => {
       if (this.#stopped) throw new QuorateError("cancelled", "the member stops");
       await file.writeFile(block);
@@ -206,6 +215,7 @@ export class IndexCheckpoints {
     const { buffer } = machine;
     const isCurrent = (): boolean => !this.#stopped && this.#machine() === machine;
     while (isCurrent() && buffer.durableIndex < header.appliedIndex) {
+      // A flush syncs only what the buffer has already written to the store, so wait for those writes first.
       if (buffer.committedIndex < header.appliedIndex) await buffer.drain();
       await this.#flush();
     }

@@ -1,4 +1,4 @@
-/** Implements `logs`, which prints the members' logs. If there are several pods, each line begins with its pod's name. */
+/** Implements the plugin's command `logs`, which prints the members' logs. With several pods, lines begin with the pod's name. */
 import { QuorateError } from "../../src/base/errors.ts";
 import * as flag from "../../src/process/flag.ts";
 import { POD } from "../kube/resources.ts";
@@ -17,7 +17,7 @@ export const LOGS_COMMAND = command({
     tail: flag.integer(null, "number of recent lines to print", { min: 1 }),
   },
   async run(session, flags, [cluster, member]) {
-    await clusterOf(session, cluster);
+    await clusterOf(session, cluster); // throws if the cluster does not exist
     const pods = member === undefined ? await podsOf(session, cluster) : [member];
     if (pods.length === 0) throw usageError(`${cluster} has no pods`);
     const options: LogOptions = {
@@ -28,13 +28,13 @@ export const LOGS_COMMAND = command({
     };
     const prefixed = pods.length > 1;
     let failures = 0;
-    const one = async (pod: string): Promise<void> => {
+    const printLog = async (pod: string): Promise<void> => {
       const prefix = prefixed ? `${pod} ` : "";
       for await (const line of logLines(session, pod, options, () => failures++))
         session.out(`${prefix}${line}\n`);
     };
-    if (flags.follow) await Promise.all(pods.map(one));
-    else for (const pod of pods) await one(pod);
+    if (flags.follow) await Promise.all(pods.map(printLog));
+    else for (const pod of pods) await printLog(pod);
     if (failures === pods.length)
       throw new QuorateError("unavailable", "could not read any log completely");
   },
@@ -57,11 +57,11 @@ export async function* logLines(
   onFailure: () => void = () => {},
 ): AsyncGenerator<string, void, undefined> {
   const decoder = new TextDecoder();
-  let rest = "";
+  let partialLine = "";
   try {
     for await (const chunk of session.api.logs(refOf(session, pod), options, session.signal)) {
-      const lines = (rest + decoder.decode(chunk, { stream: true })).split("\n");
-      rest = lines.pop() ?? "";
+      const lines = (partialLine + decoder.decode(chunk, { stream: true })).split("\n");
+      partialLine = lines.pop() ?? "";
       yield* lines;
     }
   } catch (thrown) {
@@ -70,5 +70,5 @@ export async function* logLines(
     onFailure();
     yield `(${thrown.message})`;
   }
-  if (rest !== "") yield rest;
+  if (partialLine !== "") yield partialLine;
 }

@@ -47,9 +47,9 @@ const OWNER = "quorate_backup";
 const WRITE_ID = "quorate_write";
 const SCOPE = "https://storage.azure.com/.default";
 const PUBLIC_AUTHORITY = "https://login.microsoftonline.com/";
-const ROLE = "the identity needs the role Storage Blob Data Contributor for the container";
+const ROLE_ADVICE = "the identity needs the role Storage Blob Data Contributor for the container";
 
-const KINDS: ErrorKinds = {
+const ERROR_KINDS_BY_CODE: ErrorKinds = {
   AuthenticationFailed: "credentials",
   BlobImmutableDueToLegalHold: "immutable",
   BlobImmutableDueToPolicy: "immutable",
@@ -91,6 +91,7 @@ export async function openAzure(
       ? new sdk.StorageSharedKeyCredential(account, credentials.key)
       : await workloadIdentity(credentials, limits.idleMs);
   const url = `${base.replace(/\/+$/, "")}/${container}`;
+  // `BucketStore` does the retries, so the library must not.
   const client = new sdk.ContainerClient(url, credential, { retryOptions: { maxTries: 1 } });
   return new BucketStore(new AzureDriver(client), limits);
 }
@@ -104,12 +105,12 @@ async function workloadIdentity(
   const { tenantId, clientId, tokenFile, authorityHost } = identity;
   const authority = new URL(tenantId, authorityHost);
   /** The error of the last failed request. The library replaces it with an error that does not name the cause. */
-  let failure: unknown = null;
+  let requestError: unknown = null;
   const send =
     (method: string) =>
     async <T>(url: string, options?: NetworkRequestOptions): Promise<NetworkResponse<T>> =>
       await fetchJson<T>(url, { ...options, method }, timeoutMs).catch((thrown: unknown) => {
-        failure = thrown;
+        requestError = thrown;
         throw thrown;
       });
   const application = new ConfidentialClientApplication({
@@ -129,13 +130,13 @@ async function workloadIdentity(
   });
   return {
     getToken: async () => {
-      failure = null;
+      requestError = null;
       try {
         const found = await application.acquireTokenByClientCredential({ scopes: [SCOPE] });
         if (found === null) throw new Error("there was no token in the response");
         return { token: found.accessToken, expiresOnTimestamp: found.expiresOn?.getTime() ?? 0 };
       } catch (thrown) {
-        throw toLoginError(failure ?? thrown, `the login to ${authority.href}`, null);
+        throw toLoginError(requestError ?? thrown, `the login to ${authority.href}`, null);
       }
     },
   };
@@ -149,6 +150,7 @@ async function fetchJson<T>(
   const response = await fetch(url, { ...request, signal: AbortSignal.timeout(timeoutMs) });
   const { status, headers } = response;
   const text = await response.text();
+  // `toLoginError` reads the `status` of the error, to tell a failure of the server from wrong credentials.
   if (status >= 500)
     throw Object.assign(new Error(`the response has status ${status}`), { status });
   return { status, headers: Object.fromEntries(headers), body: JSON.parse(text) as T };
@@ -171,7 +173,9 @@ class AzureDriver implements StoreDriver {
 
   explain(thrown: unknown, key: string | null, signal: AbortSignal): StoreError {
     const where = key === null ? this.#client.url : this.uri(key);
-    return toStoreError(thrown, where, KINDS, signal, (kind) => (kind === "denied" ? ROLE : null));
+    return toStoreError(thrown, where, ERROR_KINDS_BY_CODE, signal, (kind) =>
+      kind === "denied" ? ROLE_ADVICE : null,
+    );
   }
 
   async head(key: string, abortSignal: AbortSignal): Promise<StoredObject> {
@@ -213,27 +217,32 @@ class AzureDriver implements StoreDriver {
     return { body, version: etag, contentLength, contentRange };
   }
 
-  /** Begins an upload. A failed one needs no cleanup, because Azure deletes uncommitted blocks after a week. */
+  /**
+   * Begins an upload. Each part is staged as a block, and `finish` commits the list of blocks. A failed upload needs no cleanup,
+   * because Azure deletes uncommitted blocks after a week.
+   */
   upload(key: string, { owner, writeId }: Marks): Upload {
     const blob = this.#client.getBlockBlobClient(key);
     const metadata = { [OWNER]: owner, [WRITE_ID]: writeId };
-    const blocks: string[] = [];
+    const blockIds: string[] = [];
     const add = async ({ index, bytes }: Part, abortSignal: AbortSignal): Promise<void> => {
-      const block = Buffer.from(String(index).padStart(6, "0")).toString("base64");
-      await blob.stageBlock(block, () => slicesOf(bytes), bytes.length, { abortSignal });
-      blocks[index] = block;
+      // Azure requires the IDs of a blob's blocks to be in Base64, and to have the same length.
+      const blockId = Buffer.from(String(index).padStart(6, "0")).toString("base64");
+      await blob.stageBlock(blockId, () => slicesOf(bytes), bytes.length, { abortSignal });
+      blockIds[index] = blockId;
     };
     return {
       add,
       finish: async (last, abortSignal) => {
         const { index, bytes } = last;
+        // An object with only one part takes a single request.
         if (index === 0) {
           await blob.upload(() => slicesOf(bytes), bytes.length, { metadata, abortSignal });
           return;
         }
         // When `finish` is retried, the last part may be uploaded already.
-        if (bytes.length > 0 && blocks.length === index) await add(last, abortSignal);
-        await blob.commitBlockList(blocks, { metadata, abortSignal });
+        if (bytes.length > 0 && blockIds.length === index) await add(last, abortSignal);
+        await blob.commitBlockList(blockIds, { metadata, abortSignal });
       },
     };
   }

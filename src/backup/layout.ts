@@ -1,6 +1,9 @@
 /** The files of a backup: a folder with a snapshot and, written last, a manifest that describes it. */
 
-/** Returns the folder of a backup. Its name contains the uid, so no other backup ever uses it. */
+/**
+ * Returns the folder of a backup: `<path>/<name>-<uid>`. `path` is the folder for all backups, or null for the root of the object
+ * store. The backup's uid ensures that no other backup ever uses the same folder.
+ */
 export function folderOf(path: string | null, name: string, uid: string): string {
   const parts = (path ?? "").split("/").filter((part) => part !== "");
   return [...parts, `${name}-${uid}`].join("/");
@@ -20,9 +23,10 @@ export function manifestKey(folder: string): string {
 export interface Manifest {
   readonly formatVersion: 1;
   readonly backup: { readonly namespace: string; readonly name: string; readonly uid: string };
+  /** Name of the cluster that was backed up. */
   readonly cluster: string;
   readonly clusterId: string;
-  /** Version of the member that the snapshot was read from. */
+  /** Version and name of the member that the snapshot was read from. */
   readonly serverVersion: string;
   readonly member: string;
   /** The snapshot contains everything up to this revision, and possibly later writes. */
@@ -64,14 +68,15 @@ export function decodeManifest(bytes: Uint8Array): Manifest {
   const texts = [parsed.clusterId, parsed.serverVersion, parsed.created, file, parsed.cluster];
   const hashes = [parsed.sha256, parsed.storedSha256];
   const counts = [parsed.revision, parsed.sizeBytes, parsed.storedBytes];
-  const isWhole =
+  const isValid =
     typeof backup?.uid === "string" &&
     (compression === "Gzip" || compression === "None") &&
     texts.every((text) => typeof text === "string") &&
     hashes.every((hash) => typeof hash === "string" && HASH.test(hash)) &&
     counts.every((count) => Number.isSafeInteger(count)) &&
     typeof parsed.authEnabled === "boolean" &&
+    // The snapshot must be in the same folder as the manifest.
     !`${file}`.includes("/");
-  if (!isWhole) throw new Error("the manifest is incomplete");
+  if (!isValid) throw new Error("the manifest is incomplete");
   return parsed as Manifest;
 }

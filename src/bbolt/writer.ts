@@ -1,6 +1,7 @@
 /**
- * Writes a bbolt file, etcd's database, from front to back, without having all of it in memory. Each bucket is a B+tree of rows
- * (keys with values). A node of the tree is a leaf or a branch, and occupies one or more pages. The root leaf lists the buckets.
+ * Writes a bbolt file, etcd's database, from front to back, without having all of it in memory. A member uses this to export its
+ * store in etcd's format (node/etcd-database). Each bucket is a B+tree of rows (keys with values). A node of the tree is a leaf
+ * or a branch, and occupies one or more pages. The root leaf lists the buckets.
  *
  * The meta pages come first and contain the size of the file. That size is therefore calculated in advance, from the number and
  * size of the rows. Leaves are filled to a fixed size and rounded up to pages, which gives a close upper bound. Unused pages
@@ -28,8 +29,9 @@ import {
  * but bbolt would have to rewrite more for each change.
  */
 const NODE_BYTES = 64 * 1024;
-/** A bucket that would have more leaves than this gets larger leaves, up to a size at which rounding wastes less than 1%. */
+/** The leaves of a large bucket grow beyond `NODE_BYTES`, so that the bucket has about this many. */
 const LEAVES_WANTED = 512;
+/** Leaves stop growing at this size, at which rounding up to pages wastes less than 1%. */
 const LEAF_BYTES_MAX = 512 * 1024;
 /** With fewer children in each branch, a level would have as many nodes as the one below, and the tree would have no top. */
 const CHILDREN_MIN = 2;
@@ -49,7 +51,10 @@ export interface BucketPlan {
   readonly keyBytesMax: number;
 }
 
-/** A value whose bytes the caller fills in later, straight into its page. */
+/**
+ * A value of which only the length is known when it is added. The writer leaves a gap for it in the page, and the caller fills
+ * that gap after `take`.
+ */
 export interface LateValue {
   readonly length: number;
 }
@@ -136,9 +141,8 @@ export class BoltWriter<Late extends LateValue = never> {
     this.#rootPage = plans.reduce((sum, plan) => sum + bucketPagesMax(plan), 0) + META_PAGES;
     const pageCount = this.#rootPage + this.#rootPageCount;
     this.fileBytes = pageCount * PAGE_BYTES;
-    const shared = { pageBytes: PAGE_BYTES, root: this.#rootPage, freelist: null, pageCount };
-    for (const transaction of [0, 1])
-      this.#extend(1).set(encodeMetaPage({ ...shared, transaction }));
+    const meta = { pageBytes: PAGE_BYTES, root: this.#rootPage, freelist: null, pageCount };
+    for (const transaction of [0, 1]) this.#extend(1).set(encodeMetaPage({ ...meta, transaction }));
   }
 
   /** Size of what `take` would return. */
@@ -228,10 +232,10 @@ export class BoltWriter<Late extends LateValue = never> {
     const node = assertDefined(this.#levels[level], "a level is open");
     this.#levels[level] = { keys: [], values: [], bytes: 0 };
     const pages = Math.ceil((PAGE_HEAD_BYTES + node.bytes) / PAGE_BYTES);
-    const first = Buffer.from(assertDefined(node.keys[0], "a node has keys"));
+    const firstKey = Buffer.from(assertDefined(node.keys[0], "a node has keys"));
     const page = this.#nextPage;
     this.#write(node, pages, level === 0 ? PageFlags.leaf : PageFlags.branch);
-    this.#append(level + 1, first, page, first.length);
+    this.#append(level + 1, firstKey, page, firstKey.length);
   }
 
   /** Writes the nodes that are still open, from the leaf up. Returns the bucket's root page, or 0 if the bucket is empty. */
@@ -239,9 +243,10 @@ export class BoltWriter<Late extends LateValue = never> {
     for (let level = 0; level < this.#levels.length; level++) {
       const node = assertDefined(this.#levels[level], "levels are contiguous");
       const isTop = level === this.#levels.length - 1;
-      const [only] = node.values;
+      const [firstValue] = node.values;
       // A top branch with a single child is not written. That child is the bucket's root.
-      if (level > 0 && isTop && node.keys.length === 1 && typeof only === "number") return only;
+      if (level > 0 && isTop && node.keys.length === 1 && typeof firstValue === "number")
+        return firstValue;
       if (node.keys.length > 0) this.#close(level);
     }
     return 0;
@@ -272,8 +277,8 @@ export class BoltWriter<Late extends LateValue = never> {
     const isRoot = this.#nextPage === this.#rootPage;
     let elementAt = PAGE_HEAD_BYTES;
     let keyAt = elementAt + count * ELEMENT_BYTES;
-    for (const [place, key] of node.keys.entries()) {
-      const value = node.values[place] ?? 0;
+    for (const [position, key] of node.keys.entries()) {
+      const value = node.values[position] ?? 0;
       // A number is the page of a child, so this is an element of a branch.
       if (typeof value === "number") {
         bytes.writeUInt32LE(keyAt - elementAt, elementAt);

@@ -8,15 +8,16 @@
  *      | probe | ------------> | replicate |
  *      +-------+               +-----------+
  *        |   ^                    |     ^
- *        |   | snapshot sent,     |     | accepted at or
- *        |   | or failed          |     | beyond our first
+ *        |   | snapshot sent,     |     | accepted, and the leader's
+ *        |   | or failed          |     | log has the next entry
  *        v   |                    v     |
  *      +------------------------------------+
  *      |              snapshot              |
  *      +------------------------------------+
  *
- * probe: one append a round trip, until it is known where the logs agree. replicate: appends are pipelined within the window.
- * snapshot: no appends are sent, because the follower needs entries that the log no longer has.
+ * - probe: one append is sent for each round trip, until it is known where the logs agree.
+ * - replicate: appends are pipelined. The window (`inflights`) limits how many may be unacknowledged.
+ * - snapshot: no appends are sent, because the follower needs entries that the log no longer has.
  */
 import { assert } from "../base/assert.ts";
 import { Inflights } from "./inflights.ts";
@@ -33,7 +34,7 @@ export class Progress {
   state: ProgressState = "probe";
   /** Last index known to match and to be durable at the follower. Invariant: match < next. */
   match: Index = NO_INDEX;
-  /** Next index to send. While probing, next - 1 is the index being tested. Invariant: next <= our last + 1. */
+  /** Next index to send. While probing, next - 1 is the index being tested. Invariant: next <= the leader's last index + 1. */
   next: Index;
   /** Highest commit index sent to the follower. Lowered when that message may be lost. */
   sentCommit: Index = NO_INDEX;
@@ -47,7 +48,7 @@ export class Progress {
   appendDue = false;
   /** Heard from since the last quorum check. */
   recentlyActive: boolean;
-  /** The highest number of a batch of reads (`context`) that the follower has echoed in this term. */
+  /** The newest batch of linearizable reads that the follower has confirmed in this term, by echoing its number (`context`). */
   readAck = 0;
   /** A heartbeat must be sent with the next Ready. */
   heartbeatDue = false;
@@ -74,7 +75,7 @@ export class Progress {
       this.state === "snapshot" ? Math.max(this.match, this.pendingSnapshot) : this.match;
     this.#enter("probe");
     this.next = plus(guess as Index, 1);
-    this.#forgetCommit();
+    this.#lowerSentCommit();
   }
 
   becomeReplicate(): void {
@@ -115,20 +116,21 @@ export class Progress {
 
   /**
    * Moves `next` back, because the follower rejected the append that follows the index `rejected`, and suggested that the logs
-   * may agree at `hint`. Returns false if the rejection is outdated. While replicating, that is one at or below `match`. While
-   * probing, it is one for another index than the one being tested.
+   * may agree at `hint`. Returns false and changes nothing if the rejection is outdated:
+   * - While replicating, if the follower has since acknowledged `rejected`.
+   * - While probing, if `rejected` is not the index being tested.
    */
   maybeBackOff(rejected: Index, hint: Index): boolean {
     if (this.state === "replicate") {
       if (rejected <= this.match) return false;
       this.next = plus(this.match, 1);
-      this.#forgetCommit();
+      this.#lowerSentCommit();
       return true;
     }
     if (this.next - 1 !== rejected) return false;
     // The next probe tests `hint`, but an index below `rejected` in any case, and never one below `match`.
     this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1) as Index;
-    this.#forgetCommit();
+    this.#lowerSentCommit();
     this.waiting = false;
     this.hasProbed = false;
     return true;
@@ -151,7 +153,7 @@ export class Progress {
   }
 
   /** Lowers `sentCommit` after `next` has moved back, so that the commit index is sent again with the repeated entries. */
-  #forgetCommit(): void {
+  #lowerSentCommit(): void {
     this.sentCommit = Math.min(this.sentCommit, this.next - 1) as Index;
   }
 }

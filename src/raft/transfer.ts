@@ -10,7 +10,10 @@ import { isSuspended } from "./suspension.ts";
 import { NO_MEMBER } from "./types.ts";
 import type { MemberId } from "./types.ts";
 
-/** Brings the log of `target` up to date, then tells it to campaign. Proposals are rejected meanwhile. */
+/**
+ * Starts a transfer to `target`. The leader brings the target's log up to date, then tells it to campaign, and rejects proposals
+ * meanwhile. A follower passes the request on to its leader.
+ */
 export function transfer(core: Core, target: MemberId): StepOutcome {
   const { role } = core;
   if (role.kind === "follower" && role.leader !== NO_MEMBER) {
@@ -37,8 +40,12 @@ export function transfer(core: Core, target: MemberId): StepOutcome {
 }
 
 /**
- * Aborts a transfer after one election timeout. The time in which entries are uncommitted does not count: new proposals would
- * only wait behind them, and a leader with slow links would never bring the target up to date.
+ * Called at each tick of the leader. Aborts a transfer after one election timeout, and starts the next one if the leader was
+ * removed.
+ *
+ * Only ticks in which the whole log is committed count toward the timeout. An abort at another time would gain nothing, because
+ * new proposals would wait behind the uncommitted entries. And a leader with slow links would never have enough time to bring the
+ * target up to date.
  */
 export function tickTransfer(core: Core, leader: LeaderRole): void {
   const { config, log } = core;
@@ -65,12 +72,16 @@ function isBetter(one: Progress, other: Progress): boolean {
   return one.match > other.match;
 }
 
-/** Notes that the target can campaign, once it has the whole log. Called after each of its acknowledgements. */
+/**
+ * Makes the message `timeoutNow` due if the target has the whole log. Called when the transfer starts, and after each
+ * acknowledgement of the target.
+ */
 export function checkTransfer(core: Core, leader: LeaderRole): void {
   const progress = leader.progress.get(leader.transferTarget);
   if (progress !== undefined && progress.match === core.log.last) leader.transferDue = true;
 }
 
+/** Tells the target to campaign at once, if `checkTransfer` has found it ready. */
 export function sendTimeoutNow(core: Core, leader: LeaderRole): void {
   if (!leader.transferDue) return;
   leader.transferDue = false;

@@ -1,6 +1,10 @@
 /**
- * Shows the keys as a tree of folders. A folder is a prefix that ends with a slash, and a level is the keys and folders directly
- * under a prefix. Listing a level takes a few reads for each entry, however many keys are in its folders.
+ * Lists the keys as a tree of folders, for browsing them in the console. A folder is a prefix that ends with a slash, and a level
+ * is the keys and folders directly under a prefix. For example, with the keys `/a/x`, `/a/y`, and `/b`, the level `/` has the
+ * folder `/a/` and the key `/b`.
+ *
+ * A level is read in pages. Each entry takes only a few reads, however many keys are in a folder, because those keys are counted
+ * and then skipped.
  */
 import { hash } from "node:crypto";
 import { PermissionType } from "../api/gen/auth.ts";
@@ -8,15 +12,15 @@ import { fromKey, type Key, prefixEnd, successor, toKey } from "../base/bytes.ts
 import { type Client, ClientError, type KeyRange, type KeyValue } from "../client/client.ts";
 import { type Report, type ShownKey, shownKey } from "./report.ts";
 
-const ENTRIES_MAX = 500;
+const PAGE_ENTRIES_MAX = 500;
 const BATCH_KEYS = 100;
 /** A page ends after about this time. etcd counts the whole range for each read, which is slow in a large store. */
 const PAGE_MS = 1_500;
 /** A page ends once its names together reach this size. */
-const NAME_BYTES_MAX = 256 * 1024;
+const PAGE_NAME_BYTES_MAX = 256 * 1024;
 /** The time that one page may spend on finding out which of its keys have a lease. */
-const LEASES_MS = 1_000;
-const LEASES_AT_ONCE = 8;
+const LEASE_LOOKUPS_MS = 1_000;
+const LEASE_LOOKUPS_AT_ONCE = 8;
 const KNOWN_LEASES_MAX = 20_000;
 
 export type TreeEntry = ShownKey &
@@ -62,9 +66,9 @@ interface Span {
 /** Lists one page of the keys and folders directly under a prefix. The reads are serializable, so they work without a quorum. */
 export async function readLevel(client: Client, options: TreeOptions): Promise<TreeLevel> {
   const { user, signal } = options;
-  const all = [spanOf(toKey(options.prefix))];
+  const wholePrefix = [spanOf(toKey(options.prefix))];
   try {
-    return await new Level(client, all, options).read([]);
+    return await new Level(client, wholePrefix, options).read([]);
   } catch (thrown) {
     if (user === null || !(thrown instanceof ClientError && thrown.is("permissionDenied")))
       throw thrown;
@@ -78,10 +82,10 @@ export async function readLevel(client: Client, options: TreeOptions): Promise<T
 /**
  * Caches which versions of keys have a lease. The member lists keys from its in-memory index, which does not record leases. To
  * report a key's lease, the member must load the key's value. So each version is looked up only once, and each page spends at
- * most about `LEASES_MS` on lookups.
+ * most about `LEASE_LOOKUPS_MS` on lookups.
  */
 export class KnownLeases {
-  readonly #known = new Map<string, boolean>();
+  readonly #hasLeaseByVersion = new Map<string, boolean>();
 
   /** Returns the entries with `hasLease` filled in, as far as the cache and the time allow. */
   async addTo(
@@ -89,24 +93,27 @@ export class KnownLeases {
     client: Client,
     signal: AbortSignal,
   ): Promise<TreeEntry[]> {
-    if (this.#known.size > KNOWN_LEASES_MAX) this.#known.clear();
-    const idOf = ({ base64, modRevision }: KeyEntry): string =>
+    if (this.#hasLeaseByVersion.size > KNOWN_LEASES_MAX) this.#hasLeaseByVersion.clear();
+    // A hash keeps the cache small, however long the keys are.
+    const versionIdOf = ({ base64, modRevision }: KeyEntry): string =>
       hash("sha256", `${modRevision} ${base64}`);
     const unknown = entries
-      .filter((one) => one.kind === "key")
-      .filter((one) => !this.#known.has(idOf(one)));
+      .filter((entry) => entry.kind === "key")
+      .filter((entry) => !this.#hasLeaseByVersion.has(versionIdOf(entry)));
     // Sorting by value makes the member read the record, and `keysOnly` keeps the value out of its answer.
     const sort = { by: "value", order: "ascend" } as const;
     const options = { keysOnly: true, sort, serializable: true, signal };
-    const read = async (entry: KeyEntry): Promise<void> => {
+    const lookUp = async (entry: KeyEntry): Promise<void> => {
       const [row] = (await client.kv.range(Buffer.from(entry.base64, "base64"), options)).rows;
-      if (row !== undefined) this.#known.set(idOf(entry), row.lease !== 0n);
+      if (row !== undefined) this.#hasLeaseByVersion.set(versionIdOf(entry), row.lease !== 0n);
     };
-    const untilMs = performance.now() + LEASES_MS;
+    const untilMs = performance.now() + LEASE_LOOKUPS_MS;
     while (unknown.length > 0 && performance.now() < untilMs)
-      await Promise.all(unknown.splice(0, LEASES_AT_ONCE).map(read));
-    return entries.map((one) =>
-      one.kind === "key" ? { ...one, hasLease: this.#known.get(idOf(one)) ?? null } : one,
+      await Promise.all(unknown.splice(0, LEASE_LOOKUPS_AT_ONCE).map(lookUp));
+    return entries.map((entry) =>
+      entry.kind === "key"
+        ? { ...entry, hasLease: this.#hasLeaseByVersion.get(versionIdOf(entry)) ?? null }
+        : entry,
     );
   }
 }
@@ -136,8 +143,9 @@ class Level {
     this.#signal = signal;
   }
 
+  /** `gaps` are sentences that tell the user what the page leaves out. */
   async read(gaps: readonly string[]): Promise<TreeLevel> {
-    const keys = await this.#count(this.#prefix);
+    const keys = await this.#countKeys(this.#prefix);
     const untilMs = performance.now() + PAGE_MS;
     do await this.#readBatch();
     while (this.#from !== null && this.#hasRoom() && performance.now() < untilMs);
@@ -147,14 +155,14 @@ class Level {
   }
 
   #hasRoom(): boolean {
-    return this.#entries.length < ENTRIES_MAX && this.#nameBytes < NAME_BYTES_MAX;
+    return this.#entries.length < PAGE_ENTRIES_MAX && this.#nameBytes < PAGE_NAME_BYTES_MAX;
   }
 
   /** Reads the next keys of one span, adds their entries, and moves `#from` past those entries. */
   async #readBatch(): Promise<void> {
     const [span] = this.#unreadSpans();
     if (span !== undefined) {
-      const limit = Math.min(BATCH_KEYS, ENTRIES_MAX - this.#entries.length);
+      const limit = Math.min(BATCH_KEYS, PAGE_ENTRIES_MAX - this.#entries.length);
       const options = { limit, keysOnly: true, serializable: true, signal: this.#signal };
       const { rows, more } = await this.#client.kv.range(rangeOf(span), options);
       const groups = [...Map.groupBy(rows, ({ key }) => this.#nameOf(toKey(key)))];
@@ -164,8 +172,9 @@ class Level {
         const isWhole = at < groups.length - 1;
         await this.#add(name, group, isWhole);
       }
-      // The span is done. `#from` may be past its end already, because adding a folder skips all keys of the folder.
-      if (!more && !endsBefore(span.end, this.#from)) this.#from = span.end;
+      // Adding a folder moves `#from` past all keys of that folder, which can be beyond the end of the span.
+      const isBeyondSpan = isBefore(span.end, this.#from);
+      if (!more && !isBeyondSpan) this.#from = span.end;
     }
     if (this.#unreadSpans().length === 0) this.#from = null;
   }
@@ -185,7 +194,7 @@ class Level {
     const shown = shownKey(fromKey(name));
     this.#nameBytes += name.length;
     if (name.includes("/", this.#prefix.length)) {
-      const keys = isWhole ? rows.length : await this.#count(name);
+      const keys = isWhole ? rows.length : await this.#countKeys(name);
       this.#entries.push({ ...shown, kind: "folder", keys });
       this.#from = prefixEnd(name);
       return;
@@ -195,7 +204,7 @@ class Level {
     this.#from = successor(name);
   }
 
-  async #count(prefix: Key): Promise<number> {
+  async #countKeys(prefix: Key): Promise<number> {
     const options = { serializable: true, signal: this.#signal };
     let keys = 0;
     for (const span of within(this.#spans, spanOf(prefix)))
@@ -223,8 +232,8 @@ async function readableSpans(client: Client, user: string, signal: AbortSignal):
   const merged: Span[] = [];
   for (const span of spans) {
     const last = merged.at(-1);
-    if (last === undefined || endsBefore(last.end, span.from)) merged.push(span);
-    else if (endsBefore(last.end, span.end)) merged.splice(-1, 1, { ...last, end: span.end });
+    if (last === undefined || isBefore(last.end, span.from)) merged.push(span);
+    else if (isBefore(last.end, span.end)) merged.splice(-1, 1, { ...last, end: span.end });
   }
   return merged;
 }
@@ -234,13 +243,13 @@ function within(spans: readonly Span[], bounds: Span): Span[] {
   return spans
     .map(({ from, end }) => ({
       from: from > bounds.from ? from : bounds.from,
-      end: endsBefore(end, bounds.end) ? end : bounds.end,
+      end: isBefore(end, bounds.end) ? end : bounds.end,
     }))
-    .filter(({ from, end }) => endsBefore(from, end));
+    .filter(({ from, end }) => isBefore(from, end));
 }
 
 /** Whether `a` is less than `b`, where null is greater than all keys. */
-function endsBefore(a: Key | null, b: Key | null): boolean {
+function isBefore(a: Key | null, b: Key | null): boolean {
   return a !== null && (b === null || a < b);
 }
 

@@ -1,12 +1,14 @@
 /**
- * Stores how far this cluster has followed another cluster, its source. The position is written together with the effects of each
- * entry, so that a restart neither repeats nor skips an entry of the source. The source's entries must have the same effect here
- * as there, so the source's alarms and cluster version are stored too.
+ * Stores how far this cluster has followed another cluster, its source, as a standby or read replica does. The position is
+ * written together with the effects of each entry, so that a restart neither repeats nor skips an entry of the source. The
+ * source's entries must have the same effect here as there, so the source's alarms and cluster version are stored too.
  *
  * The state is `off`, `following`, or `diverged`, which means that the source has sent something that does not fit the data here.
- * Following ends in one of two ways. In a switch, this cluster takes over without losing writes. It first freezes the source, by
- * raising an alarm there that stops all writes. `freezeId` identifies that alarm, and is 0 if there is none. If the switch is
- * given up, `thaws` is set, and the leader clears the alarm again. A promotion ends the following without a switch.
+ * Following ends in one of two ways:
+ * - A switch loses no writes. This cluster first freezes the source, by raising an alarm there that stops all writes. That is a
+ *   CORRUPT alarm with a special ID in the field `memberId`. The record has that ID as `freezeId`, which is 0 if there is none.
+ *   If the switch is given up, the record's flag `thaws` tells the leader to clear the alarm again.
+ * - A promotion does not involve the source, so writes that have not arrived here are lost.
  */
 import {
   decodeStoredFollow,
@@ -61,7 +63,10 @@ export class Following {
     this.#promotionIndex = promotion === undefined ? 0 : Number(Buffer.from(promotion).toString());
   }
 
-  /** The index of the last entry with the command `promotion`, even if it was rejected; 0 if there was none. */
+  /**
+   * The index of the last entry with the command `promotion`, even if it was rejected; 0 if there was none. Older releases cannot
+   * apply that command, so their members are rejected while the log holds the entry (node/consensus/entry-rules.ts).
+   */
   get promotionIndex(): number {
     return this.#promotionIndex;
   }
@@ -94,20 +99,20 @@ export class Following {
     return this.isActive ? (rival?.memberId ?? null) : null;
   }
 
-  /** Whether the source's entries are applied by the rules of etcd 3.7. See Versions. */
+  /** Whether the source's entries are applied by the rules of etcd 3.7, which depends on the source's version (versions.ts). */
   get uses37Rules(): boolean {
     return isSince37(this.#record.sourceVersion);
   }
 
   /**
-   * Why a command of this cluster's own log is rejected while it follows; null if it is not. `own` is true for commands that a
-   * member proposes itself.
+   * Returns the error with which a command of this cluster's own log is rejected because the cluster follows another; null if it
+   * is not rejected. `isFromMember` is true for commands that a member proposes itself, rather than for a client.
    */
-  errorFor(kind: CommandKind["kind"], own = false): ApiError | null {
+  errorFor(kind: CommandKind["kind"], isFromMember = false): ApiError | null {
     if (!this.isActive) return null;
     // The watch events from an etcd do not show its compactions. This cluster's leader therefore asks etcd for them, and proposes
     // compactions at the same revisions.
-    if (kind === "compaction" && own && this.followsEtcd) return null;
+    if (kind === "compaction" && isFromMember && this.followsEtcd) return null;
     return DATA_COMMANDS.has(kind) ? FOLLOW_ERRORS.following : null;
   }
 
@@ -117,13 +122,16 @@ export class Following {
     return alarms.length === 0 ? null : errorOfAlarms(kind, alarms);
   }
 
-  /** Applies a change. Returns the error if it is rejected. `localAlarms` are this cluster's alarms, not the source's. */
-  change(change: FollowChange, at: ChangePoint, localAlarms: Alarms): ApiError | null {
+  /**
+   * Applies a command that changes the state of the following. Returns the error if it is rejected. `localAlarms` are this
+   * cluster's alarms, not the source's.
+   */
+  change(change: FollowChange, point: ChangePoint, localAlarms: Alarms): ApiError | null {
     if (change.action === FollowAction.begin) return this.#begin(change, localAlarms);
     if (!this.isActive) return FOLLOW_ERRORS.notFollowing;
     switch (change.action) {
       case FollowAction.end:
-        return this.#end(change.freezeId, at, localAlarms);
+        return this.#end(change.freezeId, point, localAlarms);
       case FollowAction.identify:
         // Records the source's cluster ID, unless it is known already.
         if (this.#record.clusterId === 0n)
@@ -138,16 +146,17 @@ export class Following {
         this.#store({ ...this.#record, thaws: true });
         return null;
       default:
+        // The action is `diverge`, or one that this release does not know.
         this.diverge(change.reason);
         return null;
     }
   }
 
-  /** Applies the command `promotion`, except for its effect on the store. Returns the error if it is rejected. */
-  promote(at: ChangePoint, localAlarms: Alarms): ApiError | null {
-    this.#promotionIndex = at.index;
-    this.#buffer.put(Bucket.meta, PROMOTION_KEY, Buffer.from(String(at.index)));
-    return this.isActive ? this.#end(NO_FREEZE, at, localAlarms) : FOLLOW_ERRORS.notFollowing;
+  /** Applies the command `promotion`, and returns the error if it is rejected. The caller then raises the store's revision. */
+  promote(point: ChangePoint, localAlarms: Alarms): ApiError | null {
+    this.#promotionIndex = point.index;
+    this.#buffer.put(Bucket.meta, PROMOTION_KEY, Buffer.from(String(point.index)));
+    return this.isActive ? this.#end(NO_FREEZE, point, localAlarms) : FOLLOW_ERRORS.notFollowing;
   }
 
   /** Marks the data as diverged, so that nothing of the source is applied any more. */
@@ -162,8 +171,8 @@ export class Following {
   }
 
   /**
-   * Applies an entry of the source that concerns its alarms or its version. Returns false for other entries. The change is made
-   * only in memory, and the `advance` for the same entry stores it.
+   * If an entry of the source changes the source's alarms or version, records that change and returns true. Returns false for
+   * other entries. The change is made only in memory, and the `advance` for the same entry stores it.
    */
   note(kind: CommandKind): boolean {
     if (kind.kind === "clusterVersion") {
@@ -202,22 +211,22 @@ export class Following {
 
   /**
    * Ends the following, by the switch with this `freezeId`, or by a promotion if that is `NO_FREEZE`. A switch that was given up
-   * must not end it, because the source takes writes again. If the log has both an entry that ends a switch and one that gives it
-   * up, the first one decides.
+   * can no longer end the following, because the source takes writes again. So if the log has both an `end` and a `thaw` for the
+   * same switch, the earlier entry wins.
    *
    * The record then holds this cluster's own position, alarms, and version. The former source needs those to follow this cluster.
    */
-  #end(freezeId: bigint, at: ChangePoint, localAlarms: Alarms): ApiError | null {
+  #end(freezeId: bigint, point: ChangePoint, localAlarms: Alarms): ApiError | null {
     const isCurrentSwitch = this.isSwitching && this.#record.freezeId === freezeId;
     if (freezeId !== NO_FREEZE && !isCurrentSwitch) return FOLLOW_ERRORS.switchEnded;
     this.#store({
       ...this.#record,
       state: FollowState.off,
       alarms: [...localAlarms.list()],
-      sourceVersion: at.clusterVersion,
-      endedIndex: at.index,
-      endedTerm: at.term,
-      endedRevision: at.revision,
+      sourceVersion: point.clusterVersion,
+      endedIndex: point.index,
+      endedTerm: point.term,
+      endedRevision: point.revision,
       freezeId,
       thaws: false,
     });

@@ -55,6 +55,7 @@ export function setOfOne(part: Uint8Array): Uint8Array {
 export function integer(value: bigint): Uint8Array {
   const hex = value.toString(16);
   const bytes = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, "hex");
+  // A first byte with its top bit set would make the number negative.
   const needsZero = (bytes[0] ?? 0) >= 0x80;
   return element(Tag.integer, needsZero ? Buffer.concat([Buffer.from([0]), bytes]) : bytes);
 }
@@ -76,7 +77,10 @@ export function utf8(text: string): Uint8Array {
   return element(Tag.utf8, Buffer.from(text, "utf8"));
 }
 
-/** An object identifier, written as `1.2.840.10045`. */
+/**
+ * An object identifier, such as `1.2.840.10045`. Its first two numbers are combined into one. Each number is then written in base
+ * 128, big-endian, with the top bit set in every byte but the last.
+ */
 export function oid(dotted: string): Uint8Array {
   const [first = 0, second = 0, ...rest] = dotted.split(".").map(Number);
   const bytes: number[] = [];
@@ -128,6 +132,7 @@ export function readAll(bytes: Uint8Array): DerElement[] {
   return found;
 }
 
+/** Decodes the length that begins at `at`. Returns the size of the element's content, and the offset `from` of that content. */
 function readLength(bytes: Uint8Array, at: number): { size: number; from: number } {
   const first = bytes[at];
   if (first === undefined) throw malformed("an element is cut off");
@@ -146,6 +151,7 @@ function readLength(bytes: Uint8Array, at: number): { size: number; from: number
 /** Decodes a UTCTime or GeneralizedTime in the form that RFC 5280 requires. Throws QuorateError "invalidArgument". */
 export function readTime({ tag, content }: DerElement): Date {
   const text = Buffer.from(content).toString("latin1");
+  // A UTCTime has a year of two digits, which stands for 1950 to 2049.
   const full = tag === Tag.utcTime ? `${Number(text.slice(0, 2)) < 50 ? "20" : "19"}${text}` : text;
   const match = /^(\d{4})(\d\d)(\d\d)(\d\d)(\d\d)(\d\d)Z$/.exec(full);
   if (match === null) throw malformed("a time is not one");

@@ -27,7 +27,7 @@ import {
 } from "./kv-requests.ts";
 import { bytesOf, fieldsTxn, simpleTxn } from "./kv-text.ts";
 
-const RESULTS: Readonly<Record<string, number>> = {
+const RESULTS_BY_OPERATOR: Readonly<Record<string, number>> = {
   "=": CompareResult.equal,
   "!=": CompareResult.notEqual,
   ">": CompareResult.greater,
@@ -35,17 +35,18 @@ const RESULTS: Readonly<Record<string, number>> = {
 };
 
 /** The error on a terminal if the input ends early. Scripts get only "EOF", which is what etcdctl prints. */
-const CUT_OFF =
+const EARLY_EOF_MESSAGE =
   "EOF: standard input needs compares, success requests and failure requests, and an empty line after each of the three";
 
 const SHOWN_CHARACTERS_MAX = 500;
 
 /** Shortens text for an error message, because a line may hold a value of several megabytes. */
-function shown(text: string): string {
+function shorten(text: string): string {
   return text.length > SHOWN_CHARACTERS_MAX ? `${text.slice(0, SHOWN_CHARACTERS_MAX)}…` : text;
 }
 
-function kindOf(...lists: readonly (readonly RequestOp[])[]): "read" | "write" {
+/** A transaction is a read if all its requests are. The kind of a call decides when the client may repeat it. */
+function callKindOf(...lists: readonly (readonly RequestOp[])[]): "read" | "write" {
   const isRead = lists.flat().every(({ request }) => request?.kind === "requestRange");
   return isRead ? "read" : "write";
 }
@@ -54,7 +55,8 @@ async function readList(ctl: Context): Promise<string[]> {
   const lines: string[] = [];
   for (;;) {
     const line = await ctl.input.line();
-    if (line === null) throw new CtlError(Exit.invalidInput, ctl.io.isTerminal ? CUT_OFF : "EOF");
+    if (line === null)
+      throw new CtlError(Exit.invalidInput, ctl.io.isTerminal ? EARLY_EOF_MESSAGE : "EOF");
     if (line.trim() === "") return lines;
     lines.push(line.trim());
   }
@@ -69,51 +71,57 @@ async function readOps(ctl: Context): Promise<RequestOp[]> {
 async function parseOp(line: string): Promise<RequestOp> {
   const [name, ...args] = splitLine(line);
   if (args.length === 0)
-    throw new CtlError(Exit.invalidInput, `invalid txn compare request: ${shown(line)}`);
+    throw new CtlError(Exit.invalidInput, `invalid txn compare request: ${shorten(line)}`);
   const parse = <Table extends flag.FlagTable>(table: Table): Line<Table> => {
     try {
       return parseLine(table, args);
     } catch {
-      throw new CtlError(Exit.invalidInput, `invalid txn request: ${shown(line)}`);
+      throw new CtlError(Exit.invalidInput, `invalid txn request: ${shorten(line)}`);
     }
   };
   switch (name) {
     case "get":
       return { request: { kind: "requestRange", value: getRequest(parse(GET_FLAGS)) } };
     case "put": {
+      // Standard input holds the transaction, so a `put` cannot read its value from there.
       const value = await putRequestOf(parse(PUT_FLAGS), () => Promise.resolve(EMPTY));
       return { request: { kind: "requestPut", value } };
     }
     case "del":
       return { request: { kind: "requestDeleteRange", value: delRequest(parse(DEL_FLAGS)) } };
     default:
-      throw new CtlError(Exit.invalidInput, `invalid txn request: ${shown(line)}`);
+      throw new CtlError(Exit.invalidInput, `invalid txn request: ${shorten(line)}`);
   }
 }
 
 /** Matches what follows the `(` of a comparison: a quoted key, `)`, an operator, and the rest of the line. */
-const KEY = /^("(?:[^"\\]|\\.)*"|`[^`]*`)\)\s+(\S+)\s+(.*)$/s;
-const VALUE = /^("(?:[^"\\]|\\.)*"|`[^`]*`)/;
+const KEY_AND_OPERATOR = /^("(?:[^"\\]|\\.)*"|`[^`]*`)\)\s+(\S+)\s+(.*)$/s;
+/** Matches the quoted value at the start of that rest. Keys and values are in double quotes or backquotes, as in Go. */
+const QUOTED_VALUE = /^("(?:[^"\\]|\\.)*"|`[^`]*`)/;
 
 /** Parses a comparison such as `mod("key") > "0"`. */
 export function parseCompare(line: string): Compare {
   const [, target, rest] = /^([^(]*)\((.*)$/s.exec(line) ?? [];
   const malformed = (why: string): CtlError =>
-    new CtlError(Exit.invalidInput, `malformed comparison: ${shown(line)}${shown(why)}`);
+    new CtlError(Exit.invalidInput, `malformed comparison: ${shorten(line)}${shorten(why)}`);
   if (target === undefined || rest === undefined) throw malformed("");
-  const [, quotedKey = "", operator = "", after = ""] = KEY.exec(rest) ?? [];
-  const [key, value] = [unquote(quotedKey), unquote(VALUE.exec(after)?.[1] ?? "")];
+  const [, quotedKey = "", operator = "", afterOperator = ""] = KEY_AND_OPERATOR.exec(rest) ?? [];
+  const [key, value] = [unquote(quotedKey), unquote(QUOTED_VALUE.exec(afterOperator)?.[1] ?? "")];
   if (key === null || value === null) {
     const got = `${target}(${quote(key ?? "")}) ${operator} ${quote(value ?? "")}`;
     throw malformed(`; got ${got}`);
   }
-  const result = RESULTS[operator];
+  const result = RESULTS_BY_OPERATOR[operator];
   if (result === undefined) throw malformed(` (unknown operator ${operator})`);
-  const { wire, union } = targetOf(target, value, line, malformed);
+  const { wire, union } = parseTarget(target, value, line, malformed);
   return { result, target: wire, key, rangeEnd: EMPTY, targetUnion: union };
 }
 
-function targetOf(
+/**
+ * Returns the two fields of a `Compare` for a target such as `mod`: `wire` is its number in the protocol, and `union` holds the
+ * value to compare with.
+ */
+function parseTarget(
   target: string,
   value: Buffer,
   line: string,
@@ -123,20 +131,20 @@ function targetOf(
     try {
       return parseInt64(value.toString(), base);
     } catch {
-      throw new CtlError(Exit.invalidInput, `invalid txn compare request: ${shown(line)}`);
+      throw new CtlError(Exit.invalidInput, `invalid txn compare request: ${shorten(line)}`);
     }
   };
-  const counter = (): number => Number(integer(10));
+  const decimal = (): number => Number(integer(10));
   switch (target) {
     case "ver":
     case "version":
-      return { wire: CompareTarget.version, union: { kind: "version", value: counter() } };
+      return { wire: CompareTarget.version, union: { kind: "version", value: decimal() } };
     case "c":
     case "create":
-      return { wire: CompareTarget.create, union: { kind: "createRevision", value: counter() } };
+      return { wire: CompareTarget.create, union: { kind: "createRevision", value: decimal() } };
     case "m":
     case "mod":
-      return { wire: CompareTarget.mod, union: { kind: "modRevision", value: counter() } };
+      return { wire: CompareTarget.mod, union: { kind: "modRevision", value: decimal() } };
     case "val":
     case "value":
       return { wire: CompareTarget.value, union: { kind: "value", value } };
@@ -174,7 +182,7 @@ export const TXN_COMMAND = command({
     const answer = await client.call(
       KV.txn,
       { compare, success, failure },
-      kindOf(success, failure),
+      callKindOf(success, failure),
     );
     ctl.show({
       message: ["TxnResponse", answer],

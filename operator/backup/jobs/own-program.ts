@@ -3,7 +3,8 @@
  *
  * Every image has two programs: `quorate-operator` runs the Job, and calls `quorate` to write the data. A restore must use the
  * members' `quorate`, so that the members can read the data. But the members' image may be older than the operator, and its
- * `quorate-operator` would then ignore or reject newer flags. So an init container copies in the operator's own. Pure.
+ * `quorate-operator` would then ignore or reject newer flags. So an init container copies that program from the operator's image.
+ * The functions are pure.
  */
 import { EXIT_PERMANENT, encodeResult } from "../../../src/backup/transfer/result.ts";
 import type { RestoreRequest } from "../../cluster/model/backup-port.ts";
@@ -11,9 +12,9 @@ import { TRANSFER_CONTAINER } from "../../cluster/model/transfer-pod.ts";
 import type { Container, Job } from "../objects.ts";
 
 /** Where the Dockerfile puts the programs. */
-const INSTALLED = "/opt/quorate";
+const INSTALL_DIR = "/opt/quorate";
 const MOUNT = { name: "quorate-operator", mountPath: "/mnt/operator" };
-const COMMAND = ["node", `${MOUNT.mountPath}/quorate/node/bin/quorate-operator.js`];
+const RUN_COPIED_PROGRAM = ["node", `${MOUNT.mountPath}/quorate/node/bin/quorate-operator.js`];
 
 const ID_IGNORED_RESULT = encodeResult({
   kind: "failure",
@@ -22,7 +23,8 @@ const ID_IGNORED_RESULT = encodeResult({
 });
 /**
  * Runs the image's `quorate-operator` only if it honors `--cluster-id`, which selects one cluster's data in an archive. One
- * release accepts that flag and then ignores it. The script recognizes that release because the help of `verify` lacks the flag.
+ * release accepts that flag and then ignores it. The script recognizes that release because the help of `verify` lacks the flag,
+ * and then reports a permanent failure. In the script, `$0` is `quorate-operator`, and `$@` is the container's arguments.
  */
 const RUN_IF_ID_IS_HONORED: readonly string[] = [
   "sh",
@@ -33,7 +35,7 @@ exit ${EXIT_PERMANENT}`,
   "quorate-operator",
 ];
 
-type Program = Pick<
+type ProgramSettings = Pick<
   RestoreRequest,
   "programImage" | "isOwnProgram" | "origin" | "clusterId" | "pull" | "programPull"
 >;
@@ -41,13 +43,14 @@ type Program = Pick<
 /**
  * Returns the Job with the command that it should run. Normally that is the operator's own program. `isOwnProgram` is false if
  * the cluster's `jobTemplate` names another image, or if the operator's image is not available to the Job. The Job then runs the
- * program in its own image, which may be from an earlier release.
+ * program that is installed in its image, which may be from an earlier release.
  */
-export function withProgram(job: Job, program: Program): Job {
+export function withProgram(job: Job, program: ProgramSettings): Job {
   const { isOwnProgram, origin, clusterId } = program;
   if (isOwnProgram) return withOwnProgram(job, program);
   const requestedId = origin !== null && "archive" in origin ? origin.archive.clusterId : undefined;
-  // The cluster's own ID is merely the default, so the program has to honor `--cluster-id` only for another ID.
+  // When a cluster is restored from its own archive, the requested ID defaults to that cluster's ID, so the user may not have
+  // asked for it. Only another ID is certainly the user's choice, which the program must not ignore.
   const selectsOtherCluster = requestedId !== undefined && requestedId !== clusterId;
   if (!selectsOtherCluster) return job;
   const { metadata, spec: pod } = job.spec.template;
@@ -61,29 +64,34 @@ export function withProgram(job: Job, program: Program): Job {
  * Returns the Job with an init container that copies the operator's program. The copy needs no network, which matters because a
  * service mesh gives init containers no network.
  */
-function withOwnProgram(job: Job, { programImage, pull, programPull }: Program): Job {
+function withOwnProgram(job: Job, { programImage, pull, programPull }: ProgramSettings): Job {
   const { metadata, spec: pod } = job.spec.template;
   const transfer = pod.containers.find(({ name }) => name === TRANSFER_CONTAINER);
   if (transfer === undefined || transfer.image === programImage) return job;
   // The init container gets the same settings, because quotas and admission policies apply to every container.
   const { imagePullPolicy, resources, securityContext, volumeMounts = [] } = transfer;
-  // `pull` is for the members' image, and `programPull` is for the operator's. A policy from `jobTemplate` applies to both.
+  // The container was built with the pull policy of the members' image (`pull`). If it has another one now, `jobTemplate` has set
+  // that, and it applies to the init container too. Otherwise the policy of the operator's image (`programPull`) applies.
   const isPolicyFromTemplate = imagePullPolicy !== pull.pullPolicy;
-  const copy: Container = {
+  const initContainer: Container = {
     name: "copy-operator",
     image: programImage,
     imagePullPolicy: isPolicyFromTemplate ? imagePullPolicy : programPull.pullPolicy,
     command: ["cp"],
-    args: ["-Rf", INSTALLED, MOUNT.mountPath],
+    args: ["-Rf", INSTALL_DIR, MOUNT.mountPath],
     resources,
     securityContext,
     volumeMounts: [MOUNT],
   };
-  const changed = { ...transfer, command: COMMAND, volumeMounts: [...volumeMounts, MOUNT] };
+  const transferWithCopy = {
+    ...transfer,
+    command: RUN_COPIED_PROGRAM,
+    volumeMounts: [...volumeMounts, MOUNT],
+  };
   const spec = {
     ...pod,
-    initContainers: [...(pod.initContainers ?? []), copy],
-    containers: pod.containers.map((each) => (each === transfer ? changed : each)),
+    initContainers: [...(pod.initContainers ?? []), initContainer],
+    containers: pod.containers.map((each) => (each === transfer ? transferWithCopy : each)),
     volumes: [...(pod.volumes ?? []), { name: MOUNT.name, emptyDir: { sizeLimit: "1Gi" } }],
   };
   return { ...job, spec: { ...job.spec, template: { metadata, spec } } };

@@ -1,6 +1,6 @@
 /**
- * Builds the relay: a Job that serves the files of a backup claim to the other Jobs of a restore. Those Jobs need it if they run
- * on nodes that cannot mount the claim. Pure.
+ * Builds the relay: a Job that serves the backups on a PersistentVolumeClaim to the other Jobs of a restore. Those Jobs need it
+ * if they run on nodes that cannot mount the claim. The functions are pure.
  */
 import type { AppliedObject } from "../../cluster/model/action.ts";
 import type { BackupStorage, JobBase } from "../../cluster/model/backup-port.ts";
@@ -20,6 +20,7 @@ const KEY_DIR = "/etc/quorate/relay";
 
 export interface RelayJobInput extends JobBase {
   readonly image: TransferImage;
+  /** Where the backups are stored. */
   readonly place: BackupStorage;
   readonly deadlineSeconds: number;
 }
@@ -54,8 +55,9 @@ function attachKey(name: string): Attached {
 }
 
 /**
- * Builds the relay's Service, NetworkPolicy, and Secret. They have the Job's name, and are deleted with the Job. The Secret comes
- * last, because the pod can start as soon as it exists.
+ * Builds the relay's Service, NetworkPolicy, and Secret, in the order in which to create them. They have the Job's name, and are
+ * deleted with the Job. The Job's pod mounts the Secret, and cannot start without it. So the Secret comes last, and the pod
+ * starts only once the other objects exist.
  */
 export function buildRelayObjects(
   job: Job,

@@ -1,4 +1,7 @@
-/** Connects to the members of a cluster as root. */
+/**
+ * Connects to the members of a cluster as root, for the controllers of users and of volume backups. The members' addresses and
+ * root's credentials come from the cluster's journal, pods, and Secrets.
+ */
 import { CONFIG_MAP, POD, SECRET } from "../../kube/resources.ts";
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi } from "../../kube/api.ts";
@@ -15,26 +18,29 @@ export async function connectAsRoot(
   cluster: QuorateCluster,
 ): Promise<Admin | null> {
   const { name, namespace = "" } = cluster.metadata;
-  const { journal, operatorTls, operatorAuth } = clusterNames(name);
-  const { journal: stored } = readJournal(
-    await kube.get<ConfigMap>(CONFIG_MAP, { namespace, name: journal }),
-    cluster,
-  );
+  const names = clusterNames(name);
+  const configMap = await kube.get<ConfigMap>(CONFIG_MAP, { namespace, name: names.journal });
+  const { journal } = readJournal(configMap, cluster);
   const { items } = await kube.list<Pod>(POD, {
     namespace,
     labelSelector: `${CLUSTER_LABEL}=${name}`,
   });
+  // Only the members' pods have a name with an ordinal, such as `kv-0`.
   const pods = new Map(
     items.flatMap((pod) =>
       ordinalOf(name, pod.metadata.name) === null ? [] : [[pod.metadata.name, pod]],
     ),
   );
-  const given = stored?.document.accepted.spec.auth?.rootSecretRef.name;
+  const rootSecretName = journal?.document.accepted.spec.auth?.rootSecretRef.name;
+  const secretNames: string[] = [names.operatorTls, names.operatorAuth];
+  if (rootSecretName !== undefined) secretNames.push(rootSecretName);
   const secrets = new Map<string, Secret>();
-  for (const secretName of [operatorTls, operatorAuth, ...(given === undefined ? [] : [given])]) {
+  for (const secretName of secretNames) {
     const secret = await kube.get<Secret>(SECRET, { namespace, name: secretName });
     if (secret !== null) secrets.set(secretName, secret);
   }
-  const access = accessOf(cluster, stored, null, pods, secrets);
+  // The StatefulSet is not read. `accessOf` would use it only if neither a pod nor the journal told whether TLS is in use.
+  const statefulSet = null;
+  const access = accessOf(cluster, journal, statefulSet, pods, secrets);
   return access.members.length === 0 ? null : admins.connect(`${namespace}/${name}`, access);
 }

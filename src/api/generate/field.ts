@@ -1,7 +1,10 @@
 /**
- * Decides how a protobuf field is represented in TypeScript: its type and default, and the code that reads and writes it. In that
- * code, `r` is a `Reader` (../reader.ts) and `w` is a `Writer` (../writer.ts). A field with the option `id` needs all 64 bits, so
- * it is a bigint instead of a number.
+ * Part of the generator that turns the .proto files into src/api/gen. Decides how a protobuf field is represented in TypeScript:
+ * its type and default, and the code that reads and writes it. A field with the option `id` needs all 64 bits, so it is a bigint
+ * instead of a number.
+ *
+ * The strings that these functions return are source code. In that code, `r` is a `Reader` (../reader.ts) and `w` is a `Writer`
+ * (../writer.ts).
  */
 import { camel, pascal } from "./model.ts";
 import type { Field, MessageType, Schema } from "./model.ts";
@@ -68,6 +71,7 @@ export function defaultValue(planned: PlannedField): string {
   }
 }
 
+/** Returns the tag that precedes the field on the wire: the field's number, with the wire type in the three lowest bits. */
 export function tagOf(planned: PlannedField, wireType: number = planned.wireType): number {
   return planned.field.number * 8 + wireType;
 }
@@ -103,7 +107,7 @@ export function writePacked(planned: PlannedField, value: string): string {
   return planned.field.id ? `w.bigInteger(${value});` : `w.integer(${value});`;
 }
 
-/** Returns the condition under which the field is written: default values are not. */
+/** Returns the expression that tests whether the field must be written. Protobuf omits a field that has its default value. */
 export function isPresent(planned: PlannedField, value: string): string {
   switch (planned.elementType) {
     case "Uint8Array":

@@ -1,5 +1,6 @@
 /**
- * Turns flags into the objects that several commands need: an object store, a cluster to read from, and a moment in an archive.
+ * Turns the flags of `quorate archive` and `quorate-operator transfer` into the objects that several of their commands need: an
+ * object store, a cluster to read from, and a moment in an archive. `misconfigured` throws, and so ends the command.
  */
 import type { RestoreTarget } from "../../archive/restore-point.ts";
 import { parseTime } from "../../base/time-text.ts";
@@ -24,7 +25,7 @@ import type { SourceOptions } from "./source.ts";
 type StoreOptions = FlagValues<typeof STORE>;
 
 const RELAY_KEY_BYTES_MIN = 16;
-const KEY_VARIABLES = [
+const CREDENTIAL_VARIABLES = [
   "AWS_ACCESS_KEY_ID",
   "AWS_SECRET_ACCESS_KEY",
   "AWS_SESSION_TOKEN",
@@ -39,7 +40,7 @@ export function required<Name extends string>(
 }
 
 /** Content of the file that the flag names; null if the flag is absent. */
-function fileOf(options: StoreOptions, name: "gcs-key-file" | "s3-ca-file"): string | null {
+function readFileOfFlag(options: StoreOptions, name: "gcs-key-file" | "s3-ca-file"): string | null {
   const path = options[name];
   if (path === null) return null;
   try {
@@ -49,6 +50,7 @@ function fileOf(options: StoreOptions, name: "gcs-key-file" | "s3-ca-file"): str
   }
 }
 
+/** Returns how to connect to the cluster that is backed up or archived. */
 export function sourceOf(options: FlagValues<typeof SOURCE>): Omit<SourceOptions, "signal"> {
   return {
     endpoints: required(options, "endpoints").split(","),
@@ -72,7 +74,7 @@ export function wantedOf(
   return { archive, target: restoreTargetOf(options), clusterId: options["cluster-id"], ...io };
 }
 
-/** Returns the time or revision to restore, as flags of `quorate snapshot`. */
+/** Returns `--to-time` or `--to-revision` as it was given, to pass on to `quorate snapshot`. */
 export function targetFlags(options: FlagValues<typeof TARGET>): string[] {
   const names = (["to-time", "to-revision"] as const).filter((name) => options[name] !== null);
   return names.map((name) => `--${name}=${options[name]}`);
@@ -83,11 +85,11 @@ export function restoreTargetOf(options: FlagValues<typeof TARGET>): RestoreTarg
   const [time, revision] = [options["to-time"], options["to-revision"]];
   if (time !== null && revision !== null)
     misconfigured("--to-time and --to-revision are mutually exclusive: remove one");
-  if (time !== null) return { kind: "time", unixMs: timeOf("--to-time", time) };
+  if (time !== null) return { kind: "time", unixMs: parseTimeFlag("--to-time", time) };
   return revision === null ? { kind: "end" } : { kind: "revision", revision };
 }
 
-function timeOf(name: string, text: string): number {
+function parseTimeFlag(name: string, text: string): number {
   try {
     return parseTime(name, text);
   } catch (thrown) {
@@ -95,9 +97,10 @@ function timeOf(name: string, text: string): number {
   }
 }
 
+/** Opens the object store that the flags name. With `--encryption-key-file`, it encrypts and decrypts the objects. */
 export async function openStore(options: StoreOptions): Promise<SealedStore> {
   trimCredentials();
-  return new SealedStore(await openPlainStore(options), options["encryption-key-file"]);
+  return new SealedStore(await openUnencryptedStore(options), options["encryption-key-file"]);
 }
 
 /**
@@ -126,13 +129,13 @@ export function relayKeyOf(options: FlagValues<typeof RELAY_KEY>): Uint8Array {
  * place, because Amazon's library reads them directly.
  */
 function trimCredentials(): void {
-  for (const name of KEY_VARIABLES) {
+  for (const name of CREDENTIAL_VARIABLES) {
     const value = process.env[name];
     if (value !== undefined) process.env[name] = value.trim();
   }
 }
 
-async function openPlainStore(options: StoreOptions): Promise<ObjectStore> {
+async function openUnencryptedStore(options: StoreOptions): Promise<ObjectStore> {
   const directory = options["store-dir"];
   if (directory !== null) {
     if (options.store !== null)
@@ -165,7 +168,7 @@ async function openPlainStore(options: StoreOptions): Promise<ObjectStore> {
 }
 
 export function gcsCredentials(options: StoreOptions): GcsCredentials {
-  const json = fileOf(options, "gcs-key-file");
+  const json = readFileOfFlag(options, "gcs-key-file");
   if (json !== null) return { kind: "key", json };
   const provider = options["gcs-identity-provider"];
   if (provider === null) return { kind: "environment" };
@@ -183,7 +186,7 @@ export function s3Settings(options: StoreOptions): S3Settings {
     endpoint: options["s3-endpoint"],
     forcePathStyle: options["s3-path-style"],
     checksums: options["s3-checksums"],
-    ca: fileOf(options, "s3-ca-file"),
+    ca: readFileOfFlag(options, "s3-ca-file"),
     credentials: null,
     objects: {
       storageClass: options["s3-storage-class"],

@@ -8,28 +8,28 @@ import { PlainSocket } from "../plain-socket.ts";
 
 /** Holds a full frame, and usually all replies of a turn to one of many connections. */
 const SEGMENT_BYTES = 32_768;
-/** Free segments in the pool: 16 MiB. */
+/** The most free segments that the pool keeps, which is 16 MiB. All connections share the pool. */
 const POOL_SEGMENTS_MAX = 512;
 
-const free: Buffer[] = [];
-const NONE: Buffer = Buffer.alloc(0);
+const freeSegments: Buffer[] = [];
+const NO_SEGMENT: Buffer = Buffer.alloc(0);
 
 function takeSegment(): Buffer {
-  return free.pop() ?? Buffer.allocUnsafeSlow(SEGMENT_BYTES);
+  return freeSegments.pop() ?? Buffer.allocUnsafeSlow(SEGMENT_BYTES);
 }
 
 /** Empties the pool, to give memory back while the process is idle. */
 export function dropFreeSegments(): void {
-  free.length = 0;
+  freeSegments.length = 0;
 }
 
-function giveSegment(segment: Buffer): void {
-  if (free.length < POOL_SEGMENTS_MAX) free.push(segment);
+function returnSegment(segment: Buffer): void {
+  if (freeSegments.length < POOL_SEGMENTS_MAX) freeSegments.push(segment);
 }
 
 export class OutputBuffer {
   /** The current segment. Write at the offset that `reserve` returns. */
-  bytes: Buffer = NONE;
+  bytes: Buffer = NO_SEGMENT;
   #length = 0;
   /** Offset in `bytes` of the current piece, which is not in `#pieces` yet. */
   #pieceFrom = 0;
@@ -64,39 +64,22 @@ export class OutputBuffer {
   /** Gives everything to the socket in one write. Returns the number of bytes. */
   flushTo(socket: ServerSocket): number {
     const { size } = this;
-    if (this.#inFlight.length > 0 && socket.writableLength === 0) this.#release();
+    // Once the socket's queue is empty, it no longer needs the segments of earlier flushes.
+    if (this.#inFlight.length > 0 && socket.writableLength === 0) this.#returnInFlightSegments();
     if (size === 0) return 0;
-    if (this.#pieces.length === 0) {
-      // A `PlainSocket` can write straight to the kernel. Only the bytes that the kernel has not taken go through Node's stream.
-      const taken = socket instanceof PlainSocket ? socket.writeNow(this.bytes, size) : 0;
-      if (taken < size) socket.write(this.bytes.subarray(taken, size));
-      this.#inFlight.push(this.bytes);
-    } else {
-      this.#endPiece();
-      let taken = socket instanceof PlainSocket ? socket.writeAllNow(this.#pieces) : 0;
-      socket.cork();
-      for (const piece of this.#pieces) {
-        if (taken < piece.length) socket.write(taken > 0 ? piece.subarray(taken) : piece);
-        taken -= piece.length;
-      }
-      socket.uncork();
-      this.#inFlight.push(...this.#fullSegments);
-      if (this.bytes.length > 0) this.#inFlight.push(this.bytes);
-      this.#pieces = [];
-      this.#fullSegments = [];
-      this.#piecesBytes = 0;
-    }
-    this.bytes = NONE;
+    if (this.#pieces.length === 0) this.#writeSegment(socket, size);
+    else this.#writePieces(socket);
+    this.bytes = NO_SEGMENT;
     this.#length = 0;
     this.#pieceFrom = 0;
     // The socket has taken everything already, so it does not need the segments any more.
-    if (socket.writableLength === 0) this.#release();
+    if (socket.writableLength === 0) this.#returnInFlightSegments();
     return size;
   }
 
   /** Drops everything. Segments that a closing socket may still read do not return to the pool. */
   discard(): void {
-    this.bytes = NONE;
+    this.bytes = NO_SEGMENT;
     this.#length = 0;
     this.#pieceFrom = 0;
     this.#pieces = [];
@@ -105,8 +88,34 @@ export class OutputBuffer {
     this.#inFlight.length = 0;
   }
 
-  #release(): void {
-    for (const segment of this.#inFlight) giveSegment(segment);
+  /** Writes an output that consists only of the first `size` bytes of the current segment. */
+  #writeSegment(socket: ServerSocket, size: number): void {
+    // A `PlainSocket` can write straight to the kernel. Only the bytes that the kernel has not taken go through Node's stream.
+    const taken = socket instanceof PlainSocket ? socket.writeNow(this.bytes, size) : 0;
+    if (taken < size) socket.write(this.bytes.subarray(taken, size));
+    this.#inFlight.push(this.bytes);
+  }
+
+  #writePieces(socket: ServerSocket): void {
+    this.#endPiece();
+    // Skip the bytes that the kernel takes at once. The count turns negative after them, and later pieces are written whole.
+    let bytesToSkip = socket instanceof PlainSocket ? socket.writeAllNow(this.#pieces) : 0;
+    socket.cork();
+    for (const piece of this.#pieces) {
+      if (bytesToSkip < piece.length)
+        socket.write(bytesToSkip > 0 ? piece.subarray(bytesToSkip) : piece);
+      bytesToSkip -= piece.length;
+    }
+    socket.uncork();
+    this.#inFlight.push(...this.#fullSegments);
+    if (this.bytes.length > 0) this.#inFlight.push(this.bytes);
+    this.#pieces = [];
+    this.#fullSegments = [];
+    this.#piecesBytes = 0;
+  }
+
+  #returnInFlightSegments(): void {
+    for (const segment of this.#inFlight) returnSegment(segment);
     this.#inFlight.length = 0;
   }
 
