@@ -3,8 +3,9 @@
  * the member has forgotten data, because it runs on an empty disk or on an older copy.
  *
  * The standing has the member's runs (the lifetimes of its process) and the history of its log (the terms that wrote the log,
- * each with a random ID that its leader chose). It also says whether the member is suspended. The vote of a suspended member
- * counts only if all voters agree, until the member has caught up and is reinstated.
+ * each with a random ID that its leader chose). It also says whether the member is suspended. A suspended member does not count
+ * toward a majority, so its vote matters only if all voters agree. The suspension ends, and the member is reinstated, once it has
+ * applied an entry that the leader names.
  */
 import { isDeepStrictEqual } from "node:util";
 import { SUSPENDED } from "../../src/api/boot.ts";
@@ -27,15 +28,15 @@ export class OwnStanding {
   readonly #context: StandingContext;
   /** Saves the runs, the suspension, and the leader's history on disk. */
   readonly #recollection: Recollection;
-  /** A process leads a term at most once, so one ID serves for all its terms. */
+  /** Tells this process from other leaders of the same term. A process leads a term at most once, so one ID serves for all. */
   readonly #leadershipId = randomId();
   #history: History;
-  /** The leader at the last update. Its entries may have arrived after that. */
+  /** The last leader that `update` saw. Its history is still needed, since its entries may have arrived after that update. */
   #lastLeader: bigint = NO_MEMBER;
   /** The newest term that is known to be on disk. Only this term is reported, so that a crash cannot look like forgetting. */
   #durableTerm: number;
   /** A random ID of the current suspension, or 0 without one. It lets the member ignore reports about an earlier suspension. */
-  #suspension = 0n;
+  #suspensionId = 0n;
   /**
    * The runs in which peers have seen data that this member has forgotten. These runs stop counting against the member when it is
    * reinstated.
@@ -45,16 +46,17 @@ export class OwnStanding {
   #reinstatementIndex: number | null = null;
   #hasServed = false;
 
-  constructor(context: StandingContext, recollection: Recollection, { seen, term }: Recalled) {
+  /** `onDisk` is what the member read from its disk when it started. */
+  constructor(context: StandingContext, recollection: Recollection, onDisk: Recalled) {
     this.#context = context;
     this.#recollection = recollection;
-    this.#history = seen.history;
-    this.#durableTerm = term;
+    this.#history = onDisk.seen.history;
+    this.#durableTerm = onDisk.term;
     if (recollection.isSuspended) this.suspend(null);
   }
 
   get isSuspended(): boolean {
-    return this.#suspension !== 0n;
+    return this.#suspensionId !== 0n;
   }
 
   /** Whether this process has been part of a quorum that commits. */
@@ -63,8 +65,10 @@ export class OwnStanding {
   }
 
   /**
-   * Returns this member's standing. Without fsync, the standing has only the term at startup and no applied index. Otherwise, a
-   * power cut could erase what the members have reported, and all of them would seem to have forgotten data.
+   * Returns this member's standing; see `Standing` in peer.proto for its fields. `admitted` says whether it takes part in Raft.
+   *
+   * Without fsync, the standing has only the term at startup and no applied index. Otherwise, a power cut could erase what the
+   * members have reported, and all of them would seem to have forgotten data.
    */
   describe(admitted: boolean): Standing {
     const { config, identity, loop } = this.#context;
@@ -80,7 +84,7 @@ export class OwnStanding {
       history: this.#history,
       commit,
       voters: membership.voters,
-      suspension: this.#suspension,
+      suspension: this.#suspensionId,
       settled,
       followed,
       // Only a voter reports a leader. A learner never campaigns, so it keeps a leader that is gone.
@@ -97,13 +101,14 @@ export class OwnStanding {
     const { role, leader, term, commit, membership } = status;
     this.#extendHistory(status, historyOf);
     if (leader === NO_MEMBER) return;
-    const hasCommitted = this.#context.loop.termAt(commit) === term;
-    this.#hasServed ||= hasCommitted && !this.isSuspended;
-    // A sole voter that loses its term in a crash leads that term again with a new ID. So it saves the ID only once it has
-    // committed in the term, which shows that the term is on disk. Without learners it saves nothing, since it has no peers.
+    const hasCommittedInTerm = this.#context.loop.termAt(commit) === term;
+    this.#hasServed ||= hasCommittedInTerm && !this.isSuspended;
+    // Two IDs for one term look like two diverged logs. A sole voter could cause that by itself: if it crashes before its term is
+    // on disk, it leads the same term again with a new ID. So it saves the history only once it has committed in the term, which
+    // shows that the term is on disk. Without learners it saves nothing, since it has no peers.
     const isSoleVoter = role === "leader" && membership.voters.length === 1;
-    if (isSoleVoter && (!hasCommitted || membership.learners.length === 0)) return;
-    // The leader's history has the current term even before this member's log has an entry of that term.
+    if (isSoleVoter && (!hasCommittedInTerm || membership.learners.length === 0)) return;
+    // Save a history that has the current term. Until this member's log has an entry of that term, only the leader's has it.
     const withCurrentTerm = [this.#history, historyOf(leader)].find(
       (history) => history.at(-1)?.term === term,
     );
@@ -119,9 +124,9 @@ export class OwnStanding {
     const previousLeader = this.#lastLeader;
     if (leader !== NO_MEMBER) this.#lastLeader = leader;
     const last = this.#history.at(-1);
-    const coversLog = last?.term === loop.termAt(lastIndex) && last.start <= lastIndex;
+    const reachesEndOfLog = last?.term === loop.termAt(lastIndex) && last.start <= lastIndex;
     // If the last ID is unknown (0), the history is rebuilt anyway, because a peer may have sent the real ID by now.
-    if (coversLog && last.id !== 0n) return;
+    if (reachesEndOfLog && last.id !== 0n) return;
     const ownLeadership = [{ term, start: lastIndex, id: this.#leadershipId }];
     const log = { lastIndex, termAt: (index: number) => loop.termAt(index as Index) };
     const history = buildHistory(log, [
@@ -137,21 +142,24 @@ export class OwnStanding {
     this.#history = completeHistory(this.#history, history);
   }
 
-  /** Suspends this member, and returns whether the suspension is new. `seen` is the peer's sighting that caused it, if any. */
-  suspend(seen: Sighting | null): boolean {
+  /** Suspends this member, and returns whether the suspension is new. `sighting` is the peer's record that caused it, if any. */
+  suspend(sighting: Sighting | null): boolean {
     const { identity, logger, loop } = this.#context;
-    this.#recollection.suspend(seen?.run ?? 0);
-    if (seen !== null) this.#forgottenRuns.add(seen.runId);
+    this.#recollection.suspend(sighting?.run ?? 0);
+    if (sighting !== null) this.#forgottenRuns.add(sighting.runId);
     if (this.isSuspended) return false;
-    this.#suspension = randomId();
+    this.#suspensionId = randomId();
     loop.setSuspended(identity.memberId, true);
     logger.warn({ reason: SUSPENDED }, "suspended the vote of this member");
     return true;
   }
 
-  /** Called when a leader reports that every voter has the entry `index`, which it appended after that suspension began. */
+  /**
+   * Called when a leader names the entry that ends the suspension with the ID `suspension`. The leader appended the entry `index`
+   * after that suspension began, and every voter has it.
+   */
   onReinstatement(suspension: bigint, index: number): void {
-    if (this.isSuspended && suspension === this.#suspension) this.#reinstatementIndex ??= index;
+    if (this.isSuspended && suspension === this.#suspensionId) this.#reinstatementIndex ??= index;
   }
 
   tick(): void {
@@ -172,7 +180,7 @@ export class OwnStanding {
     if (!isSaved) return; // the disk is full, and the next tick tries again
     for (const runId of this.#forgottenRuns) this.#recollection.settle(runId);
     this.#forgottenRuns.clear();
-    this.#suspension = 0n;
+    this.#suspensionId = 0n;
     this.#reinstatementIndex = null;
     loop.setSuspended(identity.memberId, false);
     logger.info({ index }, "this member has caught up, and votes again");

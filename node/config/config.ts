@@ -71,7 +71,7 @@ export function loadConfig(
   try {
     return buildConfig(settings, memoryLimitBytes);
   } catch (error) {
-    throw withPlace(error, settings.places);
+    throw withFileAndLine(error, settings.places);
   }
 }
 
@@ -79,7 +79,7 @@ export function loadConfig(
  * If an error is about a value from the configuration file, adds the file and line. Uses the first flag in the error's message
  * that the file sets.
  */
-function withPlace(error: unknown, places: Settings["places"]): unknown {
+function withFileAndLine(error: unknown, places: Settings["places"]): unknown {
   if (!(error instanceof QuorateError) || places === undefined) return error;
   const names = Array.from(error.message.matchAll(/--([a-z][a-z0-9-]*)/g), ([, name = ""]) => name);
   const place = names.map((name) => places.get(name)).find((each) => each !== undefined);
@@ -95,24 +95,25 @@ function readConfigFile(path: string): string {
 export function buildConfig(settings: Settings, memoryLimitBytes: number | null = null): Config {
   const { values, isSet } = readFlags(FLAGS, settings.values, DIALECT);
   const flags: MemberFlags = Object.assign(values, { isSet });
-  const unused = readFlags(UNUSED_FLAGS, settings.values, DIALECT).values;
+  // A member accepts these flags of etcd, but ignores them, except that --enable-log-rotation sets `createsLogDirectory`.
+  const etcdOnlyFlags = readFlags(UNUSED_FLAGS, settings.values, DIALECT).values;
   const gates = readFeatureGates(flags["feature-gates"], settings);
   rejectContradictions(flags);
   const warnings = [
     ...settings.warnings,
-    ...warnIgnored(settings),
+    ...ignoredFlagWarnings(settings),
     ...gates.warnings,
-    ...warnUnusual(flags),
+    ...unusualValueWarnings(flags),
   ];
-  const members = initialClusterText(flags);
+  const initialCluster = initialClusterText(flags);
   return {
     ...fieldsOf(flags),
     dataDir: flags["data-dir"] || defaultDataDir(flags.name),
     isDataDirGiven: flags["data-dir"] !== "",
     initialCluster:
-      members === ""
+      initialCluster === ""
         ? new Map([[flags.name, flags["initial-advertise-peer-urls"]]])
-        : parseInitialCluster("--initial-cluster", members),
+        : parseInitialCluster("--initial-cluster", initialCluster),
     fsync: !flags["unsafe-no-fsync"],
     autoCompaction: autoCompaction(flags, warnings),
     ...keepalive(flags["grpc-keepalive-interval"], flags["grpc-keepalive-timeout"]),
@@ -127,11 +128,12 @@ export function buildConfig(settings: Settings, memoryLimitBytes: number | null 
     extensiveMetrics: flags.metrics === "extensive",
     tracing: readTracing(flags, warnings),
     servesProfiles: flags["enable-pprof"] === true,
-    createsLogDirectory: unused["enable-log-rotation"] === true,
+    createsLogDirectory: etcdOnlyFlags["enable-log-rotation"] === true,
     warnings,
   };
 }
 
+/** Copies the value of each flag that declares a `field` to that field of the configuration. */
 function fieldsOf(flags: MemberFlags): FlagFields {
   const fields = Object.entries(FLAGS).flatMap(([name, { field }]) =>
     field === undefined ? [] : [[field, flags[name as FlagName]]],
@@ -155,12 +157,12 @@ function rejectContradictions(flags: MemberFlags): void {
   if (flags["boot-dir"] !== null) rejectWithBootDir(flags);
 }
 
-function warnIgnored({ values }: Settings): string[] {
+function ignoredFlagWarnings({ values }: Settings): string[] {
   const ignored = [...values.keys()].filter((name) => Object.hasOwn(UNUSED_FLAGS, name));
   return ignored.map((name) => `--${name} is accepted, but has no effect`);
 }
 
-function* warnUnusual(flags: MemberFlags): Iterable<string> {
+function* unusualValueWarnings(flags: MemberFlags): Iterable<string> {
   const quota = flags["quota-backend-bytes"];
   if (quota > QUOTA_ADVISED_BYTES && quota !== Infinity)
     yield `--quota-backend-bytes=${quota} exceeds the 8 GiB that etcd advises`;
@@ -207,6 +209,7 @@ function keepalive(
 
 function autoCompaction(flags: MemberFlags, warnings: string[]): Config["autoCompaction"] {
   const mode = flags["auto-compaction-mode"];
+  // A plain number may have a plus sign: "+5" is 5.
   const text = flags["auto-compaction-retention"].replace(/^\+(?=\d+$)/, "");
   const given = `--auto-compaction-retention=${text}`;
   // An empty value or 0 turns compaction off.

@@ -11,14 +11,14 @@ import type { Client } from "../../src/client/client.ts";
 import { openOther } from "./connection.ts";
 import type { StandbyContext } from "./context.ts";
 
-const LOOK_EVERY_MS = 250;
+const CHECK_EVERY_MS = 250;
 const BACKOFF: Backoff = { firstMs: 1_000, longestMs: 8_000 };
 /** etcd is asked about a lease once the lease has fewer than this many seconds left here. */
 const DUE_SECONDS = 3;
 /** The most requests that are sent to etcd at a time. */
-const QUESTIONS_MAX = 64;
+const CONCURRENT_REQUESTS_MAX = 64;
 
-/** Resolves once none of the etcd's leases is left here, or the signal is aborted. Never rejects. */
+/** Resolves once all leases that came from etcd have ended here, or the signal is aborted. Never rejects. */
 export async function keepInheritedLeases(
   context: StandbyContext,
   signal: AbortSignal,
@@ -26,7 +26,7 @@ export async function keepInheritedLeases(
   for (let failures = 1; !signal.aborted; failures++) {
     try {
       await using client = await openOther(context.config.follow, signal);
-      await keep(context, client, signal);
+      await renewWhileLeasesRemain(context, client, signal);
       return;
     } catch {
       // Keep trying. A stopped etcd renews nothing, but it looks the same as an etcd that is only cut off from this cluster.
@@ -35,32 +35,39 @@ export async function keepInheritedLeases(
   }
 }
 
-async function keep(context: StandbyContext, client: Client, signal: AbortSignal): Promise<void> {
+async function renewWhileLeasesRemain(
+  context: StandbyContext,
+  client: Client,
+  signal: AbortSignal,
+): Promise<void> {
   const { header, leases } = await client.call(Lease.leaseLeases, {}, "read", { signal });
   // Stop if the endpoints now belong to another cluster than the etcd that was followed.
   if (header?.clusterId !== context.machine.following.record.clusterId) return;
-  /** When to look at each lease next. */
-  const dueAtMs = new Map(leases.map(({ id }) => [id, 0]));
-  while (dueAtMs.size > 0) {
-    const due = takeDue(context, dueAtMs);
-    for (let from = 0; from < due.length; from += QUESTIONS_MAX) {
-      const some = due.slice(from, from + QUESTIONS_MAX);
-      await Promise.all(some.map((id) => maybeRenew(context, client, id, signal)));
+  /** When to check each of etcd's leases next, by lease ID. */
+  const nextCheckAtMs = new Map(leases.map(({ id }) => [id, 0]));
+  while (nextCheckAtMs.size > 0) {
+    const due = findDueLeases(context, nextCheckAtMs);
+    for (let from = 0; from < due.length; from += CONCURRENT_REQUESTS_MAX) {
+      const batch = due.slice(from, from + CONCURRENT_REQUESTS_MAX);
+      await Promise.all(batch.map((id) => maybeRenew(context, client, id, signal)));
     }
-    await sleep(LOOK_EVERY_MS, null, { signal });
+    await sleep(CHECK_EVERY_MS, null, { signal });
   }
 }
 
-/** Returns the leases that are about to expire here. Postpones the others, and forgets those that have ended. */
-function takeDue({ machine }: StandbyContext, dueAtMs: Map<bigint, number>): readonly bigint[] {
+/** Returns the leases that are about to expire here. Schedules the next check of the others, and forgets those that ended. */
+function findDueLeases(
+  { machine }: StandbyContext,
+  nextCheckAtMs: Map<bigint, number>,
+): readonly bigint[] {
   const now = performance.now();
   const due: bigint[] = [];
-  for (const [id, atMs] of dueAtMs) {
+  for (const [id, atMs] of nextCheckAtMs) {
     if (atMs > now) continue;
     const secondsLeft = machine.lessor.timeToLive(id, now)?.ttl;
-    if (secondsLeft === undefined) dueAtMs.delete(id);
+    if (secondsLeft === undefined) nextCheckAtMs.delete(id);
     else if (secondsLeft < DUE_SECONDS) due.push(id);
-    else dueAtMs.set(id, now + (secondsLeft - DUE_SECONDS) * 1000);
+    else nextCheckAtMs.set(id, now + (secondsLeft - DUE_SECONDS) * 1000);
   }
   return due;
 }

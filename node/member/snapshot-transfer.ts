@@ -33,7 +33,7 @@ import { sendSnapshot } from "../peer/snapshot-sender.ts";
 import type { FormatKeeper } from "./store-format.ts";
 
 const POLL_INSTALL_MS = 10;
-const NOT_FOLLOWED = "this member does not follow the sender";
+const SENDER_NOT_ACCEPTED = "this member does not follow the sender";
 /** The outcomes of a transfer, for the statistics. */
 const SUCCEEDED = true;
 const FAILED = false;
@@ -91,10 +91,10 @@ export class SnapshotTransfer implements SnapshotTarget {
 
   /** Streams a snapshot to a peer that needs entries which the log no longer has. */
   send(message: SnapshotMessage): void {
-    const before = this.#sending.get(message.to);
-    if (before !== undefined) {
+    const inProgress = this.#sending.get(message.to);
+    if (inProgress !== undefined) {
       // The peer would drop a snapshot of an earlier term, so that transfer is aborted. Raft asks again once it has failed.
-      if (before.term < message.term) before.abort.abort();
+      if (inProgress.term < message.term) inProgress.abort.abort();
       return;
     }
     const abort = new AbortController();
@@ -109,21 +109,21 @@ export class SnapshotTransfer implements SnapshotTarget {
   }
 
   /**
-   * Returns the first entry that any peer needs after its snapshot, or infinity if no peer is catching up. If the log released
-   * that entry during the transfer, the peer would need one snapshot after another, for as long as clients write.
+   * Returns the index from which the log must keep its entries for the peers that are catching up after a snapshot, or infinity
+   * if there are none. Without those entries, a peer would need one snapshot after another, for as long as clients write.
    */
   firstNeeded(): number {
     let first = Number.POSITIVE_INFINITY;
     if (this.#catchingUp.size === 0) return first;
     const { progress, commit } = this.#context.raftStatus();
     const nowMs = performance.now();
-    for (const [id, behind] of this.#catchingUp) {
+    for (const [id, catchingUp] of this.#catchingUp) {
       const peer = progress.find((each) => each.id === id);
-      if (this.#context.links.activeSinceMs(id) !== null) behind.heardAtMs = nowMs;
-      const isAway = nowMs - behind.heardAtMs > NO_PROGRESS_SECONDS * 1_000;
+      if (this.#context.links.activeSinceMs(id) !== null) catchingUp.heardAtMs = nowMs;
+      const isAway = nowMs - catchingUp.heardAtMs > NO_PROGRESS_SECONDS * 1_000;
       // Stop keeping entries for a peer that Raft no longer tracks, that has been away for too long, or that has caught up.
       if (peer === undefined || isAway || peer.match >= commit) this.#catchingUp.delete(id);
-      else first = Math.min(first, Math.max(behind.index, peer.match));
+      else first = Math.min(first, Math.max(catchingUp.index, peer.match));
     }
     return first;
   }
@@ -141,24 +141,28 @@ export class SnapshotTransfer implements SnapshotTarget {
     return candidate;
   }
 
-  /** Returns why this member rejects the snapshot, or "" if it accepts the snapshot. */
+  /**
+   * Returns why this member rejects the snapshot, or "" if it accepts the snapshot. If the member already has the snapshot's
+   * data, this also makes Raft answer the leader.
+   */
   refusal(header: SnapshotHeader): string {
     const { identity, loop, machine } = this.#context;
     if (header.handshake === null || header.mark === null)
       return "the snapshot header is incomplete";
     const refused = refusalOf(identity, header.handshake, (id) => machine.members.isRemoved(id));
     if (refused !== "") return refused;
-    if (!this.#context.admission.accepts(header.handshake)) return NOT_FOLLOWED;
+    if (!this.#context.admission.accepts(header.handshake)) return SENDER_NOT_ACCEPTED;
     if (header.term < loop.softState.term) return "the sender is no longer the leader";
     if (header.mark.index > machine.appliedIndex) return "";
-    // This member does not need the data. It still offers the mark, so that Raft replies with this member's progress, unless the
-    // mark shows that the two logs have diverged. Without that reply, a leader of release 0.1.0 would keep sending snapshots to a
-    // member that was rebuilt from its peers.
+    // This member does not need the data, but the leader must learn that. So the mark is offered anyway, and Raft replies with
+    // this member's progress (unless the mark shows that the two logs have diverged). Without that reply, a leader of release
+    // 0.1.0 would keep sending snapshots to a member that was rebuilt from its peers.
     const { index, term } = header.mark;
     this.#offer(header, { index, term, membership: machine.membership() } as SnapshotMark);
     return "the snapshot is not newer than this member's data";
   }
 
+  /** Creates the empty store into which the receiver writes the snapshot. */
   async open(
     header: SnapshotHeader,
   ): Promise<{ readonly backend: Backend; readonly path: string }> {
@@ -166,7 +170,8 @@ export class SnapshotTransfer implements SnapshotTarget {
     this.#onReceiveEnd = this.#context.stats.received.begin(from, performance.now());
     try {
       const { config, dataDir, machine, storeFormat } = this.#context;
-      // A new member adopts the leader's store format first. `usesValueFiles` then says whether large values go to value files.
+      // If the leader has switched to value files by itself, a new member does so now, so that it need not convert the snapshot
+      // afterward. That can change `usesValueFiles`, which is therefore read next.
       if (header.isFormatSettled) storeFormat.onSettledLeader();
       const { usesValueFiles } = machine.backend.values;
       const path = dataDir.createIncomingStore();
@@ -178,6 +183,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     }
   }
 
+  /** Offers the received store to Raft. Resolves once the member has taken it, and rejects if it is not used. */
   async complete(header: SnapshotHeader, path: string, backend: Backend): Promise<void> {
     const { admission, logger } = this.#context;
     // Prepare the change of stores on disk now. Once Raft has accepted the snapshot, a full disk must not prevent its use.
@@ -185,9 +191,10 @@ export class SnapshotTransfer implements SnapshotTarget {
     const machine = await this.#context.openMachine(backend);
     this.#recordReceive(SUCCEEDED, machine.buffer.liveBytes);
     // During a long transfer, this member may have learned that the sender's log has diverged from its own.
-    if (admission.isApart(header.handshake?.from ?? 0n)) {
+    const mayHaveDiverged = admission.isApart(header.handshake?.from ?? 0n);
+    if (mayHaveDiverged) {
       await machine.close();
-      throw new QuorateError("failedPrecondition", NOT_FOLLOWED);
+      throw new QuorateError("failedPrecondition", SENDER_NOT_ACCEPTED);
     }
     this.#candidate = { path, machine };
     const mark: SnapshotMark = {
@@ -248,6 +255,7 @@ export class SnapshotTransfer implements SnapshotTarget {
     const onEnd = stats.sent.begin(to, began);
     this.#catchingUp.set(to, { index: message.mark.index, heardAtMs: began });
     try {
+      // A view of the store that ends with a whole entry.
       const sealed = await machine.buffer.sealedView();
       let disconnect = (): void => {};
       // A broken transfer resumes on a new client, and the previous client is closed.
@@ -277,6 +285,7 @@ export class SnapshotTransfer implements SnapshotTarget {
       }
     } catch (error) {
       const { code, message: reason } = QuorateError.from(error);
+      // Damaged data is more than a failed transfer. Nothing catches this error, so it reaches the process's fatal handler.
       if (code === "corruption") throw error;
       this.#catchingUp.delete(to);
       onEnd(performance.now(), FAILED, 0);

@@ -9,7 +9,7 @@ export function exposeIntegrity(
   integrity: Integrity,
   admission: Admission,
 ): void {
-  const { scrub, checks } = integrity;
+  const { scrub, checks: comparisons } = integrity;
   const { gauge, counter } = prefixed(registry, "quorate_integrity_");
   gauge("scrub_running", "1 while a scrub reads and checks all data.", () =>
     Number(scrub.isRunning),
@@ -39,7 +39,7 @@ export function exposeIntegrity(
   counter(
     "comparisons_total",
     "Comparisons of this member's data with other members.",
-    () => checks.completed,
+    () => comparisons.completed,
   );
   counter(
     "differences_total",

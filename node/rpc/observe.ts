@@ -1,4 +1,8 @@
-/** Election.Observe: streams the current leader and every value that it proclaims. */
+/**
+ * Implements Election.Observe, which streams the leader of an election among clients (not Raft's leader), and every value that
+ * it proclaims. Each candidate has a key under the election's prefix, and the key that was created first leads. The call reads
+ * and watches these keys through the member's own KV and Watch services, with the client's permissions.
+ */
 import { decodeLeaderRequest, encodeLeaderResponse } from "../../src/api/gen/election.ts";
 import type { LeaderResponse } from "../../src/api/gen/election.ts";
 import { KV } from "../../src/api/gen/methods.ts";
@@ -29,7 +33,7 @@ class ObserveCall implements StreamReceiver {
   readonly #call: StreamCall;
   readonly #abort = new AbortController();
   #started = false;
-  /** Callbacks that mark responses as consumed, once the client has received enough of what is queued for it. */
+  /** The `consumed` callbacks of watch responses that `#consumeOnceDrained` is holding back. */
   #unconsumed: (() => void)[] = [];
 
   constructor(session: Session, call: StreamCall) {
@@ -72,11 +76,11 @@ class ObserveCall implements StreamReceiver {
       const leader =
         kv === null ? await this.#awaitLeader(prefix, header?.revision ?? 0) : { header, kv };
       this.#call.send(encodeLeaderResponse(leader));
-      await this.#follow(leader);
+      await this.#sendProclaimedValues(leader);
     }
   }
 
-  /** Waits for the first put at or after `revision`. */
+  /** Waits for the first candidate of an election that has none, which is the first put at or after `revision`. */
   async #awaitLeader(prefix: Uint8Array, revision: number): Promise<LeaderResponse> {
     let found: LeaderResponse = { header: null, kv: null };
     const watch = watchPrefix(prefix, revision);
@@ -84,7 +88,8 @@ class ObserveCall implements StreamReceiver {
       consumed();
       const put = events.find(({ type }) => type === EventType.put);
       if (header === null || put?.kv === undefined || put.kv === null) return false;
-      // The header gets the put's revision, because the response may contain later revisions, which `#follow` must read, too.
+      // The next watch begins after the header's revision. The response may contain changes after the put, so the header gets
+      // the put's revision, and the next watch sees those changes again.
       found = { header: { ...header, revision: put.kv.modRevision }, kv: put.kv };
       return true;
     });
@@ -92,11 +97,11 @@ class ObserveCall implements StreamReceiver {
   }
 
   /** Sends every value that the leader proclaims, until its key is deleted. */
-  async #follow({ header, kv }: LeaderResponse): Promise<void> {
+  async #sendProclaimedValues({ header, kv }: LeaderResponse): Promise<void> {
     if (kv === null) return;
     const watch = { key: kv.key, startRevision: (header?.revision ?? 0) + 1 };
     await watchUntil(this.#session, watch, this.#abort.signal, (response, consumed) => {
-      this.#consumeLater(consumed);
+      this.#consumeOnceDrained(consumed);
       for (const event of response.events) {
         if (event.type === EventType.delete) return true;
         this.#call.send(encodeLeaderResponse({ header: response.header, kv: event.kv }));
@@ -105,9 +110,14 @@ class ObserveCall implements StreamReceiver {
     });
   }
 
-  #consumeLater(consumed: () => void): void {
+  /**
+   * Marks a watch response as consumed once the client has received enough of what is queued for it. The watch pauses while too
+   * many responses are unconsumed, so a slow client cannot fill this member's memory.
+   */
+  #consumeOnceDrained(consumed: () => void): void {
     this.#unconsumed.push(consumed);
-    if (this.#unconsumed.length > 1) return;
+    const isAlreadyWaiting = this.#unconsumed.length > 1;
+    if (isAlreadyWaiting) return;
     this.#call.onDrained(QUEUED_BYTES_MAX, () => {
       const callbacks = this.#unconsumed;
       this.#unconsumed = [];

@@ -1,8 +1,8 @@
 /**
- * Lets a member that can serve only slowly find out whether a client has other endpoints. etcd's Go client uses its endpoints in
- * turn, whatever their state. But it repeats a call on the next endpoint if the call was rejected before it was executed.
+ * Helps a slow member send etcd's Go client to a faster one (see detours.ts). That client uses its endpoints in turn, whatever
+ * their state. But if a call is rejected before it was executed, the client repeats it on its next endpoint.
  *
- * A member cannot see which endpoints a client has. So the member rejects each call once, and serves the call if it comes back.
+ * A member cannot see whether a client has another endpoint. So it rejects each call once, and serves the call if it comes back.
  * If most rejected calls of a host never come back, that host has other endpoints. A wrong guess delays a call, but never fails
  * it.
  */
@@ -12,33 +12,34 @@ import { withoutPort } from "../../src/base/urls.ts";
 
 /** A rejected call is remembered for one to two periods. etcd's client waits half a second before it opens a stream again. */
 const PERIOD_MS = 1_000;
-/** Further calls in a period are not remembered. */
+/** The most rejected calls that are remembered in one period. */
 const REJECTIONS_MAX = 50_000;
 /**
- * A client's score (see `Client`) must be this far from 0 to settle whether it has other endpoints. One call is not enough,
- * because a canceled call does not come back either.
+ * With a score of 3 or more, a client has other endpoints, and with -3 or less, it has none. See `Client.score`. One call is not
+ * enough to tell, because a canceled call does not come back either.
  */
-const SCORE_SURE = 3;
+const DECISIVE_SCORE = 3;
 const SCORE_MAX = 8;
 /**
  * How often a call is rejected if its client has other endpoints. Such a call comes back only by chance, or merely looks like an
  * earlier call.
  */
-const REJECTIONS_WITH_OTHERS = 4;
+const REJECTIONS_WITH_OTHER_ENDPOINTS = 4;
 /** A host is forgotten after this many periods in which none of its calls was rejected. */
 const IDLE_PERIODS_MAX = 120;
 
-/** What is known of one host. A proxy may use a new connection for each attempt, so the port does not count. */
+/** All calls from one host count as one client. The port is ignored, since a proxy may open a connection for each attempt. */
 interface Client {
   /** The rejected calls that did not come back, minus those that did. A high score means that the host has other endpoints. */
   score: number;
   /** The last period in which one of its calls was rejected. */
-  period: number;
+  lastRejectedPeriod: number;
 }
 
+/** A call that was rejected. Calls with the same `keyOf` count as attempts of one call. */
 interface Rejection {
   readonly client: Client;
-  /** The number of rejections since such a call was last served. */
+  /** How many attempts in a row were rejected. Serving an attempt resets this to 0. */
   count: number;
   hasComeBack: boolean;
 }
@@ -49,7 +50,7 @@ export class Repeats {
   /** The rejections of the current period and of the previous one, by `keyOf`. */
   #current = new Map<string, Rejection>();
   #previous = new Map<string, Rejection>();
-  #periods = 0;
+  #periodNumber = 0;
   /**
    * Heartbeats in the current period. They are counted instead of time, so that a paused process does not forget a call that is
    * on its way back.
@@ -60,40 +61,52 @@ export class Repeats {
     this.#heartbeatMs = heartbeatMs;
   }
 
+  /** Whether the client of this call is known to have other endpoints. */
   hasOthers({ remoteAddress }: ServerCall): boolean {
-    return (this.#clients.get(withoutPort(remoteAddress))?.score ?? 0) >= SCORE_SURE;
+    return (this.#clients.get(withoutPort(remoteAddress))?.score ?? 0) >= DECISIVE_SCORE;
   }
 
   /** Returns true if the caller should reject the call. `request` is null for a stream. */
   maybeReject(call: ServerCall, request: Uint8Array | null): boolean {
     if (this.#current.size >= REJECTIONS_MAX) return false;
     const key = keyOf(call, request);
-    const known = this.#find(key);
+    const priorRejection = this.#find(key);
     const client = this.#clientOf(call);
-    if (known !== undefined && known.count > 0) {
+    if (priorRejection !== undefined && priorRejection.count > 0) {
       // The call has come back. It is served now, or after a few more rejections if its client has other endpoints.
-      known.hasComeBack = true;
-      if (known.count >= (client.score >= SCORE_SURE ? REJECTIONS_WITH_OTHERS : 1)) {
-        known.count = 0;
+      priorRejection.hasComeBack = true;
+      const hasOtherEndpoints = client.score >= DECISIVE_SCORE;
+      const rejectionsBeforeServing = hasOtherEndpoints ? REJECTIONS_WITH_OTHER_ENDPOINTS : 1;
+      if (priorRejection.count >= rejectionsBeforeServing) {
+        priorRejection.count = 0;
         return false;
       }
-    } else if (client.score <= -SCORE_SURE && client.period === this.#periods) {
+    } else if (
+      client.score <= -DECISIVE_SCORE &&
+      client.lastRejectedPeriod === this.#periodNumber
+    ) {
       // The client has no other endpoint, and one of its calls was already rejected in this period. One rejection in each period
       // is enough to notice that the client has found another endpoint.
       return false;
     }
-    this.#remember(key, known ?? { client, count: 0, hasComeBack: false });
+    this.#remember(key, priorRejection ?? { client, count: 0, hasComeBack: false });
     return true;
   }
 
-  /** Records a call that is rejected in any case. Returns whether the same request has just been rejected. */
+  /**
+   * Used instead of `maybeReject` for a call that the member rejects even if it comes back. Records the rejection, and returns
+   * whether the same request was already rejected in this period or the previous one.
+   */
   isRepeat(call: ServerCall, request: Uint8Array | null): boolean {
     const key = keyOf(call, request);
-    const known = this.#find(key);
-    if (known !== undefined) known.hasComeBack = true;
+    const priorRejection = this.#find(key);
+    if (priorRejection !== undefined) priorRejection.hasComeBack = true;
     if (this.#current.size < REJECTIONS_MAX)
-      this.#remember(key, known ?? { client: this.#clientOf(call), count: 0, hasComeBack: false });
-    return known !== undefined;
+      this.#remember(
+        key,
+        priorRejection ?? { client: this.#clientOf(call), count: 0, hasComeBack: false },
+      );
+    return priorRejection !== undefined;
   }
 
   /**
@@ -101,16 +114,18 @@ export class Repeats {
    * them.
    */
   tick(): void {
-    if (this.#clients.size === 0 || ++this.#ticks * this.#heartbeatMs < PERIOD_MS) return;
+    if (this.#clients.size === 0) return;
+    this.#ticks++;
+    if (this.#ticks * this.#heartbeatMs < PERIOD_MS) return;
     this.#ticks = 0;
-    this.#periods++;
+    this.#periodNumber++;
     const changes = new Map<Client, number>();
     for (const { client, hasComeBack } of this.#previous.values())
       changes.set(client, (changes.get(client) ?? 0) + (hasComeBack ? -1 : 1));
     for (const [client, change] of changes)
       client.score = Math.max(-SCORE_MAX, Math.min(SCORE_MAX, client.score + change));
-    for (const [host, { period }] of this.#clients)
-      if (this.#periods - period > IDLE_PERIODS_MAX) this.#clients.delete(host);
+    for (const [host, { lastRejectedPeriod }] of this.#clients)
+      if (this.#periodNumber - lastRejectedPeriod > IDLE_PERIODS_MAX) this.#clients.delete(host);
     this.#previous = this.#current;
     this.#current = new Map();
   }
@@ -122,20 +137,21 @@ export class Repeats {
   #clientOf({ remoteAddress }: ServerCall): Client {
     const host = withoutPort(remoteAddress);
     let client = this.#clients.get(host);
-    if (client === undefined) this.#clients.set(host, (client = { score: 0, period: -1 }));
+    if (client === undefined)
+      this.#clients.set(host, (client = { score: 0, lastRejectedPeriod: -1 }));
     return client;
   }
 
   #remember(key: string, rejection: Rejection): void {
     rejection.count++;
-    rejection.client.period = this.#periods;
+    rejection.client.lastRejectedPeriod = this.#periodNumber;
     this.#current.set(key, rejection);
   }
 }
 
 /**
- * Returns a key that is equal for all attempts of a call. It includes `hasleader`, because etcd's client has separate streams for
- * the watches that require a leader.
+ * Returns a key that is equal for all attempts of a call. It includes the header `hasleader`, because etcd's client has separate
+ * streams for the watches that require a leader.
  */
 function keyOf(call: ServerCall, request: Uint8Array | null): string {
   const checksum = request === null ? 0 : crc32(request);

@@ -1,4 +1,4 @@
-/** Reads the log of a stopped member without changing it. */
+/** Reads the log of a stopped member without changing it, for the offline commands and for the checks before a start. */
 import { closeSync, fstatSync, openSync, readdirSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -17,8 +17,9 @@ export function logMetadata({ clusterId, memberId }: Identity): Buffer {
 }
 
 /**
- * Reads the log as a start does: the log begins after its last gap. Throws "logCorruption", naming file and offset, or
- * "configuration" if the log does not belong to `identity`. If `identity` is null, the log may belong to any member.
+ * Reads the log as a starting member does: if files are missing in the middle, the log begins after the last such gap. Throws
+ * "logCorruption", naming file and offset, or "configuration" if the log does not belong to `identity`. If `identity` is null,
+ * the log may belong to any member.
  */
 export function recoverReadOnly(device: ReadOnlyDevice, identity: Identity | null): Recovered {
   return recover(device, identity === null ? null : logMetadata(identity));
@@ -54,10 +55,12 @@ export class ReadOnlyLog {
 
   entries(from: Index, end: Index, bytesMax: number): readonly Entry[] | null {
     const { map, salt } = this.#recovered;
+    // The salt is a random number that all writes to a log share. It is null if the log has never been written to.
     return salt === null ? null : readRange(this.#device, map, salt, { from, end, bytesMax });
   }
 }
 
+/** Gives the WAL's code access to the files of a directory. Every read blocks, and every attempt to write fails. */
 export class ReadOnlyDevice implements LogDevice {
   readonly #directory: string;
 
@@ -96,19 +99,19 @@ export class ReadOnlyDevice implements LogDevice {
   }
 
   create(): Promise<void> {
-    return Promise.reject(readOnly());
+    return Promise.reject(readOnlyError());
   }
 
   remove(): Promise<void> {
-    return Promise.reject(readOnly());
+    return Promise.reject(readOnlyError());
   }
 
   write(): Promise<void> {
-    return Promise.reject(readOnly());
+    return Promise.reject(readOnlyError());
   }
 
   buffer(): Uint8Array {
-    throw readOnly();
+    throw readOnlyError();
   }
 
   close(): Promise<void> {
@@ -116,6 +119,6 @@ export class ReadOnlyDevice implements LogDevice {
   }
 }
 
-function readOnly(): QuorateError {
+function readOnlyError(): QuorateError {
   return new QuorateError("internal", "the log is open for reading only");
 }

@@ -12,7 +12,7 @@ export interface BackupContext {
   readonly kube: KubeApi;
   readonly recorder: Recorder;
   readonly gauges: BackupGauges;
-  /** Milliseconds since 1970. */
+  /** Reads the wall clock, in milliseconds since 1970. */
   readonly wall: () => number;
   /** The operator's own image. */
   readonly image: TransferImage;
@@ -20,9 +20,11 @@ export interface BackupContext {
 
 /** The context for backups in which the operator calls the members itself, without a Job. */
 export interface MemberBackupContext extends BackupContext {
+  /** The operator's connections to the members of each cluster. */
   readonly admins: AdminPool;
 }
 
+/** The result of a reconcile that schedules no further one. */
 export const NOTHING_MORE: ReconcileResult = { afterMs: null };
 
 export function refOf({ metadata }: KubeObject): ObjectRef {
@@ -42,10 +44,11 @@ export async function reportStatus(
   backup: QuorateBackup,
   status: QuorateBackupStatus,
 ): Promise<void> {
-  if (!(await writeStatus(kube, QUORATE_BACKUP, backup, status))) return;
+  const hasChanged = await writeStatus(kube, QUORATE_BACKUP, backup, status);
+  if (!hasChanged) return;
   const { phase, message = "", uri = "" } = status;
   if (phase === undefined || phase === backup.status?.phase) return;
-  const isBad = phase === "Failed";
+  const hasFailed = phase === "Failed";
   const note = phase === "Complete" ? `stored ${uri}` : message;
-  recorder.event(backup, isBad ? "Warning" : "Normal", phase, note);
+  recorder.event(backup, hasFailed ? "Warning" : "Normal", phase, note);
 }

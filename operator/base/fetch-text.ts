@@ -6,8 +6,8 @@ const TIMEOUT_MS = 2_000;
 const BYTES_MAX = 65_536;
 
 /**
- * Fetches a text, and rejects unless all of it arrives with the status 200. Uses `connection` if it is given, and otherwise opens
- * a new one.
+ * Fetches a text, and rejects unless all of it arrives with the status 200. Uses `connection` if it is given, such as a port
+ * forward of the kubectl plugin. Otherwise, opens a connection for this request alone.
  */
 export function fetchText(url: URL, connection?: Duplex): Promise<string> {
   const options: RequestOptions = {

@@ -1,10 +1,10 @@
-/** Reads whole buckets at start-up. */
+/** Reads whole buckets when a store is opened. A bucket is the set of records whose keys begin with the same prefix byte. */
 import type { Backend, RecordsView, RecordVisitor } from "./backend.ts";
 import { Bucket } from "./buckets.ts";
 import { BucketTotals, corruption } from "./record.ts";
 import { STATE_KEY } from "./state.ts";
 
-const ROWS = 1_000;
+const READ_BATCH_ROWS = 1_000;
 
 /** A record of a bucket. The key has no bucket prefix. */
 export type BucketRow = readonly [key: Uint8Array, payload: Uint8Array];
@@ -12,6 +12,7 @@ export type BucketRow = readonly [key: Uint8Array, payload: Uint8Array];
 /**
  * Returns all records of `bucket` in key order. Checks their CRCs, and compares their totals (count, size, and digest) with
  * `expected`. Throws QuorateError "corruption" if either differs. Only for start-up: nothing may be written meanwhile.
+ * `visit` gets each record as it is stored, with the bucket prefix and the CRC.
  */
 export async function readBucket(
   backend: Backend,
@@ -24,10 +25,15 @@ export async function readBucket(
   const view = backend.view();
   const rows = view.iterate(Uint8Array.of(bucket), Uint8Array.of(bucket + 1));
   try {
-    for (let part = await rows.next(ROWS); part.length > 0; part = await rows.next(ROWS)) {
-      for (const [recordKey, value] of part) {
+    for (
+      let batch = await rows.next(READ_BATCH_ROWS);
+      batch.length > 0;
+      batch = await rows.next(READ_BATCH_ROWS)
+    ) {
+      for (const [recordKey, value] of batch) {
         const key = recordKey.subarray(1);
-        // The state record does not count in the totals. In other buckets the same key is an ordinary one, such as a user's name.
+        // The state record, which stores the totals, does not count in them. Outside `meta`, its key is an ordinary one, such as
+        // a user's name.
         if (bucket === Bucket.meta && Buffer.compare(key, STATE_KEY) === 0) continue;
         records.push([key, counted.addStored(recordKey, value)]);
         visit(recordKey, value);
@@ -38,15 +44,15 @@ export async function readBucket(
     await view.close();
   }
   if (!counted.equals(expected)) {
-    const found = `it should hold ${String(expected)}, it holds ${String(counted)}`;
-    throw corruption(Uint8Array.of(bucket), found);
+    const mismatch = `it should hold ${String(expected)}, it holds ${String(counted)}`;
+    throw corruption(Uint8Array.of(bucket), mismatch);
   }
   return records;
 }
 
-const SCAN_ROWS = 16_384;
+const SCAN_BATCH_ROWS = 16_384;
 
-/** Visits the records of `bucket`, starting at the record key `from`, and closes `view`. */
+/** Visits the records of `bucket` from the key `from` on, which includes the prefix, and closes `view`. Checks no CRCs. */
 export async function scanView(
   view: RecordsView,
   bucket: Bucket,
@@ -56,11 +62,11 @@ export async function scanView(
   const rows = view.iterate(from, Uint8Array.of(bucket + 1));
   try {
     for (
-      let part = await rows.next(SCAN_ROWS);
-      part.length > 0;
-      part = await rows.next(SCAN_ROWS)
+      let batch = await rows.next(SCAN_BATCH_ROWS);
+      batch.length > 0;
+      batch = await rows.next(SCAN_BATCH_ROWS)
     ) {
-      for (const [key, value] of part) visit(key, value);
+      for (const [key, value] of batch) visit(key, value);
     }
   } finally {
     await rows.close();

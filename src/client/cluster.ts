@@ -1,4 +1,4 @@
-/** The members of the cluster. If the response to a change is lost, the error has `outcomeUnknown` set. */
+/** Lists and changes the members of the cluster. If the response to a change is lost, the error has `outcomeUnknown` set. */
 import type { Member } from "../api/gen/cluster.ts";
 import { Cluster as ClusterService } from "../api/gen/methods.ts";
 import { BOOLEAN, ID, STRING, arrayOf, check, exactly, nullable } from "./check.ts";
@@ -29,13 +29,13 @@ export class Cluster {
     this.#calls = calls;
   }
 
-  /** With `serializable`, returns the list of one member, which may be outdated, without a quorum. */
+  /** Lists the members. With `serializable`, one member answers by itself, without a quorum, so the list may be outdated. */
   async list(options: SharedOptions = {}): Promise<readonly Member[]> {
     check("options", options, READ_OPTIONS);
     const linearizable = !options.serializable;
-    const kind = linearizable ? "read" : "local";
+    const callKind = linearizable ? "read" : "local";
     const request = { linearizable };
-    return (await this.#calls.unary(ClusterService.memberList, request, kind, options)).members;
+    return (await this.#calls.unary(ClusterService.memberList, request, callKind, options)).members;
   }
 
   /** Adds a member, which can then be started. Returns it with its id. */
@@ -49,7 +49,7 @@ export class Cluster {
     return response.member;
   }
 
-  /** Returns the members after the change, as `update` and `promote` do. */
+  /** Removes a member, and returns the remaining members. */
   async remove(id: bigint, options: CallOptions = {}): Promise<readonly Member[]> {
     check("id", id, ID);
     check("options", options, WRITE_OPTIONS);
@@ -57,6 +57,7 @@ export class Cluster {
     return response.members;
   }
 
+  /** Replaces the peer URLs of a member, and returns all members. */
   async update(
     id: bigint,
     peerUrls: readonly string[],
@@ -75,7 +76,7 @@ export class Cluster {
     return response.members;
   }
 
-  /** Makes a learner a voter. Fails with "learnerNotReady" until the learner has caught up with the leader. */
+  /** Makes a learner a voter, and returns all members. Fails with "learnerNotReady" until it has caught up with the leader. */
   async promote(id: bigint, options: CallOptions = {}): Promise<readonly Member[]> {
     check("id", id, ID);
     check("options", options, WRITE_OPTIONS);

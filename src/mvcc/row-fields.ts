@@ -1,7 +1,12 @@
 /**
- * Holds the rows (keys) of a range as encoded `kvs` fields of a RangeResponse. The fields are filled in any order, and stored in
- * buffers called blocks. As the client reads, they are taken out in the order of the response, and copied into one buffer after
- * another, called parts. A record in a value file takes no memory until it is read into its part.
+ * Holds the result of a range request between reading it from the store and sending it to the client. Each key of the result is a
+ * row. A row's record is its encoded KeyValue, and its field is that record with the tag and length of `RangeResponse.kvs`.
+ *
+ * 1. Rows are added in the order of the response.
+ * 2. Their fields are filled in any order, and stored in buffers called blocks.
+ * 3. As the client reads, `take` copies the fields of the next rows into a buffer called a part.
+ *
+ * A row whose record is in a value file is called filed. It has no block, because `take` reads the record directly into the part.
  */
 import type { PackedFields } from "../backend/backend.ts";
 import { giveBuffer, takeBuffer } from "../base/buffer-pool.ts";
@@ -13,11 +18,11 @@ export const PART_BYTES: number = 128 * 1024;
 /** Tag of RangeResponse.kvs. */
 export const TAG_KVS = 0x12;
 /** `#places` has three numbers for each row: its block, the offset of its field, and the field's size (0 until it is filled). */
-const PER_ROW = 3;
+const NUMBERS_PER_ROW = 3;
 const BLOCK = 0;
 const OFFSET = 1;
 const SIZE = 2;
-/** In place of the number of a block, for a row in a value file. */
+/** The block number of a filed row. */
 const FILED = 0xffff_ffff;
 /** The memory that `FiledRows` needs for each row. */
 const FILED_ROW_BYTES = 16;
@@ -27,8 +32,8 @@ const NO_BYTES = Buffer.alloc(0);
 /** A buffer of fields. It is freed when its last field is taken. */
 interface Block {
   readonly bytes: Buffer;
-  /** Number of rows that were not taken yet. */
-  left: number;
+  /** The number of its rows that were not taken yet. */
+  rowsLeft: number;
 }
 
 /** Thrown when the rows are used after `release`. This ends the read that is still adding rows. */
@@ -45,12 +50,14 @@ export class RowFields {
   heldBytes = 0;
   /** The block that is being filled. `place` returns offsets into it. */
   open: Buffer = NO_BYTES;
+  /** The offset of the free space in `open`. */
   #openAt = 0;
+  /** The index of `open` in `#blocks`. */
   #openBlock = -1;
   /** Reads the records of the rows that are in value files. Null until there is such a row. */
   filed: FiledRows | null = null;
   readonly #blocks: (Block | null)[] = [];
-  /** Where the field of each row is: see `PER_ROW`. If the block is `FILED`, `OFFSET` has the size of the record instead. */
+  /** Where the field of each row is: see `NUMBERS_PER_ROW`. For a filed row, `OFFSET` has the size of the record instead. */
   #places: Uint32Array = NO_PLACES;
   #isReleased = false;
   readonly #onHeld: (bytes: number) => void;
@@ -60,6 +67,7 @@ export class RowFields {
     this.#onHeld = onHeld;
   }
 
+  /** Whether all rows have been taken. */
   get isTaken(): boolean {
     return this.taken === this.count;
   }
@@ -70,24 +78,25 @@ export class RowFields {
 
   /** Adds a row without its field, and returns its number. */
   extend(): number {
-    if (PER_ROW * (this.count + 1) > this.#places.length) this.#grow();
-    this.#places[PER_ROW * this.count + SIZE] = 0;
+    if (NUMBERS_PER_ROW * (this.count + 1) > this.#places.length) this.#growPlaces();
+    this.#places[NUMBERS_PER_ROW * this.count + SIZE] = 0;
     return this.count++;
   }
 
+  /** Whether the field of `row` has been filled. */
   has(row: number): boolean {
-    return this.#places[PER_ROW * row + SIZE] !== 0;
+    return this.#places[NUMBERS_PER_ROW * row + SIZE] !== 0;
   }
 
   /** Makes the field of `row`, for a record of `size` bytes. The caller writes the record into `open`, at the returned offset. */
   place(row: number, size: number): number {
     const fieldSize = 1 + varintSize(size) + size;
-    if (this.#openAt + fieldSize > this.open.length) this.#openNext(fieldSize);
+    if (this.#openAt + fieldSize > this.open.length) this.#openNextBlock(fieldSize);
     const at = this.#openAt;
     this.#openAt = at + fieldSize;
-    (this.#blocks[this.#openBlock] as Block).left++;
-    this.#set(row, this.#openBlock, at, fieldSize);
-    return writeHead(this.open, at, size);
+    (this.#blocks[this.#openBlock] as Block).rowsLeft++;
+    this.#setPlace(row, this.#openBlock, at, fieldSize);
+    return writeTagAndLength(this.open, at, size);
   }
 
   /** Makes the field of `row` from a copy of its record. */
@@ -96,21 +105,24 @@ export class RowFields {
     this.open.set(record, at);
   }
 
-  /** Adds the row that was last pushed to `filed`. */
+  /** Adds a filed row, whose record has `size` bytes. The caller has just pushed the row's revision to `filed`. */
   extendFiled(size: number): void {
-    this.#set(this.extend(), FILED, size, 1 + varintSize(size) + size);
+    this.#setPlace(this.extend(), FILED, size, 1 + varintSize(size) + size);
   }
 
-  /** Takes over fields that the store has returned, with their buffer. `rows` has the row number of each key in the request. */
+  /**
+   * Fills rows with fields that the store has read, whose buffer becomes a block. `rows` has the row number of each key that the
+   * store was asked for. The fields belong to the keys from position `from` on, and `ends` has the offset at which each one ends.
+   */
   add(rows: ArrayLike<number>, { bytes, from, ends }: PackedFields): void {
     this.throwIfReleased();
-    const block = this.#blocks.push({ bytes, left: ends.length }) - 1;
+    const block = this.#blocks.push({ bytes, rowsLeft: ends.length }) - 1;
     for (let at = 0, begin = 0; at < ends.length; at++) {
       const end = ends[at] as number;
-      this.#set(rows[from + at] as number, block, begin, end - begin);
+      this.#setPlace(rows[from + at] as number, block, begin, end - begin);
       begin = end;
     }
-    this.#hold(bytes.buffer.byteLength);
+    this.#addHeldBytes(bytes.buffer.byteLength);
   }
 
   /**
@@ -124,9 +136,9 @@ export class RowFields {
     const endMax = Math.min(this.count, this.taken + rowsMax);
     let end = this.taken + 1;
     // Begin with the size of the first row, and add further rows as long as they fit into a part.
-    let size = places[PER_ROW * this.taken + SIZE] as number;
+    let size = places[NUMBERS_PER_ROW * this.taken + SIZE] as number;
     for (; end < endMax; end++) {
-      const more = places[PER_ROW * end + SIZE] as number;
+      const more = places[NUMBERS_PER_ROW * end + SIZE] as number;
       if (size + more > PART_BYTES) break;
       size += more;
     }
@@ -152,7 +164,7 @@ export class RowFields {
     if (this.#places !== NO_PLACES) giveBuffer(this.#places);
     this.#places = NO_PLACES;
     this.open = NO_BYTES;
-    this.#hold(-this.heldBytes);
+    this.#addHeldBytes(-this.heldBytes);
   }
 
   /**
@@ -162,70 +174,73 @@ export class RowFields {
   #takeInto(buffer: Buffer, to: number, end: number): number {
     const places = this.#places;
     const first = this.taken;
-    const blockNumber = places[PER_ROW * first + BLOCK] as number;
-    const from = places[PER_ROW * first + OFFSET] as number;
-    let size = places[PER_ROW * first + SIZE] as number;
+    const blockNumber = places[NUMBERS_PER_ROW * first + BLOCK] as number;
+    const from = places[NUMBERS_PER_ROW * first + OFFSET] as number;
+    let size = places[NUMBERS_PER_ROW * first + SIZE] as number;
     let row = first + 1;
     if (blockNumber === FILED) {
       // For such a row, `from` is the size of the record. This only queues the read, which `take` performs.
-      this.filed?.read(buffer, writeHead(buffer, to, from));
+      this.filed?.read(buffer, writeTagAndLength(buffer, to, from));
       this.taken = row;
       return to + size;
     }
     for (; row < end; row++) {
       const followsDirectly =
-        places[PER_ROW * row + BLOCK] === blockNumber &&
-        places[PER_ROW * row + OFFSET] === from + size;
+        places[NUMBERS_PER_ROW * row + BLOCK] === blockNumber &&
+        places[NUMBERS_PER_ROW * row + OFFSET] === from + size;
       if (!followsDirectly) break;
-      size += places[PER_ROW * row + SIZE] as number;
+      size += places[NUMBERS_PER_ROW * row + SIZE] as number;
     }
     this.taken = row;
     const block = this.#blocks[blockNumber] as Block;
     block.bytes.copy(buffer, to, from, from + size);
-    block.left -= row - first;
-    if (block.left === 0) {
+    block.rowsLeft -= row - first;
+    if (block.rowsLeft === 0) {
       this.#blocks[blockNumber] = null;
-      this.#hold(-block.bytes.buffer.byteLength);
+      this.#addHeldBytes(-block.bytes.buffer.byteLength);
       giveBuffer(block.bytes);
     }
     return to + size;
   }
 
-  #set(row: number, block: number, from: number, size: number): void {
+  #setPlace(row: number, block: number, from: number, size: number): void {
     const places = this.#places;
-    places[PER_ROW * row + BLOCK] = block;
-    places[PER_ROW * row + OFFSET] = from;
-    places[PER_ROW * row + SIZE] = size;
+    places[NUMBERS_PER_ROW * row + BLOCK] = block;
+    places[NUMBERS_PER_ROW * row + OFFSET] = from;
+    places[NUMBERS_PER_ROW * row + SIZE] = size;
     this.bytes += size;
   }
 
-  #openNext(size: number): void {
+  #openNextBlock(size: number): void {
     this.throwIfReleased();
     // Each block is four times as large as the one before, up to the size of a part, unless the field needs more.
     this.open = takeBuffer(Math.max(size, Math.min(4 * this.open.length, PART_BYTES)));
     this.#openAt = 0;
-    this.#openBlock = this.#blocks.push({ bytes: this.open, left: 0 }) - 1;
-    this.#hold(this.open.length);
+    this.#openBlock = this.#blocks.push({ bytes: this.open, rowsLeft: 0 }) - 1;
+    this.#addHeldBytes(this.open.length);
   }
 
-  #grow(): void {
+  #growPlaces(): void {
     this.throwIfReleased();
     const shorter = this.#places;
+    // The pool's buffers have a minimum size, so doubling also works for the empty array at the start.
     this.#places = new Uint32Array(takeBuffer(2 * shorter.byteLength).buffer);
     this.#places.set(shorter);
     const added = this.#places.byteLength - shorter.byteLength;
     if (shorter !== NO_PLACES) giveBuffer(shorter);
-    this.#hold(added + (this.filed === null ? 0 : this.count * FILED_ROW_BYTES));
+    // The memory of `filed` is estimated here instead of for each row. There is now room for about `count` more rows.
+    const addedForFiled = this.filed === null ? 0 : this.count * FILED_ROW_BYTES;
+    this.#addHeldBytes(added + addedForFiled);
   }
 
-  #hold(bytes: number): void {
+  #addHeldBytes(bytes: number): void {
     this.heldBytes += bytes;
     this.#onHeld(bytes);
   }
 }
 
 /** Writes the tag and the length of a field, and returns the offset after them. */
-function writeHead(bytes: Buffer, at: number, size: number): number {
+function writeTagAndLength(bytes: Buffer, at: number, size: number): number {
   bytes[at] = TAG_KVS;
   return writeVarint(bytes, at + 1, size);
 }

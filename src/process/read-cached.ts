@@ -1,8 +1,9 @@
 /**
  * Reads from the page cache without waiting for the disk, and tells Linux what to keep there. Node has no functions for that, so
- * this file calls the C library through koffi, an optional package.
+ * this file calls the C library through koffi, an optional package. With it, the log and the value files can be read on the main
+ * thread whenever that does not block.
  */
-import { constants as flags, readFileSync } from "node:fs";
+import { constants as fileFlags, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { type CFunction, type Koffi, loadKoffi } from "../base/koffi.ts";
 
@@ -15,9 +16,13 @@ const POSIX_FADV = { random: 1, sequential: 2, dontNeed: 4 } as const;
 const PROT_READ = 1;
 const MAP_SHARED = 1;
 /** A seccomp filter that does not know the call answers EPERM. */
-const UNSUPPORTED = [constants.errno.EOPNOTSUPP, constants.errno.ENOSYS, constants.errno.EPERM];
+const UNSUPPORTED_ERRNOS = [
+  constants.errno.EOPNOTSUPP,
+  constants.errno.ENOSYS,
+  constants.errno.EPERM,
+];
 /** A `struct iovec` of a 64-bit system: address and length. */
-const vector = new BigUint64Array(new ArrayBuffer(16));
+const ioVector = new BigUint64Array(new ArrayBuffer(16));
 
 interface Library {
   readonly koffi: Koffi;
@@ -31,22 +36,22 @@ interface Library {
   readonly pageBytes: number;
 }
 
-/** Undefined until `load` has run, and null if the functions are not available. */
+/** Undefined until `loadLibrary` has run, and null if the functions are not available. */
 let library: Library | null | undefined;
 
 /**
  * Fills `into` with the file's bytes from `position` on, if all of them are cached. After a miss, the content of `into` is
- * undefined, and Linux fetches the rest. An error and the end of the file count as misses, so the ordinary read that follows
- * reports them.
+ * undefined, and Linux fetches the missing pages in the background. An error and the end of the file count as misses, so the
+ * ordinary read that follows reports them.
  */
 export function readCached(fd: number, into: Uint8Array, position: number): CachedRead {
-  load();
+  loadLibrary();
   if (!library) return "unknown";
-  vector[0] = library.koffi.address(into);
-  vector[1] = BigInt(into.length);
-  const count = library.preadv2(fd, vector, 1, position, RWF_NOWAIT);
+  ioVector[0] = library.koffi.address(into);
+  ioVector[1] = BigInt(into.length);
+  const count = library.preadv2(fd, ioVector, 1, position, RWF_NOWAIT);
   if (count === into.length) return "read";
-  return count < 0 && UNSUPPORTED.includes(library.koffi.errno()) ? "unknown" : "missed";
+  return count < 0 && UNSUPPORTED_ERRNOS.includes(library.koffi.errno()) ? "unknown" : "missed";
 }
 
 /**
@@ -57,20 +62,20 @@ export function readCached(fd: number, into: Uint8Array, position: number): Cach
  * sequential one.
  */
 export function prepareCachedReads(fd: number): void {
-  load();
-  library?.fcntl(fd, F_SETFL, flags.O_NOATIME);
+  loadLibrary();
+  library?.fcntl(fd, F_SETFL, fileFlags.O_NOATIME);
   advise(fd, "random");
 }
 
 /** Tells Linux how a part of the file will be used. That changes nothing in the file. A `length` of 0 reaches to its end. */
 export function advise(fd: number, advice: keyof typeof POSIX_FADV, from = 0, length = 0): void {
-  load();
+  loadLibrary();
   library?.fadvise(fd, from, length, POSIX_FADV[advice]);
 }
 
 /** The parts [from, end) of the first `size` bytes that are not in the page cache, in order. None if the system cannot tell. */
 export function uncachedParts(fd: number, size: number): { from: number; end: number }[] {
-  load();
+  loadLibrary();
   if (!library?.mincore) return [];
   const { mmap, mincore, munmap, pageBytes } = library;
   const address = mmap(0, size, PROT_READ, MAP_SHARED, fd, 0);
@@ -82,7 +87,8 @@ export function uncachedParts(fd: number, size: number): { from: number; end: nu
   for (let page = 0; isKnown && page < pages.length; page++) {
     // `mincore` sets the lowest bit for each page that is cached.
     if (((pages[page] as number) & 1) === 1) continue;
-    const [last, from] = [parts.at(-1), page * pageBytes];
+    const last = parts.at(-1);
+    const from = page * pageBytes;
     if (last?.end === from) last.end += pageBytes;
     else parts.push({ from, end: from + pageBytes });
   }
@@ -102,7 +108,7 @@ function isFilteredService(): boolean {
   }
 }
 
-function load(): void {
+function loadLibrary(): void {
   if (library !== undefined) return;
   library = null;
   if (process.platform !== "linux" || !process.arch.endsWith("64")) return;

@@ -1,4 +1,8 @@
-/** Replication on the leader: builds appends once a turn, and advances the commit index. */
+/**
+ * Replication on the leader: builds appends and heartbeats, and advances the commit index. Messages are not built for each
+ * proposal, but once for each Ready, so that the entries that were proposed in the meantime share an append. A follower's
+ * `Progress` (see progress.ts) says what the leader knows about its log, and what may be sent to it.
+ */
 import { assert, assertDefined } from "../base/assert.ts";
 import type { Core, LeaderRole } from "./core.ts";
 import type { Progress } from "./progress.ts";
@@ -6,24 +10,24 @@ import { quorumReached } from "./suspension.ts";
 import type { Entry, Index } from "./types.ts";
 import { plus } from "./types.ts";
 
-/** The entries that were read last, or none while `from` is 0. Followers that need the same entries share the array. */
-interface Slice {
+/** The entries that were last read from the log, so that followers that need the same ones share them. Empty if `from` is 0. */
+interface EntryCache {
   from: Index;
   entries: readonly Entry[];
   bytes: number;
 }
 
-/** Builds this turn's appends for all followers that need one. */
+/** Builds appends for each follower that lacks entries or the commit index, or that must get an append even if it is empty. */
 export function sendAppends(core: Core, leader: LeaderRole): void {
-  const slice: Slice = { from: 0 as Index, entries: [], bytes: 0 };
+  const cache: EntryCache = { from: 0 as Index, entries: [], bytes: 0 };
   for (const progress of leader.others) {
     if (progress.paused) continue;
-    const due =
+    const needsAppend =
       progress.appendDue ||
       progress.next <= core.log.last ||
       progress.wantsCommit(core.log.committed);
-    if (!due) continue;
-    while (sendAppend(core, progress, slice)) {
+    if (!needsAppend) continue;
+    while (sendAppend(core, progress, cache)) {
       if (progress.paused || progress.next > core.log.last) break;
     }
     progress.appendDue = false;
@@ -31,7 +35,7 @@ export function sendAppends(core: Core, leader: LeaderRole): void {
 }
 
 /** Sends one append, or a snapshot if the log no longer has the entries. Returns whether an append was sent. */
-function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
+function sendAppend(core: Core, progress: Progress, cache: EntryCache): boolean {
   const { log, id: from, term } = core;
   const previousIndex = plus(progress.next, -1);
   assert(progress.next <= log.last + 1, "nothing is sent beyond the log");
@@ -39,21 +43,22 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
   // In two cases, the append is empty although the follower lacks entries:
   // - The window of unacknowledged appends is full. The reply shows whether those were lost.
   // - The append repeats a probe. Each heartbeat reply causes that, so entries would pile up at a follower with a stalled disk.
-  const wantsEntries = progress.next <= log.last && !progress.inflights.full && !progress.hasProbed;
-  const isInLog = previousTerm !== null && (!wantsEntries || fillSlice(core, slice, progress.next));
+  const sendsEntries = progress.next <= log.last && !progress.inflights.full && !progress.hasProbed;
+  const isInLog = previousTerm !== null && (!sendsEntries || fillCache(core, cache, progress.next));
   if (!isInLog) {
     sendSnapshot(core, progress);
     return false;
   }
-  if (wantsEntries && slice.entries.length === 0) {
+  if (sendsEntries && cache.entries.length === 0) {
     // The storage is still loading the entries.
-    flushWhenLoaded(core);
+    requestReadyWhenLoaded(core);
     return false;
   }
-  // An empty append is usually `quiet`: the follower does not acknowledge it, since it acknowledges the entries in flight anyway.
-  // If that acknowledgement is lost, the next heartbeat reply sets `appendDue`, and that append asks for a reply.
-  const needsReply =
-    progress.match < previousIndex && (progress.appendDue || progress.inflights.full);
+  // An empty append usually only carries the commit index. It is then `quiet`: the follower does not reply, since it acknowledges
+  // the entries in flight anyway. That acknowledgement may be lost, though. So if entries are unacknowledged, an empty append
+  // does ask for a reply after a heartbeat reply (which sets `appendDue`), and while the window is full.
+  const hasUnacknowledged = progress.match < previousIndex;
+  const needsReply = hasUnacknowledged && (progress.appendDue || progress.inflights.full);
   core.send.push({
     kind: "append",
     from,
@@ -61,11 +66,11 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
     term,
     previousIndex,
     previousTerm: assertDefined(previousTerm, "found"),
-    entries: wantsEntries ? slice.entries : [],
+    entries: sendsEntries ? cache.entries : [],
     commit: log.committed,
-    quiet: !wantsEntries && progress.state === "replicate" && !needsReply,
+    quiet: !sendsEntries && progress.state === "replicate" && !needsReply,
   });
-  if (wantsEntries) progress.sent(slice.entries.length, slice.bytes);
+  if (sendsEntries) progress.sent(cache.entries.length, cache.bytes);
   else progress.sent(0, 0);
   progress.sentCommit = log.committed;
   progress.sentTick = core.ticks;
@@ -73,15 +78,15 @@ function sendAppend(core: Core, progress: Progress, slice: Slice): boolean {
 }
 
 /** Makes sure that another Ready follows when the storage has loaded the entries from disk, so that they are sent then. */
-function flushWhenLoaded(core: Core): void {
+function requestReadyWhenLoaded(core: Core): void {
   core.log.onLoaded ??= () => (core.dirty = true);
 }
 
 /**
- * Fills `slice` with the entries from `from` on, or with none while they are being loaded. Returns false if they are compacted.
+ * Fills `cache` with the entries from `from` on, or with none while they are being loaded. Returns false if they are compacted.
  */
-function fillSlice(core: Core, slice: Slice, from: Index): boolean {
-  if (slice.from === from) return true;
+function fillCache(core: Core, cache: EntryCache, from: Index): boolean {
+  if (cache.from === from) return true;
   const { log, config } = core;
   const entries = log.entries(from, plus(log.last, 1), config.appendBytesMax);
   if (entries === null) return false;
@@ -89,10 +94,10 @@ function fillSlice(core: Core, slice: Slice, from: Index): boolean {
     entries.length === 0 || entries[0]?.index === from,
     "a log answers from where it was asked",
   );
-  slice.from = from;
-  slice.entries = entries;
-  slice.bytes = 0;
-  for (const entry of entries) slice.bytes += entry.data.length;
+  cache.from = from;
+  cache.entries = entries;
+  cache.bytes = 0;
+  for (const entry of entries) cache.bytes += entry.data.length;
   return true;
 }
 
@@ -108,7 +113,10 @@ function sendSnapshot(core: Core, progress: Progress): void {
   core.send.push({ kind: "snapshot", from: core.id, to: progress.id, term: core.term, mark });
 }
 
-/** Sends the heartbeats that are due, with the context of the newest read batch that waits. */
+/**
+ * Sends the heartbeats that are due. While linearizable reads wait, `context` is the number of their newest batch. A follower
+ * echoes it, and so confirms that this member was still its leader after those reads arrived.
+ */
 export function sendHeartbeats(core: Core, leader: LeaderRole): void {
   const { log, id: from, term } = core;
   const context = leader.readBatches.length > 0 ? leader.lastReadContext : 0;

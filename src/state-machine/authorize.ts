@@ -159,10 +159,10 @@ export class Authorizer {
   #allows(grants: Grants, request: KeyRequest): boolean {
     switch (request.kind) {
       case "range":
-        return this.#reads(grants, request.value);
+        return this.#mayRead(grants, request.value);
       case "watch": {
         const { key, rangeEnd } = request.value;
-        return this.#reads(grants, { key: key.length === 0 ? FIRST_KEY : key, rangeEnd });
+        return this.#mayRead(grants, { key: key.length === 0 ? FIRST_KEY : key, rangeEnd });
       }
       case "put":
         return this.#allowsPut(grants, request.value);
@@ -178,22 +178,23 @@ export class Authorizer {
   }
 
   /**
-   * Attaching a key to a lease needs write permission on all keys of the lease. Otherwise a user could attach a key that the
-   * lease's owner may not write, and so prevent the owner from revoking the lease. Returning the previous value needs read
-   * permission. By the rules of etcd 3.6, so does a put with `ignoreValue` or `ignoreLease`.
+   * A put needs write permission on its key. In addition:
+   * - With `prevKv`, it needs read permission on the key. By the rules of etcd 3.6, so does `ignoreValue` or `ignoreLease`.
+   * - With a lease, it needs write permission on all keys of that lease. Revoking a lease needs the same. So without this rule,
+   *   a user could attach a key that the lease's owner may not write, and the owner could no longer revoke the lease.
    */
   #allowsPut(grants: Grants, request: PutRequest): boolean {
     const { key, lease, prevKv, ignoreValue, ignoreLease } = request;
-    const point = { key, rangeEnd: EMPTY };
-    if (!this.#writes(grants, point)) return false;
-    const keeps = (ignoreValue || ignoreLease) && !this.#rules.uses37Rules;
-    if ((prevKv || keeps) && !this.#reads(grants, point)) return false;
+    const onlyKey = { key, rangeEnd: EMPTY };
+    if (!this.#mayWrite(grants, onlyKey)) return false;
+    const ignoreNeedsRead = (ignoreValue || ignoreLease) && !this.#rules.uses37Rules;
+    if ((prevKv || ignoreNeedsRead) && !this.#mayRead(grants, onlyKey)) return false;
     return lease === NO_LEASE || this.#allows(grants, { kind: "leaseWrite", id: lease });
   }
 
   #allowsTxn(grants: Grants, { compare, success, failure }: TxnRequest): boolean {
     return (
-      compare.every((each) => this.#reads(grants, each)) &&
+      compare.every((each) => this.#mayRead(grants, each)) &&
       success.every((each) => this.#allowsOp(grants, each)) &&
       failure.every((each) => this.#allowsOp(grants, each))
     );
@@ -202,7 +203,7 @@ export class Authorizer {
   #allowsOp(grants: Grants, { request }: RequestOp): boolean {
     switch (request?.kind) {
       case "requestRange":
-        return this.#reads(grants, request.value);
+        return this.#mayRead(grants, request.value);
       case "requestPut":
         return this.#allowsPut(grants, request.value);
       case "requestDeleteRange":
@@ -215,14 +216,14 @@ export class Authorizer {
   }
 
   #allowsDelete(grants: Grants, request: DeleteRangeRequest): boolean {
-    return this.#writes(grants, request) && (!request.prevKv || this.#reads(grants, request));
+    return this.#mayWrite(grants, request) && (!request.prevKv || this.#mayRead(grants, request));
   }
 
-  #reads(grants: Grants, range: KeyRange): boolean {
+  #mayRead(grants: Grants, range: KeyRange): boolean {
     return this.#covers(grants.read, range);
   }
 
-  #writes(grants: Grants, range: KeyRange): boolean {
+  #mayWrite(grants: Grants, range: KeyRange): boolean {
     return this.#covers(grants.write, range);
   }
 
@@ -232,7 +233,8 @@ export class Authorizer {
    */
   #covers(coverage: Coverage, { key, rangeEnd }: KeyRange): boolean {
     const interval = toInterval(key, rangeEnd);
-    if (interval.end === null || interval.from < interval.end) return coverage.covers(interval);
+    const isNonEmpty = interval.end === null || interval.from < interval.end;
+    if (isNonEmpty) return coverage.covers(interval);
     return this.#rules.uses37Rules && coverage.covers(singleKey(interval.from));
   }
 }

@@ -1,10 +1,12 @@
 /**
  * The replicated state machine applies log entries. The result depends only on the state and the entry, never on a clock or on
  * waiting clients, so that all members come to the same state. An error that only this member sees, such as one of its disk, ends
- * the process. A command returns its `Reply` at once, or `Work`: a generator for changes that may be large or need the disk. The
- * event loop runs between its slices. `buffer.seal` marks the end of an entry, and only then may its changes go to the store.
+ * the process.
  *
- * This cluster may follow another one, the source. The `followed…` commands in its log then wrap what the source has done.
+ * A command returns its `Reply` at once, or `Work` if it may be large or need the disk. `Work` is a generator whose steps, called
+ * slices, let the event loop run in between. `buffer.seal` ends an entry, and only then may its changes go to the store.
+ *
+ * This cluster may follow another one, called the source. The `followed…` commands in its log then wrap what the source has done.
  */
 import { assert, unreachable } from "../base/assert.ts";
 import { QuorateError } from "../base/errors.ts";
@@ -66,14 +68,14 @@ export class StateMachine {
   #events: StateMachineEvents | null = null;
   #running: RunningEntry | null = null;
   /** Whether a call on this member waits for the current entry. */
-  #isWaiting = false;
-  /** Whether the waiting call will read rows, the versions of keys that the reply refers to. False for an entry of the source. */
+  #hasWaitingCall = false;
+  /** Whether a waiting call will read the reply's rows: a range's keys, or previous values. False for an entry of the source. */
   #wantsRows = false;
   /** The term of the current entry. */
   #term = 0;
   /** The kind of the current entry. */
   #kind: CommandKind["kind"] = "put";
-  /** The command that was started last. For an entry of a followed cluster, it is the command from that cluster's log. */
+  /** The command that was started last. For an entry of the source, it is the wrapped command from the source's log. */
   #command: Command | null = null;
 
   /** Opens the state in `backend`, and rebuilds the key index. */
@@ -182,14 +184,15 @@ export class StateMachine {
       this.buffer.seal(entry.index, entry.term); // the first entry of a leader's term is empty
       return true;
     }
-    readRequestId(entry.data, this.#requestId);
-    this.#isWaiting =
+    readRequestId(entry.data, this.#requestId); // its prefix tells which member proposed the entry
+    this.#hasWaitingCall =
       this.#requestId.prefix === this.#options.requestPrefix &&
       (this.#events?.isWaiting(this.#requestId.sequence) ?? false);
-    this.#wantsRows = this.#isWaiting;
+    this.#wantsRows = this.#hasWaitingCall;
     this.#term = entry.term;
     const outcome = this.#start(decodeCommand(entry.data));
     if ("next" in outcome) {
+      // Only a generator has `next`, so the outcome is `Work`.
       this.#running = new RunningEntry(entry, outcome, this.store);
       return this.#step();
     }
@@ -204,10 +207,10 @@ export class StateMachine {
 
   /** Applies the next slice of the entry. Returns false if more remain. */
   resume(): boolean {
-    // The call may have timed out meanwhile, and must then get no reply. A reply may hold a pin, which keeps a compaction from
-    // removing the reply's rows, and that call would never release the pin.
-    this.#isWaiting &&= this.#events?.isWaiting(this.#requestId.sequence) ?? false;
-    this.#wantsRows &&= this.#isWaiting;
+    // If the call has timed out in the meantime, it must get no reply. A reply may hold a pin, which keeps compactions from
+    // removing its rows, and only the call would release that pin.
+    this.#hasWaitingCall &&= this.#events?.isWaiting(this.#requestId.sequence) ?? false;
+    this.#wantsRows &&= this.#hasWaitingCall;
     return this.#step();
   }
 
@@ -227,7 +230,8 @@ export class StateMachine {
    */
   async close(): Promise<void> {
     this.#events = null;
-    if (this.#running?.needsRecords === true) this.#running = null;
+    const hasChangedNothing = this.#running?.needsRecords === true;
+    if (hasChangedNothing) this.#running = null;
     while (this.#running !== null && !this.resume()) await this.#options.scheduler.turn();
     await this.store.close();
     await this.buffer.close();
@@ -236,7 +240,7 @@ export class StateMachine {
   #finish(entry: LogEntry, reply: Reply): void {
     this.buffer.seal(entry.index, entry.term);
     this.#events?.onApplied(this.#kind, reply.kind !== "error");
-    if (this.#isWaiting) this.#events?.onReply(this.#requestId.sequence, reply);
+    if (this.#hasWaitingCall) this.#events?.onReply(this.#requestId.sequence, reply);
   }
 
   #start(command: Command): Reply | Work<Reply> {
@@ -244,7 +248,7 @@ export class StateMachine {
     if (kind === null) throw unknownCommand();
     this.#kind = kind.kind;
     this.#command = command;
-    const error = this.#errorBefore(command, kind);
+    const error = this.#reasonToReject(command, kind);
     return error === null ? this.#run(command, kind, this.versions) : this.#error(error);
   }
 
@@ -259,11 +263,11 @@ export class StateMachine {
       case "compaction":
         return this.#compact(kind.value.revision);
       default:
-        return this.#startOther(command, kind);
+        return this.#runOther(command, kind);
     }
   }
 
-  #errorBefore(command: Command, kind: CommandKind): ApiError | null {
+  #reasonToReject(command: Command, kind: CommandKind): ApiError | null {
     return (
       this.#permissionError(this.authorizer, command, kind) ??
       this.following.errorFor(kind.kind, command.own) ??
@@ -271,12 +275,13 @@ export class StateMachine {
     );
   }
 
+  /** `command.own` is set if a member proposed the command itself, or has already checked the user. */
   #permissionError(authorizer: Authorizer, command: Command, kind: CommandKind): ApiError | null {
     return this.auth.enabled && !command.own ? authorizer.checkEntry(command, kind) : null;
   }
 
   /** Applies commands that do not write keys directly. */
-  #startOther(command: Command, kind: CommandKind): Reply | Work<Reply> {
+  #runOther(command: Command, kind: CommandKind): Reply | Work<Reply> {
     switch (kind.kind) {
       case "leaseGrant":
         return this.#leaseGrant(kind.value.id, kind.value.ttl);
@@ -287,12 +292,10 @@ export class StateMachine {
         for (const each of kind.value.leases)
           this.lessor.checkpoint(each, this.#options.clock.now());
         return this.#done();
-      case "alarm":
-        return {
-          kind: "alarm",
-          alarms: this.alarms.apply(kind.value),
-          revision: this.store.revision,
-        };
+      case "alarm": {
+        const alarms = this.alarms.apply(kind.value);
+        return { kind: "alarm", alarms, revision: this.store.revision };
+      }
       case "memberAttributes":
         this.members.publish(kind.value.id, kind.value.name, kind.value.clientUrls);
         this.#events?.onMembers();
@@ -372,27 +375,24 @@ export class StateMachine {
   #followedEntry({ index, term, data }: FollowedEntry): Reply | Work<Reply> {
     const { record } = this.following;
     if (record.state !== FollowState.following || this.following.followsEtcd)
-      return this.#error(this.#notFollowing());
+      return this.#error(this.#notFollowingError());
     if (index <= record.index) return this.#done(); // already applied
     if (index !== record.index + 1) return this.#error(FOLLOW_ERRORS.gap);
     this.#wantsRows = false;
-    const outcome = data.length === 0 ? null : this.#runOfSource(decodeCommand(data));
-    if (outcome !== null && "next" in outcome) return this.#finishOfSource(outcome, index, term);
+    const outcome = data.length === 0 ? null : this.#runSourceCommand(decodeCommand(data));
+    if (outcome !== null && "next" in outcome) return this.#finishSourceWork(outcome, index, term);
     this.following.advance(index, term);
     return this.#done();
   }
 
-  *#finishOfSource(work: Work<Reply>, index: number, term: number): Work<Reply> {
+  *#finishSourceWork(work: Work<Reply>, index: number, term: number): Work<Reply> {
     yield* work;
     this.following.advance(index, term);
     return this.#done();
   }
 
-  /**
-   * Runs a command of the source, the followed cluster. Returns null if the source has rejected it, or if it concerns only the
-   * source: its members, tokens and alarms.
-   */
-  #runOfSource(command: Command): Reply | Work<Reply> | null {
+  /** Returns null if the source has rejected the command, or if it concerns only the source's members, tokens, or alarms. */
+  #runSourceCommand(command: Command): Reply | Work<Reply> | null {
     const { kind } = command;
     if (kind === null) throw unknownCommand();
     switch (kind.kind) {
@@ -415,15 +415,13 @@ export class StateMachine {
     const error =
       this.#permissionError(this.#sourceAuthorizer, command, kind) ??
       this.following.errorOfSourceAlarms(kind);
-    return error === null ? this.#run(command, kind, this.following) : null;
+    return error === null ? this.#run(command, kind, /* rules */ this.following) : null;
   }
 
-  /**
-   * Writes one revision of the followed etcd, unless its events show that the data has diverged. Revision 0 changes only leases.
-   */
+  /** Writes one revision of the followed etcd, unless that shows that the data has diverged. Revision 0 changes only leases. */
   #followedRevision(followed: FollowedRevision): Reply | Work<Reply> {
     if (this.following.record.state !== FollowState.following || !this.following.followsEtcd)
-      return this.#error(this.#notFollowing());
+      return this.#error(this.#notFollowingError());
     const { revision } = followed;
     if (revision > this.store.revision + 1) return this.#error(FOLLOW_ERRORS.gap);
     if (revision !== 0 && revision <= this.store.revision) return this.#done(); // already applied
@@ -443,7 +441,7 @@ export class StateMachine {
     if (followed.revision !== 0) {
       const txn = this.store.beginWrite();
       yield* applyRevision(followed, txn, this.lessor);
-      this.#end(txn);
+      this.#endWrite(txn);
     }
     for (const id of followed.revokedLeases)
       if (this.lessor.keysOf(id)?.length === 0) this.lessor.revoke(id);
@@ -452,7 +450,7 @@ export class StateMachine {
 
   #followedUsers({ auth, users, roles }: FollowedUsers): Reply {
     if (this.following.record.state !== FollowState.following || !this.following.followsEtcd)
-      return this.#error(this.#notFollowing());
+      return this.#error(this.#notFollowingError());
     const [authPairs = [], userPairs = [], rolePairs = []] = [auth, users, roles].map((records) =>
       records.map(({ key, value }) => [key, value] as const),
     );
@@ -461,7 +459,7 @@ export class StateMachine {
     return this.#done();
   }
 
-  #notFollowing(): ApiError {
+  #notFollowingError(): ApiError {
     const isDiverged = this.following.record.state === FollowState.diverged;
     return isDiverged ? FOLLOW_ERRORS.diverged : FOLLOW_ERRORS.notFollowing;
   }
@@ -472,6 +470,7 @@ export class StateMachine {
     return keepsContent(kind.value) ? this.#loadAndPut(kind.value) : this.#writePut(kind.value);
   }
 
+  /** A put with `ignoreValue` or `ignoreLease` keeps the key's value or lease, which must be loaded first. */
   *#loadAndPut(request: PutRequest): Work<Reply> {
     yield* this.#executor.loadKept([request]);
     return this.#writePut(request);
@@ -480,20 +479,21 @@ export class StateMachine {
   #writePut(request: PutRequest): Reply {
     const txn = this.store.beginWrite();
     const op = this.#executor.put(txn, request, this.#wantsRows);
-    this.#end(txn);
+    this.#endWrite(txn);
     if (op.previous === null) return { kind: "op", op, revision: this.store.revision, pin: null };
     return this.#opReply(op, /* wrote */ true);
   }
 
   #txn(request: TxnRequest, rules: Rules): Reply | Work<Reply> {
-    if (needsRecords(request)) return this.#loadAndRun(request, rules);
+    if (needsRecords(request)) return this.#loadAndRunTxn(request, rules);
     const branch = this.#executor.branch(request);
     const error = this.#executor.check(branch, rules);
     if (error !== null) return this.#error(error);
     return this.#write((txn) => this.#executor.run(txn, branch, this.#wantsRows));
   }
 
-  *#loadAndRun(request: TxnRequest, rules: Rules): Work<Reply> {
+  /** Runs a transaction that needs stored values or leases, to compare them or to keep them in a put. */
+  *#loadAndRunTxn(request: TxnRequest, rules: Rules): Work<Reply> {
     const executor = this.#executor;
     const branch = yield* executor.loadBranch(request, executor.currentPosition());
     const error = executor.check(branch, rules);
@@ -505,7 +505,7 @@ export class StateMachine {
   *#write(work: (txn: WriteTxn) => Generator<undefined, OpReply>): Work<Reply> {
     const txn = this.store.beginWrite();
     const op = yield* work(txn);
-    return this.#opReply(op, this.#end(txn));
+    return this.#opReply(op, this.#endWrite(txn));
   }
 
   /** If a call will read the reply's rows, pins them against compaction. A write's previous values are one revision back. */
@@ -517,7 +517,7 @@ export class StateMachine {
   }
 
   /** Ends the transaction and reports its changes. Returns whether it has changed anything. */
-  #end(txn: WriteTxn): boolean {
+  #endWrite(txn: WriteTxn): boolean {
     const { changes } = txn;
     txn.end();
     assert(this.#command !== null, "only a command writes");
@@ -525,8 +525,8 @@ export class StateMachine {
     return changes.length > 0;
   }
 
-  #compact(at: number): Reply {
-    const outcome = this.store.compact(at);
+  #compact(revision: number): Reply {
+    const outcome = this.store.compact(revision);
     switch (outcome.kind) {
       case "compacted":
         return this.#error(API_ERRORS.compacted);
@@ -565,7 +565,7 @@ export class StateMachine {
       txn.deleteRange(key, null, 1);
       if ((at + 1) % KEYS_REVOKED_PER_SLICE === 0) yield undefined;
     }
-    this.#end(txn);
+    this.#endWrite(txn);
     return this.#done();
   }
 

@@ -1,6 +1,7 @@
 /**
  * Reads and writes keys with their values as lines of JSON, such as `{"key":"/a","value":"x"}`. A key or value that is not UTF-8
- * is encoded in base64, in the field `keyBase64` or `valueBase64`.
+ * is encoded in base64, in the field `keyBase64` or `valueBase64`. `snapshot extract` and `ctl undo` write such lines, and
+ * `ctl load` reads them.
  */
 import { QuorateError } from "../../../src/base/errors.ts";
 
@@ -13,11 +14,11 @@ const BASE64 = /^[A-Za-z0-9+/]*={0,2}$/;
 
 /** Formats a key and its value as one line of JSON, including the newline. */
 export function toKeyLine(key: Uint8Array, value: Uint8Array): string {
-  return `${JSON.stringify({ ...field("key", key), ...field("value", value) })}\n`;
+  return `${JSON.stringify({ ...encodeField("key", key), ...encodeField("value", value) })}\n`;
 }
 
 /** Parses one line. For an invalid line, throws a "configuration" error that names the source (`where`) and the line number. */
-export function parseKeyLine(text: string, where: string, number: number): KeyLine {
+export function parseKeyLine(text: string, where: string, lineNumber: number): KeyLine {
   let parsed: unknown;
   try {
     parsed = JSON.parse(text);
@@ -25,17 +26,17 @@ export function parseKeyLine(text: string, where: string, number: number): KeyLi
     // A line that is not JSON has no fields, so it is rejected below.
   }
   const fields = typeof parsed === "object" && parsed !== null ? { ...parsed } : {};
-  if (mayBeOfEtcd(fields))
+  if (looksLikeEtcdctlOutput(fields))
     throw new QuorateError(
       "configuration",
-      `${where}: line ${number} is output of 'get -w json', whose keys and values are base64. To bring back keys of a past revision, use 'quorate ctl undo'. Otherwise, write lines such as {"keyBase64":"L2E=","valueBase64":"eA=="}`,
+      `${where}: line ${lineNumber} is output of 'get -w json', whose keys and values are base64. To bring back keys of a past revision, use 'quorate ctl undo'. Otherwise, write lines such as {"keyBase64":"L2E=","valueBase64":"eA=="}`,
     );
-  const key = bytesOf("key", fields);
-  const value = bytesOf("value", fields);
+  const key = decodeField("key", fields);
+  const value = decodeField("value", fields);
   if (key !== null && key.length > 0 && value !== null) return { key, value };
   throw new QuorateError(
     "configuration",
-    `${where}: line ${number} is not a key with its value, such as {"key":"/a","value":"x"}`,
+    `${where}: line ${lineNumber} is not a key with its value, such as {"key":"/a","value":"x"}`,
   );
 }
 
@@ -43,25 +44,27 @@ export function parseKeyLine(text: string, where: string, number: number): KeyLi
  * Returns whether a line looks like output of `etcdctl get -w json`, which must not be loaded. There, "key" and "value" are
  * base64, and a missing value can mean either an empty value or that --keys-only omitted the value.
  */
-function mayBeOfEtcd(fields: Readonly<Record<string, unknown>>): boolean {
+function looksLikeEtcdctlOutput(fields: Readonly<Record<string, unknown>>): boolean {
   const { key, value = "" } = fields;
   if (key === undefined) return "kvs" in fields;
-  const isEncoded = (text: unknown): boolean =>
+  const looksLikeBase64 = (text: unknown): boolean =>
     typeof text === "string" && text.length % 4 === 0 && BASE64.test(text);
   return (
-    ("create_revision" in fields || "mod_revision" in fields) && isEncoded(key) && isEncoded(value)
+    ("create_revision" in fields || "mod_revision" in fields) &&
+    looksLikeBase64(key) &&
+    looksLikeBase64(value)
   );
 }
 
-function field(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
+function encodeField(name: string, bytes: Uint8Array): Readonly<Record<string, string>> {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const text = buffer.toString("utf8");
-  return Buffer.from(text).equals(buffer)
-    ? { [name]: text }
-    : { [`${name}Base64`]: buffer.toString("base64") };
+  const isUtf8 = Buffer.from(text).equals(buffer);
+  return isUtf8 ? { [name]: text } : { [`${name}Base64`]: buffer.toString("base64") };
 }
 
-function bytesOf(name: string, fields: Readonly<Record<string, unknown>>): Buffer | null {
+/** Returns the bytes in the field `name` or in its base64 variant. Returns null unless exactly one of them is set, and valid. */
+function decodeField(name: string, fields: Readonly<Record<string, unknown>>): Buffer | null {
   const [text, base64] = [fields[name], fields[`${name}Base64`]];
   // Reject text that Buffer.from would silently change: a lone surrogate, or a last base64 character that completes no byte.
   if (typeof text === "string" && base64 === undefined)

@@ -1,4 +1,4 @@
-/** Reads flags as etcdctl does, with the messages of its library, pflag. */
+/** Reads the flags of `quorate ctl` as etcdctl does, with the messages of its library, pflag. */
 import type { Flag, FlagTable, FlagValues } from "../../../src/process/flag.ts";
 import {
   type Dialect,
@@ -29,22 +29,25 @@ const PFLAG: Dialect = {
     return /^(0|f|F|FALSE|false|False|)$/.test(text) ? false : null;
   },
   parseInteger: (text) => (integerError(text) === null ? Number(text) : null),
-  error: (problem) => new CtlError(Exit.error, describe(problem)),
+  error: (problem) => new CtlError(Exit.error, pflagMessage(problem)),
 };
 
-/** Parses a command line. `variables` are flag values from the environment. A flag on the command line overrides them. */
+/**
+ * Parses a command line. `fromEnvironment` has the flag values from environment variables, which the command line overrides. In
+ * the result, `isSet` is true for a flag from either place, and `isOnLine` only for a flag on the command line.
+ */
 export function parseLine<Table extends FlagTable>(
   table: Table,
   words: readonly string[],
-  variables: readonly (readonly [name: string, text: string])[] = [],
+  fromEnvironment: readonly (readonly [name: string, text: string])[] = [],
 ): Line<Table> & Readonly<Record<"isSet" | "isOnLine", (name: keyof Table & string) => boolean>> {
   const { given, operands, operandsBeforeDashes } = scanFlags(table, words, PFLAG);
-  const { values, isSet } = readFlags(table, new Map([...variables, ...given]), PFLAG);
+  const { values, isSet } = readFlags(table, new Map([...fromEnvironment, ...given]), PFLAG);
   const isOnLine = (name: string): boolean => given.has(name);
   return { flags: values, isSet, isOnLine, args: operands, argsBeforeDashes: operandsBeforeDashes };
 }
 
-function describe(problem: FlagProblem): string {
+function pflagMessage(problem: FlagProblem): string {
   if (problem.kind === "invalid") {
     const { name, flag, text } = problem;
     const shown = flag.short === undefined ? `--${name}` : `-${flag.short}, --${name}`;
@@ -63,7 +66,8 @@ function valueError({ kind }: Flag, text: string): string | null {
   if (kind === "text") return null;
   if (kind === "integer") return integerError(text);
   if (kind === "boolean") return `strconv.ParseBool: parsing ${quote(text)}: invalid syntax`;
-  return `time: ${/^\d+$/.test(text) ? "missing unit in" : "invalid"} duration ${quote(text)}`;
+  const isBareNumber = /^\d+$/.test(text);
+  return `time: ${isBareNumber ? "missing unit in" : "invalid"} duration ${quote(text)}`;
 }
 
 /** Returns Go's error message for an invalid integer, or null if `text` is a valid one. */
@@ -76,7 +80,10 @@ function integerError(text: string): string | null {
   }
 }
 
-/** Separates the next word of a command's name from the other arguments. Flags of `table` may precede it. */
+/**
+ * Separates the next word of a command's name from the other arguments. Flags of `table` and their values may precede it: in
+ * `--endpoints a:2379 member list`, the word is `member`. There is no word after `--`.
+ */
 export function takeWord(
   table: FlagTable,
   args: readonly string[],

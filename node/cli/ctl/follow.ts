@@ -17,13 +17,13 @@ import { MESSAGE_FORMATS } from "./globals.ts";
 
 /** If the connection is lost during a switch, the next leader completes or cancels the switch within this time. */
 const OUTCOME_MS_MAX = 60_000;
-const OUTCOME_EVERY_MS = 500;
+const OUTCOME_POLL_MS = 500;
 
-async function statusOf(client: Client): Promise<FollowStatusResponse> {
+async function fetchStatus(client: Client): Promise<FollowStatusResponse> {
   return await client.call(Follow.status, {}, "read");
 }
 
-function describe(answer: FollowStatusResponse): string {
+function describeStatus(answer: FollowStatusResponse): string {
   const follow = assertDefined(answer.follow, "a status tells how the cluster follows");
   const problem = answer.problem === "" ? "" : `Problem: ${answer.problem}\n`;
   const remarks = answer.warning === "" ? problem : `${problem}Warning: ${answer.warning}\n`;
@@ -52,40 +52,45 @@ function describe(answer: FollowStatusResponse): string {
  * Waits for the outcome of a switch whose leader was lost. Returns the status text if the switch was completed, and rejects if it
  * was canceled or the outcome stays unknown.
  */
-async function outcomeOf(client: Client): Promise<string> {
-  const end = performance.now() + OUTCOME_MS_MAX;
-  let last = "no leader has completed or canceled it";
-  while (performance.now() < end) {
+async function awaitSwitchOutcome(client: Client): Promise<string> {
+  const deadlineMs = performance.now() + OUTCOME_MS_MAX;
+  let whyUnknown = "no leader has completed or canceled it";
+  while (performance.now() < deadlineMs) {
     try {
-      const answer = await statusOf(client);
-      const { state, freezeId, thaws } = assertDefined(answer.follow, "a status tells how");
-      if (state === FollowState.off) return describe(answer);
-      // This cluster still follows. The switch is canceled if it never froze the other cluster (`freezeId` is 0), or if the
-      // leader is lifting that freeze (`thaws`). While the status reports a problem, the other cluster may still be frozen.
-      if ((freezeId === 0n || thaws) && answer.problem === "")
+      const answer = await fetchStatus(client);
+      const {
+        state,
+        freezeId,
+        thaws: isLiftingFreeze,
+      } = assertDefined(answer.follow, "a status tells how");
+      if (state === FollowState.off) return describeStatus(answer);
+      // This cluster still follows. The switch is canceled if it never froze the other cluster, or if the leader has given up and
+      // is lifting that freeze. While the status reports a problem, though, the other cluster may still be frozen.
+      const hasNeverFrozen = freezeId === 0n;
+      if ((hasNeverFrozen || isLiftingFreeze) && answer.problem === "")
         throw new CtlError(
           Exit.error,
           "the switch was canceled: the other cluster takes writes again",
         );
     } catch (thrown) {
       if (thrown instanceof CtlError) throw thrown;
-      last = messageOf(thrown);
+      whyUnknown = messageOf(thrown);
     }
-    await new Promise((resolve) => setTimeout(resolve, OUTCOME_EVERY_MS));
+    await new Promise((resolve) => setTimeout(resolve, OUTCOME_POLL_MS));
   }
   throw new CtlError(
     Exit.error,
-    `the outcome of the switch is unknown: ${last}.\nThe other cluster may refuse writes until this one has a leader again: start its members, and see 'follow status'`,
+    `the outcome of the switch is unknown: ${whyUnknown}.\nThe other cluster may refuse writes until this one has a leader again: start its members, and see 'follow status'`,
   );
 }
 
 /** Describes which writes of the followed cluster may be missing here after a promotion. */
-function lossOf({ asOfUnixMs, revision, sourceRevision }: FollowPromoteResponse): string {
+function describeLoss({ asOfUnixMs, revision, sourceRevision }: FollowPromoteResponse): string {
   const missing = sourceRevision - revision;
-  const known = missing > 0 ? ` At least ${missing} revisions are missing.` : "";
-  if (asOfUnixMs === 0) return `It is not known how current its data is.${known}`;
+  const missingNote = missing > 0 ? ` At least ${missing} revisions are missing.` : "";
+  if (asOfUnixMs === 0) return `It is not known how current its data is.${missingNote}`;
   const time = new Date(asOfUnixMs).toISOString();
-  return `It has everything that the other cluster had at ${time}. Later writes there may be lost.${known}`;
+  return `It has everything that the other cluster had at ${time}. Later writes there may be lost.${missingNote}`;
 }
 
 export const FOLLOW_COMMANDS = [
@@ -102,8 +107,8 @@ export const FOLLOW_COMMANDS = [
     formats: MESSAGE_FORMATS,
     misuse: "follow status command accepts no arguments",
     async run(ctl) {
-      const answer = await statusOf(await ctl.client());
-      ctl.show({ message: ["FollowStatusResponse", answer], simple: () => describe(answer) });
+      const answer = await fetchStatus(await ctl.client());
+      ctl.show({ message: ["FollowStatusResponse", answer], simple: () => describeStatus(answer) });
       return answer.problem === "" ? Exit.success : Exit.error;
     },
   }),
@@ -121,9 +126,9 @@ export const FOLLOW_COMMANDS = [
     async run(ctl) {
       const client = await ctl.client();
       const maxFreezeMs = ctl.flags["max-freeze"];
-      const options = { ...ctl.unlimited, attemptTimeoutMs: Number.POSITIVE_INFINITY };
+      const noTimeouts = { ...ctl.unlimited, attemptTimeoutMs: Number.POSITIVE_INFINITY };
       try {
-        const answer = await client.call(Follow.switch, { maxFreezeMs }, "write", options);
+        const answer = await client.call(Follow.switch, { maxFreezeMs }, "write", noTimeouts);
         const { revision, refusedMs } = answer;
         ctl.show({
           message: ["FollowSwitchResponse", answer],
@@ -136,7 +141,7 @@ export const FOLLOW_COMMANDS = [
         ctl.warn(
           `The connection was lost during the switch (${messageOf(thrown)}). Waiting for a leader.`,
         );
-        ctl.print(await outcomeOf(client));
+        ctl.print(await awaitSwitchOutcome(client));
       }
     },
   }),
@@ -161,13 +166,13 @@ export const FOLLOW_COMMANDS = [
       const answer = await (await ctl.client()).call(Follow.promote, {}, "write");
       const { revision, raisedRevision, warnings } = answer;
       // A promotion may raise the revision past those that the other cluster may have used. `raisedRevision` is 0 if it did not.
-      const next = Math.max(revision, raisedRevision) + 1;
-      const raised =
+      const nextRevision = Math.max(revision, raisedRevision) + 1;
+      const compactionNote =
         raisedRevision === 0 ? "" : " Earlier revisions are compacted, so watches start again.";
       ctl.show({
         message: ["FollowPromoteResponse", answer],
         simple: () =>
-          `This cluster takes writes, from revision ${next} on.${raised}\n${lossOf(answer)}\n`,
+          `This cluster takes writes, from revision ${nextRevision} on.${compactionNote}\n${describeLoss(answer)}\n`,
       });
       for (const warning of warnings) ctl.warn(warning);
     },
@@ -178,12 +183,9 @@ export const FOLLOW_COMMANDS = [
     formats: MESSAGE_FORMATS,
     misuse: "follow begin command accepts no arguments",
     async run(ctl) {
-      const answer = await (
-        await ctl.client()
-      ).call(Follow.begin, {}, "write", {
-        ...ctl.unlimited,
-        attemptTimeoutMs: Number.POSITIVE_INFINITY,
-      });
+      const client = await ctl.client();
+      const noTimeouts = { ...ctl.unlimited, attemptTimeoutMs: Number.POSITIVE_INFINITY };
+      const answer = await client.call(Follow.begin, {}, "write", noTimeouts);
       const { clusterId } = assertDefined(answer.follow, "an answer tells which cluster it is");
       ctl.show({
         message: ["FollowBeginResponse", answer],

@@ -32,7 +32,7 @@ const PROFILES = {
   Tls: { advertises: "https", clients: TLS_ONLY, peers: TLS_ONLY },
 } satisfies Record<string, TransportProfile>;
 
-/** Which schemes a member serves. The pod template has a transport too, which members get when they restart. */
+/** Which schemes a member serves to clients and peers, and which one it advertises. */
 export type Transport = keyof typeof PROFILES;
 
 export function advertisedBy(transport: Transport): Scheme {
@@ -71,19 +71,19 @@ export function wantedTransport(spec: {
 export const ACCEPT_CLIENTS = "--client-allow-plaintext=true";
 export const ACCEPT_PEERS = "--peer-allow-plaintext=true";
 
-/** How a member with this command line serves; null if it has no peer URL. */
+/** Returns the transport of a member with this command line; null if it has no peer URL. */
 export function transportOfArguments(args: readonly string[]): Transport | null {
-  const schemeOf = (flag: string): string | undefined =>
+  const schemeInFlag = (flag: string): string | undefined =>
     args.find((arg) => arg.startsWith(`--${flag}=`))?.match(/=(https?):/)?.[1];
-  const listens = schemeOf("listen-peer-urls");
-  if (listens === undefined) return null;
-  if (listens === "http") return "Plaintext";
+  const peerScheme = schemeInFlag("listen-peer-urls");
+  if (peerScheme === undefined) return null;
+  if (peerScheme === "http") return "Plaintext";
   if (args.includes(ACCEPT_PEERS))
-    return schemeOf("advertise-client-urls") === "http" ? "MixedHttp" : "MixedHttps";
+    return schemeInFlag("advertise-client-urls") === "http" ? "MixedHttp" : "MixedHttps";
   return args.includes(ACCEPT_CLIENTS) ? "PlaintextAccepted" : "Tls";
 }
 
-/** How the member of a pod or of a pod template serves; null if the container is not found. */
+/** Returns the transport of a pod or of a pod template; null if the container is not found. */
 export function transportOf(pod: object | undefined, container: string): Transport | null {
   const args = argumentsOf(pod, container);
   return args === null ? null : transportOfArguments(args);
@@ -113,7 +113,7 @@ export function maySwitch(next: Transport, members: readonly RunningMember[]): b
   const running = members.flatMap(({ runs }) => runs ?? []);
   return (
     urls.every((url) => servesPeers(next, url) && dialsPeers(next, url)) &&
-    running.every((one) => dialsPeers(one, advertisedBy(next)))
+    running.every((transport) => dialsPeers(transport, advertisedBy(next)))
   );
 }
 
@@ -127,11 +127,11 @@ export function mayMove(
   current: Transport,
   members: readonly RunningMember[],
 ): boolean {
-  const own = member.runs ?? current;
+  const transportNow = member.runs ?? current;
   const running = members.flatMap(({ runs }) => runs ?? []);
   return (
-    [own, current].every((one) => servesPeers(one, scheme)) &&
-    [...running, current].every((one) => dialsPeers(one, scheme))
+    [transportNow, current].every((transport) => servesPeers(transport, scheme)) &&
+    [...running, current].every((transport) => dialsPeers(transport, scheme))
   );
 }
 
@@ -145,7 +145,10 @@ export type TransportStep =
   /** Pods must restart with the current template first. */
   | { readonly kind: "roll" };
 
-/** The next step from `current`, with as few rollouts as are safe. */
+/**
+ * Returns the next step from `current` toward `wanted`, with as few rollouts as are safe. For example, from Plaintext to Tls:
+ * switch to MixedHttp, restart the pods, move the peer URLs to https, and switch to Tls.
+ */
 export function nextTransportStep(
   current: Transport,
   wanted: Transport,
@@ -168,16 +171,16 @@ export function nextTransportStep(
 
 /**
  * Returns the scheme with which a client reaches a member both now and after the member's restart. It is for clients that cannot
- * look up the scheme again, such as backup Jobs.
+ * look up the scheme again, such as backup Jobs. `runs` is the transport of the member's pod, or null if it has no pod.
  */
 export function clientScheme(runs: Transport | null, current: Transport): Scheme {
-  const own = runs ?? current;
+  const transportNow = runs ?? current;
   const alwaysWorks = (scheme: Scheme): boolean =>
-    servesClients(own, scheme) && servesClients(current, scheme);
+    servesClients(transportNow, scheme) && servesClients(current, scheme);
   if (alwaysWorks("https")) return "https";
   if (alwaysWorks("http")) return "http";
   // If no scheme works both now and after the restart, the scheme that works now is used.
-  return hasCertificates(own) ? "https" : "http";
+  return hasCertificates(transportNow) ? "https" : "http";
 }
 
 /**
@@ -191,7 +194,7 @@ export function commonScheme(
 ): Scheme {
   const all = [...running, current];
   const preferred = advertisedBy(wanted);
-  if (all.every((one) => servesClients(one, preferred))) return preferred;
+  if (all.every((transport) => servesClients(transport, preferred))) return preferred;
   return preferred === "http" ? "https" : "http";
 }
 

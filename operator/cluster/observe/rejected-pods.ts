@@ -10,12 +10,12 @@ interface Event extends KubeObject {
   readonly deprecatedLastTimestamp?: string | null;
 }
 
-/** The controller's note, with the pod's name and the error. */
-const CREATION = /create Pod (\S+) in StatefulSet \S+ (?:successful|failed error: (.*))/is;
-/** Errors that are part of every replacement. */
-const ROUTINE = /is being deleted|already exists/;
+/** The note of an event about an attempt to create a pod. Captures the pod's name, and the error if the attempt failed. */
+const CREATION_NOTE = /create Pod (\S+) in StatefulSet \S+ (?:successful|failed error: (.*))/is;
+/** Errors that occur in the normal course of replacing a member, and are not reported. */
+const ROUTINE_ERROR = /is being deleted|already exists/;
 
-/** The error for each missing pod whose last creation has failed. */
+/** Returns the error, by pod name, for each missing pod that the StatefulSet controller failed to create in its last attempt. */
 export async function readRejectedPods(
   kube: KubeApi,
   set: StatefulSet | null,
@@ -23,20 +23,22 @@ export async function readRejectedPods(
 ): Promise<ReadonlyMap<string, string>> {
   const rejected = new Map<string, string>();
   if (set === null) return rejected;
-  const names = Array.from({ length: set.spec.replicas }, (_, at) =>
-    podName(set.metadata.name, at),
+  const names = Array.from({ length: set.spec.replicas }, (_, ordinal) =>
+    podName(set.metadata.name, ordinal),
   );
   const missing = names.filter((name) => !pods.has(name));
   if (missing.length === 0) return rejected;
-  const attempts = (await eventsOf(kube, set)).map(({ note = "", deprecatedLastTimestamp: at }) => {
-    const [, pod, error = ""] = CREATION.exec(note) ?? [];
-    return { pod, error, at: at ?? "" };
+  const events = await eventsOf(kube, set);
+  const attempts = events.map(({ note = "", deprecatedLastTimestamp }) => {
+    const [, pod, error = ""] = CREATION_NOTE.exec(note) ?? [];
+    return { pod, error, time: deprecatedLastTimestamp ?? "" };
   });
-  // Sorts the newest first. Times are whole seconds, so within one second a success is assumed to have come last.
-  attempts.sort((a, b) => b.at.localeCompare(a.at) || a.error.localeCompare(b.error));
+  // Sorts the newest first. Times are whole seconds. Within one second, a success is assumed to be the newest attempt, and its
+  // empty `error` sorts first.
+  attempts.sort((a, b) => b.time.localeCompare(a.time) || a.error.localeCompare(b.error));
   for (const name of missing) {
     const { error = "" } = attempts.find(({ pod }) => pod === name) ?? {};
-    if (error !== "" && !ROUTINE.test(error)) rejected.set(name, error);
+    if (error !== "" && !ROUTINE_ERROR.test(error)) rejected.set(name, error);
   }
   return rejected;
 }

@@ -1,9 +1,13 @@
 /**
  * Recovers a cluster that has lost its majority for good, from the survivor, which is the member that the administrator named.
  *
- * Each member has a fence in the journal's `boot`, which says which disk the member may run with. First the incarnation in every
- * fence is raised, so that lost members that return later stay out. Then the survivor gets a boot ticket to continue alone, and
- * the others join with empty disks. A slot's `boot` is the member's own report about its disk.
+ * A member runs only if the data on its disk matches its fence: an incarnation, a cluster ID, and a member ID. The steps are:
+ * 1. Raise the incarnation in every fence, so that lost members that return later stay out.
+ * 2. Give the survivor a boot ticket to continue alone.
+ * 3. Delete the claims of the other members, which then join with empty disks.
+ *
+ * Two things are called `boot`. `journal.boot[name]` is what the operator tells a member: its fence and its ticket. `slot.boot`
+ * is what the member reports about its disk. A slot is one ordinal of the StatefulSet, with its pod, claim, and member.
  */
 import { type BootFile, CANNOT_FORCE } from "../../../src/api/boot.ts";
 import { hasTrait } from "../../api/operations.ts";
@@ -25,17 +29,19 @@ import { deleteDown, describePod, endOf } from "./pod-diagnosis.ts";
 import { REMEDIES } from "../model/remedies.ts";
 
 /**
- * Whether there are members that should have a quorum. That is so once the cluster has started, and also while `Bootstrap`
- * examines claims from before the cluster and finds data on them.
+ * Whether there are members that should have a quorum. That is so once the cluster has started. It is also so if `Bootstrap`,
+ * which checks existing claims before it issues the first ticket, finds a member's data on one of them.
  */
 export function expectsQuorum({ journal: { clusterId, operation }, slots }: ClusterView): boolean {
-  const isExamining = operation?.type === "Bootstrap" && operation.nonce === null;
-  return clusterId !== null || (isExamining && slots.some(({ boot }) => boot?.memberId != null));
+  const isBeforeFirstTicket = operation?.type === "Bootstrap" && operation.nonce === null;
+  return (
+    clusterId !== null || (isBeforeFirstTicket && slots.some(({ boot }) => boot?.memberId != null))
+  );
 }
 
 /**
- * Returns the voters with empty disks if the other voters are too few for a quorum, and otherwise none. There is no member list
- * without a quorum, so the fences and the pods' labels show which members vote.
+ * Returns the voters that have lost their data, if the remaining voters are too few for a quorum, and otherwise none. There is no
+ * member list without a quorum. So a slot counts as a voter if its fence has a member ID, and its pod is not labeled a learner.
  */
 export function emptiedMajority({ journal, slots, memberList }: ClusterView): MemberSlot[] {
   if (memberList !== null || hasTrait(journal.operation, "replacesData")) return [];
@@ -44,13 +50,14 @@ export function emptiedMajority({ journal, slots, memberList }: ClusterView): Me
       journal.boot[name]?.fence?.memberId != null &&
       pod?.metadata.labels?.[ROLE_LABEL] !== "learner",
   );
-  const empty = voters.filter(
+  // A member with an empty disk waits for a ticket. If the operator has issued one, the empty disk is expected.
+  const emptied = voters.filter(
     ({ name, boot }) =>
       boot?.phase === "AwaitingTicket" &&
       boot.memberId === null &&
       journal.boot[name]?.ticket === null,
   );
-  return voters.length - empty.length < quorumOf(voters.length) ? empty : [];
+  return voters.length - emptied.length < quorumOf(voters.length) ? emptied : [];
 }
 
 /** The member of the newest incarnation with the highest term and log index; null if none reports them. */
@@ -67,10 +74,13 @@ export function bestSurvivor({ journal, slots }: ClusterView): MemberSlot | null
   return best;
 }
 
-/** Returns the newest incarnation. The disks count too, because a journal that was created after them may have an older one. */
+/**
+ * Returns the highest incarnation in the journal, its fences, and the members' disks. The disks count because a journal that was
+ * created after them, for example because the old one was lost, may not know of their recoveries.
+ */
 export function incarnationReached({ journal, slots }: ClusterView): number {
-  const known = slots.flatMap(({ name, boot }) => [boot, journal.boot[name]?.fence]);
-  return Math.max(journal.incarnation, ...known.map((each) => each?.incarnation ?? 1));
+  const disksAndFences = slots.flatMap(({ name, boot }) => [boot, journal.boot[name]?.fence]);
+  return Math.max(journal.incarnation, ...disksAndFences.map((each) => each?.incarnation ?? 1));
 }
 
 /** Returns the changes to the journal that raise the incarnation, so that the fences keep all current disks out. */
@@ -94,6 +104,7 @@ export function beginQuorumRecovery(
 ): Action {
   const { name: member, peerUrl } = survivor;
   const nonce = view.observed.entropy;
+  // The claims of all other members, which `deleteOtherDisks` deletes after the survivor has recovered.
   const claimUids = view.slots.flatMap(({ name, claim }) =>
     name === member || claim === null ? [] : [claim.metadata.uid ?? ""],
   );
@@ -143,9 +154,10 @@ export function planQuorumRecoveryStep(
     const newIds = { clusterId, boot: { ...view.journal.boot, [survivor.name]: file } };
     return proceed(view, operation, { step: "VerifyReads" }, newIds);
   }
-  // A copy from another namespace is still listed with the original's URL.
-  const [moved] = view.unknownMembers.filter(({ id }) => id === boot.memberId);
-  if (moved !== undefined) return { kind: "memberMove", id: moved.id, peerUrl: survivor.peerUrl };
+  // If the survivor's disk was copied from another namespace, the member list still has the peer URL of the original pod.
+  const [withOldUrl] = view.unknownMembers.filter(({ id }) => id === boot.memberId);
+  if (withOldUrl !== undefined)
+    return { kind: "memberMove", id: withOldUrl.id, peerUrl: survivor.peerUrl };
   if (!survivor.isHealthy)
     return wait(
       "AwaitSurvivor",
@@ -157,6 +169,7 @@ export function planQuorumRecoveryStep(
   );
 }
 
+/** Plans the next action while the survivor has not yet started with its ticket. */
 function planSurvivorStart(
   view: ClusterView,
   operation: Operation<"RecoverQuorum">,
@@ -169,9 +182,14 @@ function planSurvivorStart(
   const isOlderThanOperation =
     Date.parse(pod?.metadata.creationTimestamp ?? "") + 1_000 <= Date.parse(operation.startedAt);
   const mayDelete = isOlderThanOperation && !isOnDeletedClaim(view, survivor);
-  if (pod !== null && mayDelete && isDown(survivor) && endOf(pod) !== null) return deleteDown(pod);
+  if (pod !== null && mayDelete && isDown(survivor)) {
+    const hasExitedBefore = endOf(pod) !== null;
+    if (hasExitedBefore) return deleteDown(pod);
+  }
   const why = describePod(view, survivor);
-  return boot?.phase === "AwaitingTicket" || boot?.reason.startsWith(CANNOT_FORCE) === true
+  const cannotContinueAlone =
+    boot?.phase === "AwaitingTicket" || boot?.reason.startsWith(CANNOT_FORCE) === true;
+  return cannotContinueAlone
     ? stalled(
         "AwaitSurvivor",
         `${name} cannot continue alone: ${why}. ${REMEDIES.recoverWithAnother()}, or ${REMEDIES.restoreBackup()}`,
@@ -179,7 +197,10 @@ function planSurvivorStart(
     : wait("AwaitSurvivor", `${name} has not recovered as a single member yet: ${why}`);
 }
 
-/** Deletes the claims whose loss the administrator has acknowledged. It does not wait for pods, since their node may be dead. */
+/**
+ * Deletes the claims whose loss the administrator has acknowledged, and their pods, one at a time. Returns null if none is left.
+ * It does not wait until a pod is gone, since the pod's node may be dead.
+ */
 function deleteOtherDisks(view: ClusterView, operation: Operation<"RecoverQuorum">): Action | null {
   for (const { name, claim, pod, member } of view.slots) {
     if (name === operation.member || member !== null || claim === null) continue;

@@ -1,4 +1,4 @@
-/** Writes control frames into the output of a connection. */
+/** Writes the HTTP/2 frames that carry neither headers nor data into the output of a connection. See RFC 9113, section 6. */
 import { CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES } from "../limits.ts";
 import {
   DEFAULT_WINDOW_BYTES,
@@ -14,7 +14,7 @@ import type { OutputBuffer } from "./output.ts";
 import type { Limits } from "../service.ts";
 
 const UNLIMITED = 0xffff_ffff;
-/** A setting has a two-byte id and a four-byte value. */
+/** A setting has a two-byte id, whose first byte is 0 for all settings used here, and a four-byte value. */
 const SETTING_BYTES = 6;
 
 /** Writes the first frames of a connection: SETTINGS, and a larger window for the connection. */
@@ -78,7 +78,10 @@ export function writePing(
   output.bytes.set(payload.subarray(from, from + 8), at + FRAME_HEADER_BYTES);
 }
 
-/** Writes a GOAWAY. `text` is ASCII, and explains the code to people who debug the client. */
+/**
+ * Writes a GOAWAY, whose payload is the last stream's id (4 bytes), the code (4 bytes), and `text`. The text is ASCII, and
+ * explains the code to people who debug the client.
+ */
 export function writeGoaway(
   output: OutputBuffer,
   lastStreamId: number,

@@ -1,6 +1,8 @@
 /**
  * Holds a slice of the history, which is a run of revisions, and builds responses from it for watchers that are behind.
  * `catch-up.ts` serves these watchers in rounds, with at most one response for each watcher in a round.
+ *
+ * `main` is the revision as clients see it. All changes of one transaction have the same `main`, and go into the same response.
  */
 import type { Change, ChangeSlice, EventRecord, History } from "../change.ts";
 import type { EventMemory } from "./event-memory.ts";
@@ -18,10 +20,10 @@ const ROUND_BYTES = 1024 * 1024;
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The events of a round for one watcher. */
-interface Gathered {
+interface WatcherResponse {
   readonly events: Uint8Array[];
   bytes: number;
-  /** Main revision of the last event. */
+  /** The revision of the last event. */
   main: number;
   /** The first revision that did not fit and needs another response; null if the whole round did fit. */
   next: number | null;
@@ -29,7 +31,7 @@ interface Gathered {
 
 export interface Responses {
   /** Only the watchers that have events. */
-  readonly byWatcher: ReadonlyMap<Watcher, Gathered>;
+  readonly byWatcher: ReadonlyMap<Watcher, WatcherResponse>;
   /** The first revision after the round. */
   readonly next: number;
 }
@@ -41,21 +43,21 @@ export class Slice {
   readonly #from: number;
   readonly #events: readonly WatchEvent[];
   readonly #compactRevision: number;
-  readonly #sets: WatcherSet[] = [];
+  readonly #reusedSets: WatcherSet[] = [];
 
-  /** `compactRevision` is the history's compact revision from before `read` began. */
-  constructor(history: History, from: number, read: ChangeSlice, compactRevision: number) {
-    this.next = read.next;
+  /** `loaded` has the changes from the revision `from` on. `compactRevision` must have been read before they were loaded. */
+  constructor(history: History, from: number, loaded: ChangeSlice, compactRevision: number) {
+    this.next = loaded.next;
     this.#history = history;
     this.#from = from;
-    this.#events = read.changes.map((change) => new WatchEvent(change));
+    this.#events = loaded.changes.map((change) => new WatchEvent(change));
     this.#compactRevision = compactRevision;
   }
 
-  /** Whether a round may begin at this revision. */
+  /** Whether a round that begins at `from` can use this slice. It cannot after a compaction, which may have removed records. */
   covers(from: number): boolean {
-    const isCurrent = this.#compactRevision === this.#history.compactRevision;
-    return isCurrent && from >= this.#from && from < this.next;
+    const hasSameCompaction = this.#compactRevision === this.#history.compactRevision;
+    return hasSameCompaction && from >= this.#from && from < this.next;
   }
 
   /** Whether the slice takes too much memory to be kept for the next round. */
@@ -69,7 +71,7 @@ export class Slice {
     for (const event of this.#events) {
       const { change } = event;
       if (change.main < from || event.hasPrevious) continue;
-      const isWanted = this.#setsOf(group, change).some(({ watchers }) =>
+      const isWanted = this.#watcherSetsOf(group, change).some(({ watchers }) =>
         watchers.some((watcher) => watcher.prevKv && wants(watcher, change)),
       );
       const load = isWanted ? event.findPrevious(this.#history) : null;
@@ -79,8 +81,8 @@ export class Slice {
   }
 
   /**
-   * Encodes the events of one round in `memory`. The caller must then call `memory.read`, which fills in the records that are
-   * still on disk. So only the records of these events are read.
+   * Builds the responses of one round, which begins at the revision `from`, and encodes their events in `memory`. A record that
+   * is still on disk only gets its space there. The caller must then call `memory.read`, which reads just those records.
    */
   gather(
     group: WatcherGroup,
@@ -88,15 +90,16 @@ export class Slice {
     memory: EventMemory,
     bytesMaxOf: (watcher: Watcher) => number,
   ): Responses {
-    const byWatcher = new Map<Watcher, Gathered>();
+    const byWatcher = new Map<Watcher, WatcherResponse>();
     let previousMain = from;
     for (const event of this.#events) {
       const { change } = event;
       const { main } = change;
       if (main < from) continue;
-      if (main > previousMain && memory.takenBytes >= ROUND_BYTES) return { byWatcher, next: main };
+      const beginsRevision = main > previousMain;
+      if (beginsRevision && memory.takenBytes >= ROUND_BYTES) return { byWatcher, next: main };
       previousMain = main;
-      for (const { watchers } of this.#setsOf(group, change)) {
+      for (const { watchers } of this.#watcherSetsOf(group, change)) {
         for (const watcher of watchers) {
           if (!wants(watcher, change)) continue;
           let response = byWatcher.get(watcher);
@@ -104,14 +107,9 @@ export class Slice {
             response = { events: [], bytes: 0, main, next: null };
             byWatcher.set(watcher, response);
           }
-          // The watcher's response is full. It can end only between two revisions, so the rest waits for a later round.
-          if (
-            response.next === null &&
-            main > response.main &&
-            response.bytes >= bytesMaxOf(watcher)
-          ) {
-            response.next = main;
-          }
+          // A full response ends before the next revision, never within one. The rest waits for a later round.
+          const mayEndHere = response.next === null && main > response.main;
+          if (mayEndHere && response.bytes >= bytesMaxOf(watcher)) response.next = main;
           if (response.next !== null) continue;
           const bytes = watcher.prevKv ? event.withPrevious(memory) : event.plain(memory);
           response.events.push(bytes);
@@ -126,10 +124,10 @@ export class Slice {
   }
 
   /** Returns the sets of watchers that watch the changed key. The array is valid until the next call. */
-  #setsOf(group: WatcherGroup, { key }: Change<EventRecord>): readonly WatcherSet[] {
-    this.#sets.length = 0;
-    group.collect(key, this.#sets);
-    return this.#sets;
+  #watcherSetsOf(group: WatcherGroup, { key }: Change<EventRecord>): readonly WatcherSet[] {
+    this.#reusedSets.length = 0;
+    group.collect(key, this.#reusedSets);
+    return this.#reusedSets;
   }
 }
 
