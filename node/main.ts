@@ -16,14 +16,15 @@ import { programOf } from "./runtime/program.ts";
 import { ownArguments } from "./runtime/restart-process.ts";
 
 /** The environment variable that marks a process which has already restarted itself. */
-const TUNED = "QUORATE_RUNTIME";
+const RESTARTED_VARIABLE = "QUORATE_RUNTIME";
 /** The version of V8 in Node 24, which is known to have all of `V8_FLAGS`. */
 const KNOWN_V8 = "13.6.";
 /**
  * Settings for glibc's malloc, which by default would keep the peak memory of each LevelDB thread and of each large buffer.
- * Allocations above the mmap threshold are returned to the system when they are freed, but cost a page fault for every 4 KiB. So
- * buffers that are needed often are kept below the threshold, are part of a slab, or are reused. The threshold lies above the 32
- * KiB that V8's compilers allocate at a time. A second arena added fragmentation and no throughput.
+ * - All threads share one arena. A second one added fragmentation and no throughput.
+ * - An allocation above the mmap threshold (40 KiB) is returned to the system when it is freed, but costs a page fault for every
+ *   4 KiB. So buffers that are needed often are kept below the threshold, are part of a slab, or are reused. The threshold lies
+ *   above the 32 KiB that V8's compilers allocate at a time.
  */
 const MALLOC: Readonly<Record<string, string>> = {
   MALLOC_ARENA_MAX: "1",
@@ -31,18 +32,18 @@ const MALLOC: Readonly<Record<string, string>> = {
   MALLOC_MMAP_THRESHOLD_: "40960",
 };
 /**
- * The size of libuv's thread pool. Name lookups may take half of the threads. With eight, the store always keeps four, and even
- * if the lookups for three members hang, one thread is left for the names of the others.
+ * The size of libuv's thread pool. libuv lets DNS lookups take at most half of the pool, so with eight threads, four are always
+ * left for the store. Of the four for lookups, one is still free if the lookups of three peers hang.
  */
 const THREAD_POOL = { UV_THREADPOOL_SIZE: "8" };
 /** The number of threads on which V8 compiles and collects garbage by default, however few processors there are. */
 const V8_THREADS_MAX = 4;
 
 /**
- * Exits if an argument or a variable names one of the file descriptors 3 to 15. Node.js closes those at the restart, and then
- * uses their numbers itself, so reading such a file might never end.
+ * Exits if an argument or a variable names one of the file descriptors 3 to 15, such as `/dev/fd/3`. Node.js closes those at the
+ * restart, and then uses their numbers itself, so reading such a file might never end.
  */
-function rejectLostFiles(): void {
+function exitIfDescriptorWouldClose(): void {
   const variables = Object.entries(process.env).filter(([name]) => /^(ETCD|QUORATE)_/.test(name));
   const given = [...process.argv, ...variables.flat()].join(" ");
   const [path] = /\/(?:dev|proc\/self)\/fd\/(?:[3-9]|1[0-5])\b/.exec(given) ?? [];
@@ -62,6 +63,7 @@ function supportedV8Flags(): readonly string[] {
   const { spawnSync } = process.getBuiltinModule("node:child_process");
   const { stdout } = spawnSync(process.execPath, ["--v8-options"], { timeout: 10_000 });
   const listed = new Set(String(stdout).match(/(?<=^ +--)\S+/gm));
+  // The list has bare names, so `--no-foo` and `--foo=1` are both looked up as `foo`.
   return V8_FLAGS.filter((flag) => listed.has(flag.replaceAll(/^--(?:no-)?|=.*/g, "")));
 }
 
@@ -90,14 +92,14 @@ function nodeOptions(): string {
 
 /** Replaces this process with one that has the tuned settings. Returns only if that was done already, or if Node cannot do it. */
 function restartTuned(): void {
-  if (process.env[TUNED] !== undefined || process.execve === undefined) return;
-  rejectLostFiles();
+  if (process.env[RESTARTED_VARIABLE] !== undefined || process.execve === undefined) return;
+  exitIfDescriptorWouldClose();
   const environment: NodeJS.ProcessEnv = {
     ...MALLOC,
     ...THREAD_POOL,
     ...process.env,
     NODE_OPTIONS: nodeOptions(),
-    [TUNED]: "1",
+    [RESTARTED_VARIABLE]: "1",
   };
   const cache = compileCache();
   if (cache !== null) environment["NODE_COMPILE_CACHE"] ??= cache;
@@ -134,13 +136,15 @@ ignoreUnusedSignals();
 const program = programOf();
 const isNamed = nameProcess();
 const args = process.argv.slice(2);
-const command = program === "etcdctl" || program === "etcdutl" ? args : await commandFirst(args);
-if (command !== null) {
+// The arguments of a command, or null if this process is to run a member.
+const commandArgs =
+  program === "etcdctl" || program === "etcdutl" ? args : await commandFirst(args);
+if (commandArgs !== null) {
   // Most of a command's time is spent on compiling its modules.
   const cache = compileCache();
   if (cache !== null) enableCompileCache(cache);
   const { main } = await import("./cli/run-command.ts");
-  await main(command);
+  await main(commandArgs);
 } else {
   restartTuned();
   const { main } = await import("./member-process.ts");

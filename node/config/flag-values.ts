@@ -17,7 +17,8 @@ export function logLevel(text: string): string {
 }
 
 /**
- * Normalizes --log-outputs. `systemd/journal` becomes `stderr`, because systemd writes a service's standard error to the journal.
+ * Normalizes --log-outputs: removes duplicates and the prefix `file://`, and turns an empty list into `default`.
+ * `systemd/journal` becomes `stderr`, because systemd writes a service's standard error to the journal.
  */
 export function logOutputs(given: readonly string[]): readonly string[] {
   const outputs = given.map((each) =>
@@ -26,6 +27,7 @@ export function logOutputs(given: readonly string[]): readonly string[] {
   return outputs.length === 0 ? ["default"] : [...new Set(outputs)];
 }
 
+/** Parses --network-threads. `auto` means 0: no extra thread handles the connections of clients. */
 export function networkThreads(text: string): number {
   if (text === "auto" || text === "") return 0;
   if (!/^\d{1,3}$/.test(text)) {

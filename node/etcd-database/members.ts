@@ -1,5 +1,6 @@
 /**
- * Reads the members of an etcd cluster from etcd's files. etcd records its members in three places, which may disagree:
+ * Reads the members of an etcd cluster from the files of a stopped etcd, so that Quorate can adopt its data directory. etcd
+ * records its members in three places, which may disagree:
  * - The database. etcd 3.6 and later start with the members in it.
  * - The v2 store, a tree of keys in the last snapshot file. etcd up to 3.5 starts with the members in it.
  * - The WAL, which has the membership changes, and the member IDs at each snapshot.
@@ -38,8 +39,8 @@ interface Change extends EtcdEntry {
 
 /** Whether the WAL is as `etcdutl snapshot restore` writes it: entries that add the members, a snapshot, and nothing else. */
 export function isFreshlyRestored({ entries, lastIndex, snapshot }: EtcdLog): boolean {
-  const first = entries.filter(({ term }) => term === FIRST_TERM);
-  return lastIndex > 0 && first.length === lastIndex && snapshot?.index === lastIndex;
+  const firstTermEntries = entries.filter(({ term }) => term === FIRST_TERM);
+  return lastIndex > 0 && firstTermEntries.length === lastIndex && snapshot?.index === lastIndex;
 }
 
 /**
@@ -56,12 +57,15 @@ export function membersAt(
   const changes = log.entries.filter(({ type }) => type === EntryType.confChange).map(changeOf);
   const inDatabase = stored.present.map(([key, value]) => memberOf(idOf(key), value.toString()));
   const removedIds = stored.removed.map(([key]) => idOf(key));
-  const applied = changes.filter((change) => change.index <= stored.appliedIndex);
+  const appliedChanges = changes.filter((change) => change.index <= stored.appliedIndex);
   // The members are needed only in memory, so their writes are discarded.
   const members = new Members({ put() {}, delete() {} });
-  members.bootstrap(v2 === null ? appliedMembers(inDatabase, log, applied) : membersOfTree(v2));
+  const startMembers =
+    v2 === null ? correctedByWal(inDatabase, log, appliedChanges) : membersOfTree(v2);
+  members.bootstrap(startMembers);
 
-  // Whether etcd accepted another learner depends on its --max-learners flag, so only the database can tell.
+  // Whether etcd accepted another learner depends on its --max-learners flag, which is not in the files. But if the database has
+  // applied the entry and does not know the learner, even as a removed member, etcd must have rejected it.
   const wasRejected = (change: Change): boolean =>
     change.kind === addLearner &&
     change.index <= stored.appliedIndex &&
@@ -74,8 +78,9 @@ export function membersAt(
   // Add what else the database knows: the members' names and client URLs, and the IDs of removed members.
   for (const { id, name, clientUrls } of inDatabase)
     if (name !== "") members.publish(id, name, clientUrls);
-  const missingIds = removedIds.filter((id) => members.get(id) === null);
-  members.bootstrap(missingIds.map((id) => storedMember({ id, removed: true })));
+  const removedAndAbsentIds = removedIds.filter((id) => members.get(id) === null);
+  // `bootstrap` only stores the given records, so the present members stay.
+  members.bootstrap(removedAndAbsentIds.map((id) => storedMember({ id, removed: true })));
   return members;
 }
 
@@ -95,23 +100,23 @@ function membersOfTree({ values }: V2Store): Member[] {
 }
 
 /**
- * Returns the database's members, corrected by the WAL. The database keeps any wrong records that etcd 3.5 left in it, so the WAL
- * decides where it can, as it does for etcd's own elections.
- *
- * The members of the WAL's last snapshot, or else the cluster's first members, are certain. A member that a later entry adds
- * counts only if the database has it too, because the addition may have failed.
+ * Returns the members for etcd 3.6 and later, as of the last entry that the database has applied. The database keeps any wrong
+ * records that etcd 3.5 left in it, so the WAL decides where it can, as it does for etcd's own elections:
+ * - The members of the WAL's last snapshot, or else the cluster's first members, are certain, unless a later entry removes them.
+ * - A member that a later entry adds counts only if the database has it too, because the addition may have failed.
+ * - A member is a voter if the WAL says so, even if the database has it as a learner.
  */
-function appliedMembers(
+function correctedByWal(
   inDatabase: Member[],
   log: MemberLog,
-  applied: readonly Change[],
+  appliedChanges: readonly Change[],
 ): Member[] {
   // A snapshot of etcd 3.4 lists no members, and is of no use here.
   const snapshot = log.snapshot !== null && log.snapshot.ids.length > 0 ? log.snapshot : null;
-  const hasAllChanges = log.hasAllEntries && applied.length > 0;
+  const hasAllChanges = log.hasAllEntries && appliedChanges.length > 0;
   if (snapshot === null && !hasAllChanges) return inDatabase;
-  const laterChanges = applied.filter(({ index }) => index > (snapshot?.index ?? 0));
-  const firstMembers = applied
+  const laterChanges = appliedChanges.filter(({ index }) => index > (snapshot?.index ?? 0));
+  const firstMembers = appliedChanges
     .filter(({ term }) => term === FIRST_TERM)
     .map(({ member }) => member);
   const certainIds = new Set(snapshot?.ids ?? firstMembers.map(({ id }) => id));

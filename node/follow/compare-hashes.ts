@@ -27,31 +27,35 @@ export function differentRevisions(
   };
 }
 
+/** Compares the hashes of both clusters at this cluster's current revision. `client` is connected to the source. */
 export async function compareHashes(
   context: Replica,
   client: Client,
   signal: AbortSignal,
 ): Promise<Comparison> {
   const { revision } = context.machine.store;
-  // If asked for the revision of a compaction, a member that has run the compaction answers with the hash from before it.
-  const asked = revision === context.machine.store.compactRevision ? NEWEST_REVISION : revision;
-  const options = { revision: asked, signal, timeoutMs: HASH_MS_MAX };
+  // HashKV at exactly the revision of a compaction returns the hash that the member remembered from before that compaction. So in
+  // that case, ask for the newest revision, whose hash is always computed from the current records.
+  const askedRevision =
+    revision === context.machine.store.compactRevision ? NEWEST_REVISION : revision;
+  const options = { revision: askedRevision, signal, timeoutMs: HASH_MS_MAX };
   const theirs = await client.maintenance.hashKv(options);
-  // Hashes depend on what was compacted.
+  // Hashes can be compared only if both clusters are compacted at the same revision.
   if (theirs.compactRevision > context.machine.store.compactRevision)
-    await compactLike(context, theirs.compactRevision);
+    await maybeRepeatCompaction(context, theirs.compactRevision);
   const { store } = context.machine;
   if (store.compactRevision !== theirs.compactRevision) {
     const [here, there] = [store.compactRevision, theirs.compactRevision];
     return { kind: "unfit", reason: `compacted at ${here} here, and at ${there} there` };
   }
-  const outcome = await store.hash(asked, signal);
+  const outcome = await store.hash(askedRevision, signal);
   if (outcome.kind !== "hash")
     return { kind: "unfit", reason: `revision ${revision} was compacted during the comparison` };
+  // The newest revision may differ between the clusters, because writes go on meanwhile.
   const areBothAtRevision = [outcome.hash, theirs.header].every(
     (each) => each?.revision === revision,
   );
-  if (asked === NEWEST_REVISION && !areBothAtRevision)
+  if (askedRevision === NEWEST_REVISION && !areBothAtRevision)
     return { kind: "unfit", reason: `revision ${revision} is not the newest in both clusters` };
   if (outcome.hash.hash === theirs.hash) return { kind: "equal", revision };
   const [here, there] = [outcome.hash.hash, theirs.hash];
@@ -65,7 +69,7 @@ export async function compareHashes(
  * Repeats a compaction of a followed etcd, whose events do not report compactions. A followed Quorate cluster needs no such step,
  * because its compactions arrive with its log.
  */
-async function compactLike(context: Replica, revision: number): Promise<void> {
+async function maybeRepeatCompaction(context: Replica, revision: number): Promise<void> {
   if (!context.machine.following.followsEtcd) return;
   const body = Buffer.from(encodeCompactionRequest({ revision, physical: false }));
   await proposeInternal(context, CommandField.compaction, body);

@@ -6,6 +6,8 @@
  *
  * If both clusters may be taking writes and the leader cannot resolve that, it reports a doubt in its log, in the status, and in
  * a metric.
+ *
+ * After a takeover from etcd, the leader also keeps the leases alive that clients still renew in etcd (`inherited-leases.ts`).
  */
 import { randomInt } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -42,7 +44,7 @@ export class SuccessorWatch {
   doubt: Doubt | null = null;
   readonly #context: StandbyContext;
   /** Aborts the watching; null while this member does not watch. */
-  #ending: AbortController | null = null;
+  #watching: AbortController | null = null;
 
   constructor(context: StandbyContext) {
     this.#context = context;
@@ -57,17 +59,18 @@ export class SuccessorWatch {
     const hasOther = config.follow.endpoints.length > 0;
     const isNeeded = this.#context.isLeader() && hasOther && !machine.following.isActive;
     if (!isNeeded) this.stop();
-    else if (this.#ending === null) {
-      this.#ending = new AbortController();
-      void this.#watch(this.#ending.signal);
+    else if (this.#watching === null) {
+      this.#watching = new AbortController();
+      void this.#watch(this.#watching.signal);
+      // After a takeover, the record still describes the cluster that this one has followed.
       if (machine.following.record.source === FollowSource.etcd)
-        void this.#keepLeases(this.#ending.signal);
+        void this.#keepLeases(this.#watching.signal);
     }
   }
 
   stop(): void {
-    this.#ending?.abort();
-    this.#ending = null;
+    this.#watching?.abort();
+    this.#watching = null;
     this.doubt = null;
   }
 
@@ -125,6 +128,7 @@ export class SuccessorWatch {
     // If the successor took over in a switch, reuse the ID of that switch's alarm. This cluster can then still follow the
     // successor, provided that nothing was written here since.
     const id = isFreezeId(successor.freezeId) ? successor.freezeId : freezeId(randomInt(2 ** 32));
+    // A freeze is a CORRUPT alarm with the freeze's ID in place of a member's: see src/api/freeze-alarm.ts.
     await raiseAlarm(this.#context, AlarmType.corrupt, id);
     this.#context.logger.error(
       { by },

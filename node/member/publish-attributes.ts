@@ -9,34 +9,36 @@ const RETRY_MS = 1_000;
 
 export class AttributesPublisher {
   readonly #context: Replica;
-  #published = false;
+  #isPublishingOrDone = false;
 
   constructor(context: Replica) {
     this.#context = context;
   }
 
   /**
-   * Proposes the name and URLs, unless the member list already has them. Called when there is a leader. Retries after a failure.
+   * Proposes the name and URLs, unless the member list already has them. Called whenever the member learns of a leader. After a
+   * failure, it retries with a timer if there is a leader, and otherwise waits for the next call.
    */
   async publish(): Promise<void> {
-    if (this.#published) return;
-    this.#published = true;
+    if (this.#isPublishingOrDone) return;
+    this.#isPublishingOrDone = true;
     const { config, identity, machine } = this.#context;
     const { memberId: id } = identity;
     const { name } = config;
     // etcd lists them sorted.
     const clientUrls = config.advertiseClientUrls.toSorted();
-    const known = machine.members.get(id);
-    if (known?.name === name && known.clientUrls.join() === clientUrls.join()) return;
+    const listed = machine.members.get(id);
+    if (listed?.name === name && listed.clientUrls.join() === clientUrls.join()) return;
     try {
-      // The member has just learned the leader's term, and writes it at the end of this turn of the event loop. Wait until the
-      // term is on disk. A disk without a term then proves that the member has never published anything.
+      // A member that starts without a term on its disk concludes that it has never published anything (`node/admission`). So the
+      // term must be on disk first. The member has just learned it from the leader, and writes it at the end of this turn of the
+      // event loop.
       await new Promise((resolve) => setImmediate(resolve));
       await this.#context.loop.saved();
       const body = Buffer.from(encodeMemberAttributes({ id, name, clientUrls }));
       await proposeInternal(this.#context, CommandField.memberAttributes, body);
     } catch {
-      this.#published = false; // retried with the next leader
+      this.#isPublishingOrDone = false;
       if (this.#context.leader() !== NO_MEMBER)
         setTimeout(() => void this.publish(), RETRY_MS).unref();
     }

@@ -1,6 +1,9 @@
 /**
  * Identifies the user of a call while authentication is on: from the call's token, or else from the client certificate. A call
  * that a peer has forwarded may also have a login, with which that peer says which user it has authenticated.
+ *
+ * As in etcd, a token is either a JWT or a simple token, which each member looks up in its memory. The auth revision increases
+ * with every change of users or roles.
  */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import type { Login } from "../../src/api/gen/peer.ts";
@@ -13,6 +16,7 @@ import { ForwardedCall } from "./forward/forwarded-call.ts";
 
 /** An authenticated caller. A name from a certificate may be empty, or may belong to no user. */
 export interface Principal extends Origin {
+  /** Only the entries that a member proposes for itself, without a caller, are its `own`. */
   readonly own: false;
   /** The hash of the user's password when the call was authenticated. Null for a user from a certificate. */
   readonly credential: Uint8Array | null;
@@ -26,8 +30,8 @@ export type Identification =
 type Credentials = Pick<ServerCall, "header" | "certificate">;
 
 const ANONYMOUS: Identification = { kind: "denied", error: API_ERRORS.userEmpty };
-const INVALID: Identification = { kind: "denied", error: API_ERRORS.invalidAuthToken };
-const OLD: Identification = { kind: "denied", error: API_ERRORS.authOldRevision };
+const INVALID_TOKEN: Identification = { kind: "denied", error: API_ERRORS.invalidAuthToken };
+const OLD_AUTH_REVISION: Identification = { kind: "denied", error: API_ERRORS.authOldRevision };
 
 const BEARER = "Bearer ";
 const NO_CREDENTIAL = new Uint8Array(0);
@@ -40,17 +44,17 @@ export function identify(context: CallContext, call: Credentials): Identificatio
   const { scheme } = context.authenticator;
   if (scheme.kind === "simple") {
     const parts = parseToken(token);
-    if (parts === null) return INVALID;
+    if (parts === null) return INVALID_TOKEN;
     const user = auth.tokens.use(parts, performance.now(), scheme.ttlMs);
     // If the token has expired here, the peer that forwarded the call may still know it.
     return user === null
       ? identifyByPeer(context, call)
-      : known(context, user, auth.users.get(user));
+      : identifiedAs(context, user, auth.users.get(user));
   }
   const claims = scheme.kind === "none" ? null : scheme.jwt.verify(token, Date.now());
-  if (claims === null) return INVALID;
-  if (claims.revision !== auth.revision) return OLD;
-  return known(context, claims.user, auth.users.get(claims.user));
+  if (claims === null) return INVALID_TOKEN;
+  if (claims.revision !== auth.revision) return OLD_AUTH_REVISION;
+  return identifiedAs(context, claims.user, auth.users.get(claims.user));
 }
 
 /**
@@ -68,8 +72,8 @@ export function toLogin({ user, credential }: Principal): Login {
 }
 
 /**
- * Returns the principal of a peer's login. Check it with `lostIdentity`, because the peer that authenticated the user may be
- * behind.
+ * Returns the principal of a peer's login. Check it with `lostIdentity`: the peer may not yet have applied the user's deletion or
+ * new password.
  */
 export function fromLogin({ machine }: CallContext, { user, credential }: Login): Principal {
   const authRevision = machine.auth.revision;
@@ -99,9 +103,10 @@ export function isTokenAhead(context: CallContext, call: ServerCall): boolean {
 }
 
 /**
- * Returns an error if an open stream has lost its identity, and null otherwise. That happens when authentication is enabled, or
- * when the user of the stream's token is deleted or gets another password. A certificate stays valid without a user. Permissions
- * are checked separately.
+ * Returns an error if an open stream has lost its identity, and null otherwise. Permissions are checked separately. The identity
+ * is lost in these cases:
+ * - The stream has no principal, and authentication has been enabled since it was opened.
+ * - The user of the stream's token was deleted, or has another password. A certificate stays valid without a user.
  */
 export function lostIdentity(context: CallContext, principal: Principal | null): ApiError | null {
   const { auth } = context.machine;
@@ -109,8 +114,9 @@ export function lostIdentity(context: CallContext, principal: Principal | null):
   if (principal === null) return API_ERRORS.userEmpty;
   if (principal.credential === null) return null;
   const user = auth.users.get(principal.user);
-  const same = user !== null && Buffer.compare(user.password, principal.credential) === 0;
-  return same ? null : API_ERRORS.invalidAuthToken;
+  const hasSamePassword =
+    user !== null && Buffer.compare(user.password, principal.credential) === 0;
+  return hasSamePassword ? null : API_ERRORS.invalidAuthToken;
 }
 
 /** Returns an error if users or roles have changed since the caller was authorized, and null otherwise. */
@@ -122,15 +128,19 @@ export function outdated(context: CallContext, principal: Principal | null): Api
 }
 
 /**
- * Returns the origin for the entry of a request that any certificate may send. If the certificate's name is not a user, the
- * member proposes the request as its own, because every release rejects entries with such a name.
+ * Returns the origin under which to propose a request that needs no permission, such as a lease grant. A caller may send such a
+ * request with a certificate whose name is not a user, but every release rejects an entry with such a name. So in that case, the
+ * member proposes the request as its own.
  */
 export function vouchedFor(context: CallContext, principal: Principal | null): Origin | null {
   const isNoUser = principal !== null && context.machine.auth.users.get(principal.user) === null;
   return isNoUser ? INTERNAL_ORIGIN : principal;
 }
 
-/** Returns the same principal at the current revision of users and roles. This neither prolongs a token nor concerns leases. */
+/**
+ * Returns the same principal at the current auth revision, so that a long stream can be checked against the current permissions.
+ * Does not prolong a token.
+ */
 export function renewed(context: CallContext, principal: Principal): Principal {
   return { ...principal, authRevision: context.machine.auth.revision };
 }
@@ -168,18 +178,18 @@ function identifyByCertificate(context: CallContext, call: Credentials): Identif
     return ANONYMOUS;
   if (call.certificate === null) return ANONYMOUS;
   const name = call.certificate.subject.CN;
-  return known(context, typeof name === "string" ? name : "", null);
+  return identifiedAs(context, typeof name === "string" ? name : "", null);
 }
 
 /** Accepts the user whom the forwarding peer has authenticated. Only the peer port creates a `ForwardedCall`. */
 function identifyByPeer(context: CallContext, call: Credentials): Identification {
-  const denied = hasToken(call) ? INVALID : ANONYMOUS;
+  const denied = hasToken(call) ? INVALID_TOKEN : ANONYMOUS;
   if (!(call instanceof ForwardedCall) || call.head.login === null) return denied;
   const principal = fromLogin(context, call.head.login);
   return lostIdentity(context, principal) === null ? { kind: "known", principal } : denied;
 }
 
-function known(context: CallContext, user: string, record: User | null): Identification {
+function identifiedAs(context: CallContext, user: string, record: User | null): Identification {
   const authRevision = context.machine.auth.revision;
   const credential = record?.password ?? null;
   return { kind: "known", principal: { user, authRevision, own: false, credential } };

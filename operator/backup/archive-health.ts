@@ -35,6 +35,14 @@ export interface ArchiveFacts {
 const MINUTE_MS = 60_000;
 const DAY_MS = 86_400_000;
 const PERIODS_MS = { Never: null, Daily: DAY_MS, Weekly: 7 * DAY_MS } as const;
+/** The most gaps that the schema of the status allows. */
+const GAPS_MAX = 16;
+/** The fields of the status that change all the time while the archive works. */
+const PROGRESS_FIELDS = {
+  time: "restorableTo",
+  seconds: "lagSeconds",
+  counter: "revision",
+} as const;
 
 /** Returns the time between two proofs, or null if the spec turns them off. */
 export function proofPeriodMs({ prove }: Pick<DefaultedArchiveSpec, "prove">): number | null {
@@ -48,12 +56,13 @@ export function proofPeriodMs({ prove }: Pick<DefaultedArchiveSpec, "prove">): n
 export function archiveState(facts: ArchiveFacts): ArchiveState {
   const [status, reason, message] = judge(facts);
   const lastKnown = facts.report.known ? statusOf(facts.report.value) : facts.before;
+  // The previous message is dropped. The status has a message only while the condition is not True.
   const { message: _, ...fields } = lastKnown ?? {};
   const next: ArchiveStatus = { ...fields, ...(status === "True" ? {} : { message }) };
   return {
     condition: { type: "ArchiveReady", status, reason, message },
     // Keeps the previous status if the archive has only advanced by less than a minute.
-    status: isStill(facts.before, next, PROGRESS) ? facts.before : next,
+    status: isStill(facts.before, next, PROGRESS_FIELDS) ? facts.before : next,
   };
 }
 
@@ -96,6 +105,7 @@ function judge(facts: ArchiveFacts): Judgment {
   );
 }
 
+/** Reports an archive that has no full snapshot yet, or that is too far behind the cluster. */
 function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null {
   const restorableTo = report.known ? report.value.restorableTo : (before?.restorableTo ?? null);
   const why = report.known ? (report.value.problem?.message ?? "") : report.why;
@@ -104,7 +114,8 @@ function judgeLag({ now, spec, report, before }: ArchiveFacts): Judgment | null 
     return ["False", "Behind", `no full snapshot is complete yet${because}`];
   const lagSeconds = report.known ? report.value.lagSeconds : null;
   const lagMs = lagSeconds === null ? now - Date.parse(restorableTo) : lagSeconds * 1000;
-  // While the pod does not answer, the lag comes from the previous status, which can be a minute old.
+  // The archive may lag by a minute plus two of its intervals. While the pod does not answer, it gets another minute, because the
+  // lag then comes from the previous status, which can be that old.
   const statusAgeMsMax = lagSeconds === null ? MINUTE_MS : 0;
   const lagMsMax = MINUTE_MS + 2 * durationMs(spec.interval) + statusAgeMsMax;
   if (lagMs <= lagMsMax) return null;
@@ -132,6 +143,7 @@ function judgeGaps({ report }: ArchiveFacts): Judgment | null {
       ];
 }
 
+/** Reports a proof that has failed or is overdue. */
 function judgeProof({
   now,
   spec,
@@ -144,9 +156,9 @@ function judgeProof({
   if (periodMs === null) return null;
   if (proofFailure !== null)
     return ["False", "NotProved", `the last test restore failed: ${proofFailure}`];
-  const proved = report.known ? report.value.provedAt : (before?.provedAt ?? null);
+  const provedAt = report.known ? report.value.provedAt : (before?.provedAt ?? null);
   // Two periods may pass after the last successful proof. If there has been none, they count from the start of the archive.
-  const countedFrom = Math.max(since, Date.parse(proved ?? "") || 0);
+  const countedFrom = Math.max(since, Date.parse(provedAt ?? "") || 0);
   if (now - countedFrom <= 2 * periodMs) return null;
   return [
     "False",
@@ -166,8 +178,3 @@ export function statusOf(report: ArchiveReport): ArchiveStatus {
     ...(provedAt === null ? {} : { provedAt }),
   };
 }
-
-/** The most gaps that the schema of the status allows. */
-const GAPS_MAX = 16;
-/** The fields of the status that change all the time while the archive works. */
-const PROGRESS = { time: "restorableTo", seconds: "lagSeconds", counter: "revision" } as const;

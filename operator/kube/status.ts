@@ -13,7 +13,7 @@ export interface Status {
 /** Validation errors list every invalid field; longer messages are cut. */
 const TEXT_CHARS_MAX = 3000;
 
-const CODES: Readonly<Record<number, KubeErrorCode>> = {
+const CODES_BY_HTTP_STATUS: Readonly<Record<number, KubeErrorCode>> = {
   400: "invalid",
   401: "unauthorized",
   403: "forbidden",
@@ -51,11 +51,11 @@ export function errorOf(status: number, body: unknown, retryAfter: number | null
   );
 }
 
-function codeOf(status: number, reason: string | undefined): KubeErrorCode {
+function codeOf(httpStatus: number, reason: string | undefined): KubeErrorCode {
   if (reason === "AlreadyExists") return "alreadyExists";
   if (reason === "Timeout" || reason === "ServerTimeout") return "timeout";
   if (reason === "Expired" || reason === "Gone") return "expired";
-  const code = CODES[status];
+  const code = CODES_BY_HTTP_STATUS[httpStatus];
   if (code !== undefined) return code;
-  return status >= 400 && status < 500 ? "invalid" : "internal";
+  return httpStatus >= 400 && httpStatus < 500 ? "invalid" : "internal";
 }

@@ -36,12 +36,14 @@ export const FOLLOW_ERRORS: Readonly<Record<FollowErrorName, ApiError>> = {
   ),
   notFollowing: quorateError(precondition, "this cluster follows no other one"),
   alreadyFollowing: quorateError(precondition, "this cluster follows another one already"),
+  /** For a request to follow after a switch, if this cluster does not have the freeze that the request names. */
   notFrozen: quorateError(precondition, "this cluster was not frozen by that switch"),
   switching: quorateError(precondition, "a switch is in progress"),
   switchEnded: quorateError(precondition, "that switch was given up, or has ended"),
-  /** An entry or a revision of the source came out of order. The reader begins again after the stored position. */
+  /** For an entry or a revision of the source that skips one. The source is then read again after the stored position. */
   gap: quorateError(precondition, "the source's next entry or revision is missing"),
   diverged: quorateError(precondition, "the data no longer match those of the followed cluster"),
+  /** For a request to downgrade the cluster. */
   downgrade: quorateError(
     precondition,
     "the log has entries of a cluster that follows another one, which older releases cannot apply: downgrade once it no longer has them",
@@ -51,7 +53,7 @@ export const FOLLOW_ERRORS: Readonly<Record<FollowErrorName, ApiError>> = {
     precondition,
     "this cluster is frozen: another one has taken over from it, or is about to. Use that one",
   ),
-  /** For linearizable reads and watches of a cluster whose source was frozen by a third cluster. */
+  /** For linearizable reads and watches of a following cluster, when some other cluster has taken over from its source. */
   sourceFrozen: quorateError(
     precondition,
     "another cluster has taken over from the followed one, or is about to. Use that one",

@@ -49,6 +49,7 @@ export class ValueBackend implements Backend, Values {
   readonly #reader: ValueReader;
   readonly #tidier: Tidier;
   readonly #tidying = new TaskQueue();
+  /** Aborted by `close`. */
   readonly #closed = new AbortController();
 
   /**
@@ -61,7 +62,8 @@ export class ValueBackend implements Backend, Values {
   ): Promise<ValueBackend> {
     try {
       return await withStorageErrors(`open the value files in ${directory}`, async () => {
-        // If the store has the file SEPARATED or has no revisions, LevelDB holds no large record that would need a conversion.
+        // In two cases, the tidier need not search LevelDB for large records to move to value files: the marker file SEPARATED
+        // says that there are none, or the store has no revisions.
         const isMarked = (await readdir(directory)).includes(SEPARATED);
         const isEmpty = (await newestRevision(records)).main < 0;
         const files = await recoverFiles(directory, records, valueFileBytes);
@@ -129,6 +131,7 @@ export class ValueBackend implements Backend, Values {
     const stored = this.#records.getSync(key);
     const summary = stored === undefined ? null : summaryOf(key, stored);
     if (summary === null) return stored;
+    // The record is in a value file. Return it as LevelDB would store it: the payload, followed by its CRC.
     const { file, at } = placeOf(this.#files.all, key, summary);
     const { main, sub } = file.index.positionAt(at);
     const value = Buffer.allocUnsafe(summary.size + CRC_BYTES);
@@ -139,23 +142,24 @@ export class ValueBackend implements Backend, Values {
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     const values = await this.#records.getMany(keys);
-    const isWhole = values.every(
+    const hasNoSummaries = values.every(
       (value, at) => value === undefined || summaryOf(keys[at] as Uint8Array, value) === null,
     );
-    if (isWhole) return values;
-    // Read the puts again through a view, because the value files may have changed since LevelDB returned the summaries.
+    if (hasNoSummaries) return values;
+    // Some records are in value files, which may have changed since LevelDB returned the summaries. So read all puts again
+    // through a view, which sees LevelDB and the files at the same moment.
     const view = this.view();
     try {
-      const again = await view.getMany(keys.filter(isPutKey));
+      const puts = await view.getMany(keys.filter(isPutKey));
       let next = 0;
-      return keys.map((key, at) => (isPutKey(key) ? again[next++] : values[at]));
+      return keys.map((key, at) => (isPutKey(key) ? puts[next++] : values[at]));
     } finally {
       await view.close();
     }
   }
 
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
-    // The records that are in value files are read from there, and the rest from LevelDB.
+    // The records that are in value files are read from there, and the rest from LevelDB. Unless `isUsed`, no such file exists.
     const found = Array.from<Uint8Array | undefined>({ length: keys.count });
     const reads: ValueRead[] = [];
     for (let at = 0; at < keys.count && this.isUsed; at++) {
@@ -167,23 +171,24 @@ export class ValueBackend implements Backend, Values {
       found[at] = into;
       reads.push({ ...position, into, at: 0 });
     }
-    if (reads.length === 0) return await this.#getWhole(keys);
+    if (reads.length === 0) return await this.#getFromLevel(keys);
     const placesInLevel = [...found.keys()].filter((at) => found[at] === undefined);
     const bytes = Buffer.concat(placesInLevel.map((at) => keyAt(keys, at)));
     const count = placesInLevel.length;
-    const [whole] = await Promise.all([
-      count === 0 ? [] : this.#getWhole({ ...keys, bytes, count }),
+    const [fromLevel] = await Promise.all([
+      count === 0 ? [] : this.#getFromLevel({ ...keys, bytes, count }),
       this.readMany(reads),
     ]);
-    for (const [at, payload] of whole.entries()) found[placesInLevel[at] as number] = payload;
+    for (const [at, payload] of fromLevel.entries()) found[placesInLevel[at] as number] = payload;
     return found as Uint8Array[];
   }
 
   /**
-   * Reads records that the caller has not found in a value file. During and after a conversion, LevelDB's tables may still have
-   * their summaries, which look like damage. The records are then read again with `getMany`.
+   * Reads records that the caller has not found in a value file. The fast read may still find a summary in LevelDB's tables,
+   * during and after a conversion, and reports it as corruption. So after such an error, the records are read again with
+   * `getMany`, which understands summaries.
    */
-  async #getWhole(keys: PackedKeys): Promise<readonly Uint8Array[]> {
+  async #getFromLevel(keys: PackedKeys): Promise<readonly Uint8Array[]> {
     try {
       return await this.#records.getImmutable(keys);
     } catch (error) {
@@ -290,6 +295,7 @@ export class ValueBackend implements Backend, Values {
     this.#files.isClosing = true;
     // The empty task waits for the tidier's current step.
     await this.#tidying.run(async () => {});
+    // Close the files between two commits, never during one.
     await this.#writer.between(async () => {
       try {
         await this.#records.close();

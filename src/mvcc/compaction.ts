@@ -4,7 +4,9 @@
  * between two turns of the event loop.
  *
  * A compaction also computes the hash that HashKV returns at its revision, because the records for that hash are gone afterward.
- * The backend's bucket `meta` has the progress:
+ *
+ * As in etcd, a record has a `main` revision, that of its write, and a `sub` revision. A compaction is at a main revision. The
+ * backend's bucket `meta` has the progress:
  *
  * ```
  * meta "scheduledCompactRev" -> main, 8 bytes big-endian     written when the entry is applied
@@ -77,7 +79,7 @@ interface Job {
   /** The revision to compact at. It rises if later compactions are merged into this job while it waits. */
   main: number;
   /** The compact revision before this compaction. */
-  readonly before: number;
+  readonly previousMain: number;
   /**
    * Whether the previous compaction had finished when this one was scheduled. Only then does this job see all records since that
    * compaction, and compute a valid hash.
@@ -88,9 +90,11 @@ interface Job {
 
 /** The state of the job that is removing records. */
 interface Removal {
+  /** Tells which records this compaction must keep. */
   readonly retained: Retained;
   readonly hasher: HistoryHasher;
-  readonly kept: KeptRuns;
+  /** Collects the records that were kept so far, as runs for the next compaction. */
+  readonly keptRuns: KeptRuns;
   /** Pause that is due but was too short for a timer. It adds up from slice to slice. */
   owedMs: number;
 }
@@ -118,8 +122,9 @@ export class Compactor {
   readonly #onFatal: (error: unknown) => void;
   readonly #jobs: Job[] = [];
   #running: Promise<void> = Promise.resolve();
-  /** Empty after a start, so the first compaction reads all records. */
-  #kept = new KeptRuns(0);
+  /** The runs that the last compaction has kept. Empty after a start, so the first compaction reads all records. */
+  #previousRuns = new KeptRuns(0);
+  /** See `CompactionProgress`. */
   #finished: number;
   #scheduled: number;
 
@@ -157,14 +162,14 @@ export class Compactor {
   /** Called while the entry is applied. `done` resolves when all records are removed. */
   compact(main: number): CompactOutcome {
     const core = this.#core;
-    const before = core.compactRevision;
-    if (main <= before) return { kind: "compacted", compactRevision: before };
+    const previousMain = core.compactRevision;
+    if (main <= previousMain) return { kind: "compacted", compactRevision: previousMain };
     if (main > core.revision) return { kind: "future", revision: core.revision };
     core.compactRevision = main;
     core.buffer.put(Bucket.meta, SCHEDULED, encodeRevision(main));
     const hasValidHash = this.#scheduled === this.#finished;
     this.#scheduled = main;
-    return { kind: "scheduled", done: this.#enqueue(main, before, hasValidHash) };
+    return { kind: "scheduled", done: this.#enqueue(main, previousMain, hasValidHash) };
   }
 
   /** Resolves when the current slice has ended. `core.closed` must be set before. */
@@ -173,7 +178,7 @@ export class Compactor {
     await this.#running;
   }
 
-  #enqueue(main: number, before: number, hasValidHash: boolean): Promise<void> {
+  #enqueue(main: number, previousMain: number, hasValidHash: boolean): Promise<void> {
     // The first job is running, and any others are waiting.
     const waiting = this.#jobs.length > 1 ? this.#jobs.at(-1) : undefined;
     if (waiting?.hasValidHash === false) {
@@ -184,7 +189,7 @@ export class Compactor {
     }
     const done = deferred<void>();
     done.promise.catch(() => {});
-    this.#jobs.push({ main, before, hasValidHash, done });
+    this.#jobs.push({ main, previousMain, hasValidHash, done });
     if (this.#jobs.length === 1) this.#running = this.#run();
     return done.promise;
   }
@@ -218,7 +223,7 @@ export class Compactor {
     await core.buffer.drain();
     if (core.closed) return false;
     const retained = new Retained(core.index, main);
-    const previousRuns = this.#kept;
+    const previousRuns = this.#previousRuns;
     // Visit every key, to find the revisions that stay and the runs that lose a record. Returning false continues the walk.
     await anySlot(core, (leaf, slot) => {
       retained.add(leaf, slot);
@@ -226,22 +231,25 @@ export class Compactor {
       return false;
     });
     if (core.closed) return false;
-    const hasher = new HistoryHasher(job.before, main, null);
-    const removal: Removal = { retained, hasher, kept: new KeptRuns(main), owedMs: 0 };
+    const hasher = new HistoryHasher(job.previousMain, main, null);
+    const removal: Removal = { retained, hasher, keptRuns: new KeptRuns(main), owedMs: 0 };
     const isFinished = await this.#removeAll(removal, previousRuns.steps(main));
     if (!isFinished) return false;
-    this.#kept = removal.kept;
+    this.#previousRuns = removal.keptRuns;
     await this.#waitForWrite();
     if (core.closed) return false;
     core.buffer.put(Bucket.meta, FINISHED, encodeRevision(main));
-    this.#seal();
+    this.#allowCommit();
     this.#finished = main;
     await this.#compactIndex(main);
     if (job.hasValidHash) this.#recentHashes.add(hasher.finish());
     return true;
   }
 
-  /** Each step is either a range of revisions to read, or a run to take over unread. Returns false if the store was closed. */
+  /**
+   * Works through the steps in order. A step with an `end` is a range of revisions to read. Any other step is a run that loses no
+   * record, so its known hash is used instead. Returns false if the store was closed.
+   */
   async #removeAll(removal: Removal, steps: Iterable<Step>): Promise<boolean> {
     const core = this.#core;
     const view = core.backend.view();
@@ -258,7 +266,7 @@ export class Compactor {
           if (!isFinished) return false;
         } else {
           removal.hasher.addPart(step);
-          removal.kept.add(step);
+          removal.keptRuns.add(step);
           if (++runs % SLICE_RUNS === 0) await core.scheduler.turn();
         }
         if (core.closed) return false;
@@ -285,7 +293,7 @@ export class Compactor {
       if (batch.length === 0) return true;
       const began = core.scheduler.now();
       for (const row of batch) this.#hashAndMaybeRemove(row, removal);
-      this.#seal();
+      this.#allowCommit();
       this.#observer?.onRows(core.scheduler.now() - began);
       if (!isHurried) removal.owedMs += (pauseMs * batch.length) / rowsMax;
       const sleepMs = Math.floor(removal.owedMs);
@@ -295,19 +303,23 @@ export class Compactor {
   }
 
   /** Adds a record to the hash if it belongs there, and then either deletes it or adds it to the kept runs. */
-  #hashAndMaybeRemove([recordKey, value]: BackendRow, { retained, hasher, kept }: Removal): void {
+  #hashAndMaybeRemove(
+    [recordKey, value]: BackendRow,
+    { retained, hasher, keptRuns }: Removal,
+  ): void {
     const core = this.#core;
     // For a record in a value file, LevelDB has only a summary. Its `head` is the record without the value.
     const summary = summaryOf(recordKey, value);
     const head = summary?.head ?? checkedPayload(recordKey, value);
     const revisionKey = recordKey.subarray(1);
-    const at = readRevisionKey(revisionKey);
-    const isRetained = retained.has(at, head);
-    const part = hashPartOf(revisionKey, summary ?? head);
-    // If a compaction keeps nothing at all, etcd excludes nothing from its hash.
-    if (hasher.includes(at, () => isRetained || retained.isEmpty)) hasher.addPart(part);
+    const revision = readRevisionKey(revisionKey);
+    const isRetained = retained.has(revision, head);
+    const hashPart = hashPartOf(revisionKey, summary ?? head);
+    // The hash must equal etcd's. Of the records up to the previous compaction, etcd hashes only those that this one keeps, but
+    // if this one keeps nothing at all, etcd skips that filter.
+    if (hasher.includes(revision, () => isRetained || retained.isEmpty)) hasher.addPart(hashPart);
     if (isRetained) {
-      kept.add({ from: at.main, records: 1, crc: part.crc, bytes: part.bytes });
+      keptRuns.add({ from: revision.main, records: 1, crc: hashPart.crc, bytes: hashPart.bytes });
       return;
     }
     core.buffer.delete(Bucket.keys, revisionKey, summary ?? head);
@@ -327,13 +339,16 @@ export class Compactor {
     }
   }
 
-  /** Waits for the end of a long write. Sealing the buffer for a commit during the write would commit only part of an entry. */
+  /**
+   * Waits for the end of a write that takes several turns. `#allowCommit` during it would let only part of its entry be
+   * committed.
+   */
   async #waitForWrite(): Promise<void> {
     while (this.#core.writing && !this.#core.closed) await this.#core.scheduler.turn();
   }
 
   /** Allows the buffer to commit the changes so far to the backend. They count as part of the last applied entry. */
-  #seal(): void {
+  #allowCommit(): void {
     const { buffer } = this.#core;
     buffer.seal(buffer.appliedIndex, buffer.term);
   }

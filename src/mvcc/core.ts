@@ -1,4 +1,7 @@
-/** The state that the parts of the store share. */
+/**
+ * The state that the parts of the MVCC store share, such as reads, writes, and compaction. As in etcd, a change is identified by
+ * `main`, the revision of its write, and `sub`, its number within that write.
+ */
 import type { Backend } from "../backend/backend.ts";
 import type { BackendBuffer } from "../backend/buffer.ts";
 import { SUB_MAX } from "./key-index.ts";
@@ -38,6 +41,7 @@ export class Core {
   /** Collects writes, and commits them to `backend` in batches. */
   readonly buffer: BackendBuffer;
   readonly scheduler: Scheduler;
+  /** All keys in memory, each with the revisions of its versions. */
   readonly index: TreeIndex;
   /** The changes that are applied, but not committed to `backend` yet. */
   readonly pending: PendingChanges = new PendingChanges();
@@ -60,7 +64,10 @@ export class Core {
   revision: Revision = FIRST_REVISION;
   /** Set when a compaction is applied, before its records are removed. Invariant: <= revision. */
   compactRevision: number = NEVER_COMPACTED;
-  /** The main and the sub revision of the newest change in the index. During a write, `headMain` is above `revision`. */
+  /**
+   * The head: the position of the newest change in the index. During a write, `headMain` is above `revision`. A `headSub` of
+   * `SUB_MAX` stands for the end of the main revision.
+   */
   headMain: number = FIRST_REVISION;
   headSub: number = SUB_MAX;
   /** Whether a write is in progress. A long one takes several turns of the event loop. */
@@ -90,7 +97,7 @@ export class Core {
     buffer.onCommitted((index) => this.pending.removeCommitted(index));
   }
 
-  /** Whether `position` sees the newest version of every key in the index. */
+  /** Whether `position` is at or after the head, so that a reader there sees the newest version of every key. */
   isHead(position: Position): boolean {
     return (
       position.main > this.headMain ||

@@ -1,7 +1,10 @@
 /**
- * Loads records by revision. A record is in one of three places: pending (in memory, not yet written to the backend), in a value
- * file, or in LevelDB. `values.sizeOf` returns -1 unless it is in a value file. The small loads of one turn of the event loop
- * share one call into the backend.
+ * Loads the records that reads return. Each put has one record, its encoded KeyValue. The record is identified by `main`, the
+ * revision of the write, and `sub`, the number of the change within that write. Lists of records are passed as two parallel
+ * arrays, `mains` and `subs`.
+ *
+ * A record is in one of three places: pending (in memory, not yet written to the backend), in a value file, or in LevelDB.
+ * `values.sizeOf` returns -1 unless it is in a value file.
  */
 import { deferred, type Deferred } from "../base/deferred.ts";
 import type { Backend, PackedFields, PackedKeys } from "../backend/backend.ts";
@@ -11,8 +14,10 @@ import type { PendingChanges } from "./pending.ts";
 import { REVISION_KEY_BYTES, type Revision, toRevisionKey, writeRevisionKey } from "./revision.ts";
 
 const KEYS_PER_READ = 256;
+/** A record's key is one byte for the bucket, followed by the revision. */
 const KEY_BYTES = 1 + REVISION_KEY_BYTES;
 
+/** A call of `load` that waits to share one read of the backend with other calls. */
 interface Load {
   readonly recordKeys: readonly Uint8Array[];
   readonly done: Deferred<Uint8Array[]>;
@@ -20,7 +25,10 @@ interface Load {
 
 /** The result of `loadFields`. It lacks the records that the backend could not return as fields. */
 export interface StoredFields {
-  /** `parts` has the records sorted by revision. `order[n]` is the position in the request of the nth revision in that order. */
+  /**
+   * `parts` has the records sorted by revision, and `order` has the position of each in the request. For a request of the
+   * revisions 7, 3, and 5, `order` is [1, 2, 0].
+   */
   readonly order: ArrayLike<number>;
   readonly parts: readonly PackedFields[];
 }
@@ -80,8 +88,11 @@ export class StoredRecords {
   }
 
   /**
-   * The records of puts that are neither cached nor pending, in the requested order. They must be in the index, and pinned or not
-   * compacted. Rejects with "corruption" if one is absent or damaged.
+   * Reads the records of puts from the backend, and returns them in the requested order. Small loads from LevelDB that are
+   * started together share one call into the backend. Rejects with "corruption" if a record is absent or damaged.
+   *
+   * The puts must be in the index, and no longer pending. If their revisions are compacted, the caller must hold a pin
+   * (`pins.ts`), which keeps the compaction from removing the records.
    */
   async load(mains: readonly number[], subs: readonly number[]): Promise<Uint8Array[]> {
     if (mains.length > KEYS_PER_READ || this.#hasAnyInValueFile(mains, subs))
@@ -100,7 +111,10 @@ export class StoredRecords {
     return await done.promise;
   }
 
-  /** Loads the records of hundreds of puts as protobuf fields with the tag `tag`. The backend may leave some records out. */
+  /**
+   * Loads the records of hundreds of puts for a large range, already encoded as fields of the response, with the protobuf tag
+   * `tag`. The backend may leave some records out. The caller reads those with `load`.
+   */
   async loadFields(
     mains: ArrayLike<number>,
     subs: ArrayLike<number>,
@@ -185,14 +199,19 @@ function packKeys(
   const count = mains.length;
   const bytes = Buffer.allocUnsafe(count * KEY_BYTES);
   for (let at = 0; at < count; at++) {
-    const place = order[at] as number;
+    const position = order[at] as number;
     bytes[at * KEY_BYTES] = Bucket.keys;
-    writeRevisionKey(bytes, mains[place] as number, subs[place] as number, at * KEY_BYTES + 1);
+    writeRevisionKey(
+      bytes,
+      mains[position] as number,
+      subs[position] as number,
+      at * KEY_BYTES + 1,
+    );
   }
   return { bytes, keyBytes: KEY_BYTES, count };
 }
 
-/** The positions of the revisions, sorted from the lowest revision to the highest. */
+/** Returns the positions in `mains` and `subs`, sorted from the lowest revision to the highest. See `StoredFields.order`. */
 function revisionOrder(mains: ArrayLike<number>, subs: ArrayLike<number>): ArrayLike<number> {
   const count = mains.length;
   let [low, high, subMax] = [Number.POSITIVE_INFINITY, 0, 0];
@@ -205,21 +224,22 @@ function revisionOrder(mains: ArrayLike<number>, subs: ArrayLike<number>): Array
     if (sub > subMax) subMax = sub;
   }
   if (isAscending) {
-    const places = new Uint32Array(count);
-    for (let at = 0; at < count; at++) places[at] = at;
-    return places;
+    const positions = new Uint32Array(count);
+    for (let at = 0; at < count; at++) positions[at] = at;
+    return positions;
   }
-  const step = (subMax + 1) * count;
-  // The combined numbers below would not be exact, so sort with a comparison function instead.
-  if ((high - low + 1) * step > Number.MAX_SAFE_INTEGER) {
+  // A typed array sorts without a comparison function. So each revision is packed with its position into one number with three
+  // "digits": main - low, sub, and the position. After the sort, `% count` extracts the position again.
+  const mainWeight = (subMax + 1) * count;
+  const isTooLargeToPack = (high - low + 1) * mainWeight > Number.MAX_SAFE_INTEGER;
+  if (isTooLargeToPack) {
     const compare = (a: number, b: number): number =>
       (mains[a] as number) - (mains[b] as number) || (subs[a] as number) - (subs[b] as number);
     return Array.from(mains, (_, at) => at).toSorted(compare);
   }
-  // Revision and position are combined into one number, which can be sorted without a comparison function.
   const order = new Float64Array(count);
   for (let at = 0; at < count; at++) {
-    order[at] = ((mains[at] as number) - low) * step + (subs[at] as number) * count + at;
+    order[at] = ((mains[at] as number) - low) * mainWeight + (subs[at] as number) * count + at;
   }
   order.sort();
   for (let at = 0; at < count; at++) order[at] = (order[at] as number) % count;

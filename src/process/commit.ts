@@ -42,7 +42,10 @@ function commitOfSources(): string {
     ...BUILD_INPUTS,
   );
   const head = /^# branch\.oid ([0-9a-f]+)$/m.exec(status)?.[1];
-  if (head === undefined) return ARCHIVED.startsWith("$") ? "unknown" : ARCHIVED;
+  if (head === undefined) {
+    const isStillPlaceholder = ARCHIVED.startsWith("$");
+    return isStillPlaceholder ? "unknown" : ARCHIVED;
+  }
   // Each line that is not a header (`#`) names a changed or untracked file.
   return /^[^#\n]/m.test(status) ? `${head}-dirty` : head;
 }

@@ -9,26 +9,31 @@ import { postponeCollections } from "./collect-garbage.ts";
 
 /** Installs the listeners that make an exit prompt. Each program calls this once, before it may exit. */
 export function ensurePromptExit(): void {
-  // Node prints an uncaught error only after the listeners of "exit" have returned.
-  let unprinted = "";
+  // Node prints an uncaught error only after the listeners of "exit" have returned. `abandonThreads` may never return, so it
+  // prints the error itself.
+  let unprintedError = "";
   process.on("uncaughtExceptionMonitor", (error) => {
-    if (process.listenerCount("uncaughtException") === 0) unprinted = `${inspect(error)}\n`;
+    if (process.listenerCount("uncaughtException") === 0) unprintedError = `${inspect(error)}\n`;
   });
   process.on("exit", (code) => {
-    const isLookingUp = process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap");
-    if (isLookingUp) abandonThreads(code, unprinted);
-    // A compiler thread that finds the heap at its limit waits until the main thread collects garbage, while the main thread
-    // waits for the compiler thread to end: https://github.com/nodejs/node/issues/54918.
+    const hasDnsLookup = process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap");
+    if (hasDnsLookup) abandonThreads(code, unprintedError);
+    // An exit can deadlock: a compiler thread that finds the heap at its limit waits until the main thread collects garbage,
+    // while the main thread waits for the compiler thread to end (https://github.com/nodejs/node/issues/54918). So raise that
+    // limit.
     postponeCollections();
   });
 }
 
 /**
  * Ends the process without waiting for its threads, because a DNS lookup cannot be canceled and takes many seconds if DNS is
- * down. Node has no `_exit`, so this uses `execve` to run a program that only exits with `code`. `execve` does not restore the
- * modes of the standard streams, so it is used only during a lookup. Returns if `execve` is not possible.
+ * down. Node has no `_exit`, so this uses `execve` to run a program that only exits with `code`. Returns if `execve` is not
+ * possible.
+ *
+ * This is used only during a lookup, because unlike a normal exit, it does not restore the modes that Node has changed on the
+ * standard streams, such as non-blocking I/O.
  */
-function abandonThreads(code: number, unprinted: string): void {
+function abandonThreads(code: number, unprintedError: string): void {
   const { execPath, env, platform } = process;
   // The standalone program cannot evaluate a script, so a shell exits in its place.
   const [program, ...args] = isSea()
@@ -36,6 +41,6 @@ function abandonThreads(code: number, unprinted: string): void {
     : ([execPath, "--eval", `process.exitCode = ${code}`] as const);
   // An upgrade may have removed the program, and a failed `execve` aborts the process.
   if (platform === "win32" || !existsSync(program)) return;
-  if (unprinted !== "") process.stderr.write(unprinted);
+  if (unprintedError !== "") process.stderr.write(unprintedError);
   process.execve?.(program, [program, ...args], { ...env, NODE_OPTIONS: "" });
 }

@@ -105,7 +105,7 @@ export function onVote(core: Core, message: VoteMessage): void {
  * Otherwise both could win the pre-vote, and would then split the vote.
  */
 function givesWay({ id, log, role }: Core, { from, lastIndex, lastTerm }: VoteMessage): boolean {
-  // A follower that considers its leader dead is about to campaign early.
+  // A follower that considers its leader dead has not campaigned yet but is about to, so it lets the other member go first.
   if (role.kind === "follower") return role.contact === "dead";
   if (role.kind !== "preCandidate" || !role.isEarly) return false;
   // The requests of the two members have crossed. The member with the newer log goes on, or with equal logs the one with the
@@ -135,9 +135,11 @@ function enterTerm(core: Core, term: Term): void {
 }
 
 /**
- * Called with every tick: repeats the pre-vote request to members that have not answered. The first member whose election timeout
- * passes is ignored by members that heard the leader a moment later. Waiting for another election timeout would double the time
- * without a leader.
+ * Called with every tick: repeats the pre-vote request to members that have not answered.
+ *
+ * When a leader dies, its followers time out at slightly different moments. A member that has heard the leader a moment later
+ * still considers it alive, and ignores the first request. Without a repeat, the candidate would wait for another election
+ * timeout, which would double the time without a leader.
  */
 export function resendPreVotes(core: Core): void {
   const { role } = core;
@@ -196,7 +198,7 @@ function maybeDecideElection(core: Core, role: CandidateRole, transfer: boolean)
   const supporters = voters.filter((id) => role.votes.get(id) === true);
   const rejected = voters.filter((id) => role.votes.get(id) === false).length;
   const result = voteResult(voters.length, supporters.length, rejected);
-  // A majority that needs a suspended member is not enough, so the candidate waits for more votes.
+  // `elects` is false if the majority depends on the vote of a suspended member. The candidate then waits for more votes.
   if (result === "pending" || (result === "won" && !elects(core, supporters))) return false;
   if (result === "lost") becomeFollower(core, core.term, NO_MEMBER);
   else if (role.kind === "preCandidate") startVote(core, transfer);
@@ -212,7 +214,8 @@ function becomeLeader(core: Core): void {
   const leader: LeaderRole = {
     kind: "leader",
     termStart,
-    // The vote was synced before any vote request was sent. Only a sole voter wins without such a request.
+    // The vote was synced before any vote request was sent. Only a sole voter wins without such a request. A removed member is
+    // not among the voters, so it always had to send one.
     voteDurable: core.removed || membership.voters.length > 1,
     progress: new Map(),
     others: [],
@@ -230,10 +233,12 @@ function becomeLeader(core: Core): void {
   core.role = leader;
   core.resetElapsed();
   trackMembers(core, leader);
+  // `trackMembers` counts new members as active, but no follower has answered this leader yet.
   for (const progress of leader.others) progress.recentlyActive = false;
   log.push(makeEntry(core.term, termStart, EntryKind.normal, NO_DATA));
   core.dirty = true;
   config.logger.info({ term: core.term, termStart }, "became leader");
+  // A removed member leads only to pass on its log, so it transfers leadership to a voter.
   if (core.removed) transferToBest(core, leader);
 }
 

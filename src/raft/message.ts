@@ -14,7 +14,10 @@ export interface AppendMessage extends Envelope {
   readonly previousTerm: Term;
   readonly entries: readonly Entry[];
   readonly commit: Index;
-  /** The follower replies only to reject, because the leader knows what an acknowledgement would say. Never set with entries. */
+  /**
+   * The follower replies only to reject. Set only without entries, as when the message just announces `commit`: the follower
+   * acknowledges the earlier entries anyway, so another reply would tell the leader nothing.
+   */
   readonly quiet: boolean;
 }
 

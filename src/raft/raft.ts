@@ -57,8 +57,8 @@ export type { PeerStatus, RaftStatus } from "./status.ts";
 export type Input =
   | { readonly kind: "tick" }
   /**
-   * A message that is known to fit this member's history. A message from the network may not fit, if either member runs on
-   * another disk than before. Pass such a message to `receive`, which reports the contradiction.
+   * A message that is known not to contradict this member's state; `step` asserts that. Pass messages from the network to
+   * `receive` instead. They can contradict it if the sender or this member runs on another disk than before.
    */
   | { readonly kind: "message"; readonly message: Message }
   | { readonly kind: "propose"; readonly entries: readonly Proposal[] }
@@ -96,7 +96,7 @@ const NO_TRANSFER = false;
 const KEEP_NO_BYTES = 0;
 const NO_MESSAGES: readonly Message[] = [];
 const NO_READS: readonly ReadState[] = [];
-const NO_NUMBERS: readonly number[] = [];
+const NO_LOST_READS: readonly number[] = [];
 const NOTHING_UNWRITTEN: { readonly append: readonly Entry[]; readonly snapshot: null } = {
   append: [],
   snapshot: null,
@@ -204,7 +204,8 @@ export class Raft {
     else if (role.kind === "follower") flushFollower(core, role);
     this.#answerHeartbeat();
     core.dirty = false;
-    // While replaced entries are still being written, new entries and the messages that wait for a sync are held back.
+    // The log is blocked if a leader has replaced entries whose write to disk is still in progress. Until that write ends, new
+    // entries and the messages that wait for a sync are held back.
     const isHeldBack = log.isBlocked;
     const { append, snapshot } = isHeldBack ? NOTHING_UNWRITTEN : log.takeUnwritten();
     const committed = log.takeCommitted();
@@ -224,7 +225,7 @@ export class Raft {
         isHeldBack || core.sendAfterSync.length === 0 ? NO_MESSAGES : core.sendAfterSync,
       committed,
       reads: core.reads.length === 0 ? NO_READS : core.reads,
-      readsLost: core.readsLost.length === 0 ? NO_NUMBERS : core.readsLost,
+      readsLost: core.readsLost.length === 0 ? NO_LOST_READS : core.readsLost,
       softState,
       snapshot,
     };
@@ -240,9 +241,9 @@ export class Raft {
   }
 
   /**
-   * Whether this member leads and has applied every entry from which any member may have served reads. That follows from its own
-   * commit index: a leader that has committed an entry of its own term is the first to learn of each commit. However, another
-   * member may lead by now without this one knowing.
+   * Whether this member leads and has applied everything that a client may have read from any member. Once a leader has committed
+   * an entry of its own term, it is the first to learn of each commit, so it is enough to have applied up to its own commit
+   * index. This does not confirm the leadership: another member may lead by now without this one knowing.
    */
   isLeaderUpToDate(): boolean {
     const { role, log } = this.#core;
@@ -294,7 +295,7 @@ export class Raft {
     if (message.term > core.term) {
       if (!this.#maybeEnterTerm(message)) return;
     } else if (message.term < core.term) {
-      this.#onFormerTerm(message);
+      this.#onEarlierTerm(message);
       return;
     }
     this.#react(message);
@@ -342,15 +343,15 @@ export class Raft {
   }
 
   /** Handles a message of an earlier term: it is late, or its sender does not know the current term. */
-  #onFormerTerm(message: Message): void {
+  #onEarlierTerm(message: Message): void {
     const core = this.#core;
     const { preVote, checkQuorum } = core.config;
     switch (message.kind) {
       case "append":
       case "heartbeat":
         // A member that was cut off may have a higher term than the leader. Its vote requests are ignored, and it cannot accept
-        // entries. So it replies, to tell the leader the higher term. The leader steps down, and the next election uses a higher
-        // term than both.
+        // entries. So it sends an acknowledgement of no entries, only to tell the leader the higher term. The leader steps down,
+        // and the next election uses a higher term than both.
         if (preVote || checkQuorum) acknowledge(core, message.from, NO_INDEX);
         return;
       case "preVote":
@@ -455,6 +456,7 @@ export class Raft {
     if (core.role.kind === "leader") onMembership(core, core.role);
   }
 
+  /** Sends one reply for all heartbeats since the last Ready, if there were any. */
   #answerHeartbeat(): void {
     const core = this.#core;
     const { id: from, heartbeatFrom: to, heartbeatContext: context, term } = core;

@@ -22,7 +22,7 @@ export interface Ready {
   readonly append: readonly Entry[];
   /** Null if unchanged since the last Ready. */
   readonly hardState: HardState | null;
-  /** False if only `commit` changed, which may wait for the next batch. */
+  /** Whether there are entries, a snapshot, or a new term or vote to make durable. A new `commit` may wait for the next batch. */
   readonly mustSync: boolean;
   /** Messages to send at once. */
   readonly send: readonly Message[];

@@ -20,7 +20,7 @@ export interface SegmentAllocatorOptions {
    * sizes begin again with `firstBytes`.
    */
   readonly roomBytes: () => number | Promise<number>;
-  /** Segments that recovery has found ready. */
+  /** The unused segments that were found on disk at the start. They are ready. */
   readonly empty: readonly EmptySegment[];
   /** The generation of the next segment: its consecutive number, which is also its file name. */
   readonly generation: number;
@@ -72,6 +72,7 @@ export class SegmentAllocator {
     return this.#full;
   }
 
+  /** Total size of the segments that are ready. */
   get bytes(): number {
     return this.#ready.reduce((sum, { size }) => sum + size, 0);
   }
@@ -83,8 +84,9 @@ export class SegmentAllocator {
   }
 
   /**
-   * Returns the next segment, or null if none is ready yet, and starts to create another. If the batch that waits does not fit
-   * into the returned segment, the new segment is made large enough for it.
+   * Returns the next segment, or null if none is ready yet, and starts to create another. `batchBytes` is the size of the batch
+   * that the log wants to write. The returned segment may be too small for it. The log then skips that segment, and the new one
+   * is made large enough.
    */
   take(batchBytes: number): EmptySegment | null {
     const next = this.#ready.shift() ?? null;
@@ -168,7 +170,7 @@ export class SegmentAllocator {
     const generation = this.#generation;
     const name = segmentName(generation);
     try {
-      await device.create(name, size, recycled?.name ?? null, () => this.#needed());
+      await device.create(name, size, recycled?.name ?? null, () => this.#fractionDue());
     } catch (error) {
       if (!(error instanceof QuorateError) || error.code !== "resourceExhausted") throw error;
       if (recycled === null) this.#setFull(true);
@@ -187,7 +189,7 @@ export class SegmentAllocator {
    * finishes quickly. Throws if the room for the segment is gone: filling it may take seconds, in which another program can use
    * up the disk.
    */
-  async #needed(): Promise<number> {
+  async #fractionDue(): Promise<number> {
     const { needed, roomBytes } = this.#options;
     if ((await roomBytes()) < 0)
       throw new QuorateError("resourceExhausted", "no room for the log file");
@@ -195,9 +197,10 @@ export class SegmentAllocator {
   }
 
   /**
-   * Returns the size of the next segment. That is the size of the newest one, doubled if the log has grown enough. If that does
-   * not fit into `room`, it is the least size that holds the waiting batch, but not below `firstBytes`. Returns null if neither
-   * fits.
+   * Returns the size of the next segment: the first of these that fits into `room`, or null if neither does.
+   * - `grown`: the size of the newest segment, doubled if the log has grown enough. It is at least `least`, but never above the
+   *   size of a full segment.
+   * - `least`: `firstBytes`, or the size of the waiting batch if that is larger.
    */
   #nextBytes(room: number): number | null {
     const { firstBytes, usedBytes } = this.#options;

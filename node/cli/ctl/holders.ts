@@ -41,7 +41,10 @@ export async function listHolders(ctl: Context, limit: number): Promise<void> {
   const titles = ["LEASE", "TTL", "ENDS IN", "HOLDER", "MEMBER", "AGE", "RENEWED", "KEYS"];
   showReport(ctl, report, (width) => columns(titles, rows, width));
   if (report.total > rows.length)
-    noteCut(ctl, `Showing ${rows.length} of ${report.total} leases. To see more, raise --limit.`);
+    warnTruncated(
+      ctl,
+      `Showing ${rows.length} of ${report.total} leases. To see more, raise --limit.`,
+    );
 }
 
 export const HOLDERS_FLAGS = {
@@ -72,6 +75,7 @@ export const HOLDERS_COMMANDS = [
     misuse: "lease history takes at most one argument, a key, the name of a lock, or a prefix",
     async run(ctl, [key]) {
       const { since, reason, limit } = ctl.flags;
+      // The reason that --reason names. Without the flag, the list is empty, which selects all leases.
       const reasons = END_REASONS.filter((one) => one === reason);
       if (reason !== null && reasons.length === 0)
         throw badArgs(`--reason must be one of ${END_REASONS.join(", ")}`);
@@ -95,7 +99,7 @@ export const HOLDERS_COMMANDS = [
         return `No ended lease was found.${hint}\n`;
       });
       if (report.more)
-        noteCut(
+        warnTruncated(
           ctl,
           "Older leases are not shown. To see them, raise --limit, or narrow the search with a key, --id, or --reason.",
         );
@@ -113,7 +117,7 @@ export const HOLDERS_COMMANDS = [
       const titles = ["NAME", "STATE", "CLIENT", "ASKED", "ENDS IN", "LEASE", "VALUE"];
       showReport(ctl, report, (width) => columns(titles, report.locks.flatMap(lockRows), width));
       if (report.more)
-        noteCut(ctl, "Not all locks are shown. To see the others, give a longer prefix.");
+        warnTruncated(ctl, "Not all locks are shown. To see the others, give a longer prefix.");
     },
   }),
   command({
@@ -138,7 +142,7 @@ export const HOLDERS_COMMANDS = [
         columns(["MEMBER", "CLIENT", "KEYS", "LAG", "QUEUED"], rows, width),
       );
       if (report.total > rows.length)
-        noteCut(
+        warnTruncated(
           ctl,
           `Showing ${rows.length} of ${report.total} watchers. To see more, raise --limit.`,
         );
@@ -169,11 +173,13 @@ function lockRows({ name, holder, waiters, waiterCount }: ShownLock): string[][]
   ];
 }
 
+/** Describes a client. `(closed)` means that its connection has ended. */
 function holderText(client: ShownClient | null): string {
   const text = clientText(client) || NONE;
   return client === null || client.closedUnixMs === null ? text : `${text} (closed)`;
 }
 
+/** Names a lease's first key and counts the others. If the report names no key, only counts them. */
 function keysText({ keys: [first], keyCount }: ShownLease): string {
   if (first === undefined) return keyCount === 1 ? "(1 key)" : `(${keyCount || "no"} keys)`;
   return keyCount === 1 ? first.text : `${first.text} and ${keyCount - 1} more`;
@@ -189,6 +195,6 @@ function ageText(unixMs: number | null): string {
 }
 
 /** Warns that a list was cut short. JSON output needs no warning, because it has a field for that. */
-function noteCut(ctl: Context, line: string): void {
+function warnTruncated(ctl: Context, line: string): void {
   if (ctl.format === "simple") ctl.warn(line);
 }

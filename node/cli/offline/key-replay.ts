@@ -1,6 +1,9 @@
 /**
- * Records the changes of one key while a snapshot and the log after it are restored. Only a replay shows which entries took
- * effect. The times of the changes come from the log's marks. A mark records the cluster's revision at one point in time.
+ * Finds the past changes of one key in an archive, for `key-archive.ts`. It watches the key while a snapshot and the log after it
+ * are restored, because only a replay shows which entries took effect.
+ *
+ * Entries have no times, so the times of the changes come from the log's marks. A mark records the cluster's revision at one
+ * point in time.
  */
 import { decodeCommand } from "../../../src/api/gen/command.ts";
 import { decodeKeyValue, type KeyValue, keyValue } from "../../../src/api/gen/mvcc.ts";
@@ -37,11 +40,12 @@ export class KeyReplay implements ReplayObserver {
   }
 
   get result(): Changes {
-    const changes = this.#changes.map((change) => ({ ...change, ...this.#timesOf(change.kv) }));
+    const changes = this.#changes.map((change) => ({ ...change, ...this.#periodOf(change.kv) }));
     return withExtent(changes, this.#query.count, this.#compactRevision);
   }
 
   onSnapshot(store: Store): void {
+    // The query asks for the newest `count` changes below the revision `before`.
     const { before, count } = this.#query;
     this.#snapshotRevision = store.revision;
     this.#compactRevision = store.compactRevision;
@@ -49,7 +53,7 @@ export class KeyReplay implements ReplayObserver {
     this.#modRevision = store.current(this.#key)?.main ?? 0;
     this.#changes = store
       .pastChanges(this.#key, before, count)
-      .map(({ main, version }) => bareChange(this.#rowOf(store, main, version), "archive"));
+      .map(({ main, version }) => bareChange(this.#keyValueOf(store, main, version), "archive"));
   }
 
   onMarks(marks: readonly Mark[]): void {
@@ -60,22 +64,28 @@ export class KeyReplay implements ReplayObserver {
     const version = store.current(this.#key);
     if ((version?.main ?? 0) === this.#modRevision) return;
     this.#modRevision = version?.main ?? 0;
-    const kv = this.#rowOf(store, store.revision, version);
+    const kv = this.#keyValueOf(store, store.revision, version);
     const author = authorOfChange(authorOf(decodeCommand(data)), kv);
     this.#changes.unshift({ ...bareChange(kv, "archive"), author });
     if (this.#changes.length > this.#query.count) this.#changes.pop();
   }
 
-  #rowOf(store: Store, modRevision: number, version: Version | null): KeyValue {
+  /** Returns the key as it was after the change at `modRevision`. `version` is null if that change deleted it. */
+  #keyValueOf(store: Store, modRevision: number, version: Version | null): KeyValue {
     if (version === null) return keyValue({ key: this.#query.key, modRevision });
     return decodeKeyValue(copyBytes(store.recordSync(version)));
   }
 
   /**
-   * Returns the period in which a change was made, from `earliestUnixMs` to `unixMs`. A bound is 0 if it is unknown. The period
-   * ends at the first mark that includes the change and has a usable time.
+   * Returns the period in which a change was made, from `earliestUnixMs` to `unixMs`. A bound is 0 if it is unknown.
+   *
+   * The period ends at the first mark after the change that has a usable time. It begins:
+   * - at an unknown time, if the snapshot already has the change;
+   * - `MARK_DELAY_MS_MAX` before its end, if that mark is the very first after the change, since a mark follows within that
+   *   delay;
+   * - otherwise at the last usable mark before the change.
    */
-  #timesOf({ modRevision }: KeyValue): Pick<Change, "unixMs" | "earliestUnixMs"> {
+  #periodOf({ modRevision }: KeyValue): Pick<Change, "unixMs" | "earliestUnixMs"> {
     const marks = this.#marks;
     const firstAfter = marks.findIndex(({ revision }) => revision >= modRevision);
     // A mark that repeats the previous mark's time has no usable time, because earlier releases wrote such marks when a clock
@@ -86,10 +96,7 @@ export class KeyReplay implements ReplayObserver {
       (mark, at) => firstAfter >= 0 && at >= firstAfter && hasTime(mark, at),
     );
     const unixMs = marks[firstTimedAfter]?.unixMs ?? 0;
-    // A change that the snapshot already has may be of any age.
     if (unixMs === 0 || modRevision <= this.#snapshotRevision) return { unixMs, earliestUnixMs: 0 };
-    // If the first mark after a change has a usable time, it was made within `MARK_DELAY_MS_MAX` of the change. Otherwise the
-    // period begins at the last usable mark before the change.
     if (firstTimedAfter === firstAfter)
       return { unixMs, earliestUnixMs: unixMs - MARK_DELAY_MS_MAX };
     const markBefore = marks.findLast((mark, at) => at < firstAfter && hasTime(mark, at));

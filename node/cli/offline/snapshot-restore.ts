@@ -32,20 +32,21 @@ export async function restore(
   flags: FlagValues<typeof RESTORE_FLAGS>,
   io: CommandIo,
 ): Promise<{ readonly report: string; readonly result: Result }> {
-  const bump = bumpOf(flags["bump-revision"] ?? 0, flags["mark-compacted"]);
-  const recoveryEpoch = Math.max(1, flags.incarnation);
-  const given = Object.entries(flags).filter(
+  const bump = checkedBump(flags["bump-revision"] ?? 0, flags["mark-compacted"]);
+  const incarnation = Math.max(1, flags.incarnation);
+  // Flags such as --name and --initial-cluster mean the same as for a member, so the member's own parser reads them.
+  const memberFlags = Object.entries(flags).filter(
     ([name, value]) => name in MEMBER_FLAGS && value !== null,
   );
   const config = loadConfig(
-    given.map(([name, value]) => `--${name}=${value}`),
+    memberFlags.map(([name, value]) => `--${name}=${value}`),
     {},
   );
   await checkAdvertised(config, null);
   const source = await openRestoreSource(path, flags, config, io);
   try {
-    const idSeed = idSeedOf(source.digest, bump, recoveryEpoch);
-    const bootstrap = withEpoch(bootstrapNew(config, idSeed), recoveryEpoch);
+    const idSeed = idSeedOf(source.digest, bump, incarnation);
+    const bootstrap = withIncarnation(bootstrapNew(config, idSeed), incarnation);
     const revision = await buildMember({ source, config, bootstrap, bump });
     const { clusterId, memberId } = bootstrap.identity;
     const [cluster, member] = [clusterId.toString(16), memberId.toString(16)];
@@ -61,30 +62,32 @@ export async function restore(
   }
 }
 
-function bumpOf(revisions: number, isMarked: boolean): number {
-  if (revisions > 0 && !isMarked)
+/** Returns the value of --bump-revision. Throws unless it and --mark-compacted are both set, or both unset. */
+function checkedBump(revisions: number, marksCompacted: boolean): number {
+  if (revisions > 0 && !marksCompacted)
     throw usageError("--bump-revision needs --mark-compacted: add it");
-  if (revisions === 0 && isMarked) {
+  if (revisions === 0 && marksCompacted) {
     throw usageError("--mark-compacted needs --bump-revision above 0: add it");
   }
   return revisions;
 }
 
 /**
- * Sets the member's recovery epoch (`--incarnation`), which increases with each recovery of a cluster. The operator fences a
- * member with a lower epoch, so that the member serves nothing.
+ * Records --incarnation, which increases with each recovery of a cluster, in the member's identity. The operator fences a member
+ * with a lower incarnation, so that the member serves nothing.
  */
-function withEpoch(bootstrap: Bootstrap, fenceIncarnation: number): Bootstrap {
+function withIncarnation(bootstrap: Bootstrap, fenceIncarnation: number): Bootstrap {
   return { ...bootstrap, identity: { ...bootstrap.identity, fenceIncarnation } };
 }
 
 /**
- * Returns the number from which the IDs of the cluster and its members are derived. All members that are restored from one file
- * get the same number. Other restores and the original cluster have other numbers, so their members never connect to each other.
- * `bootstrapNew` calls this number `incarnation`, but it is not the recovery epoch that `--incarnation` sets.
+ * Returns the seed from which the IDs of the cluster and its members are derived. All members that are restored from one file,
+ * with the same bump and incarnation, get the same seed. Other restores and the original cluster have other seeds, so their
+ * members never connect to each other. `bootstrapNew` calls the seed `incarnation`, but it is not the value of --incarnation.
  */
-function idSeedOf(digest: Buffer, bump: number, recoveryEpoch: number): bigint {
+function idSeedOf(digest: Buffer, bump: number, incarnation: number): bigint {
   const hash = createHash("sha256").update(digest).update(String(bump));
-  if (recoveryEpoch > 1) hash.update(`#${recoveryEpoch}`); // differs from an earlier restore of the same file
-  return hash.digest().readBigUInt64BE() | 2n; // never 1, the number of a cluster that was not restored
+  if (incarnation > 1) hash.update(`#${incarnation}`); // differs from an earlier restore of the same file
+  // Setting this bit rules out 1, the seed of a cluster that was not restored.
+  return hash.digest().readBigUInt64BE() | 2n;
 }

@@ -29,37 +29,40 @@ export async function recoverFiles(
     .filter((name) => VALUE_FILE.test(name))
     .toSorted((a, b) => Number.parseInt(b, 10) - Number.parseInt(a, 10));
   const opened: ValueFile[] = [];
-  // The files that stay open. It is set last, so that an error closes all files.
-  let kept: ValueFile[] = [];
+  // This is set last, so that an error closes all files.
+  let leftOpen: ValueFile[] = [];
   try {
     for (const name of newestFirst) opened.push(await ValueFile.open(join(directory, name)));
     const newest = await newestRevision(records);
-    // The number of records in a file that are not newer than LevelDB's newest revision.
+    // The number of a file's records that are needed: those up to LevelDB's newest revision. They come first in the file.
     const needed = (file: ValueFile): number => file.index.countUpTo(newest.main, newest.sub);
-    const chosen = withoutReplaced(opened.filter((file) => needed(file) > 0));
+    const neededFiles = withoutReplaced(opened.filter((file) => needed(file) > 0));
     for (const file of opened) {
       // If all readable records of a file are needed, unreadable bytes after them may hide further needed records.
       const isAllNeeded = needed(file) === file.index.count;
-      if (isAllNeeded && (await file.hasRest())) await checkRest(file, chosen, records);
+      if (isAllNeeded && (await file.hasRest()))
+        await checkUnreadableTail(file, neededFiles, records);
     }
     // Later revisions are cut off, since they may never have been synced. Replaying the log writes them again.
-    for (const file of chosen) {
-      // A file without an index is cut too, which syncs it. An earlier start may have cut the file and failed before the sync. A
-      // power failure could then bring back the old end, which would overlap the next file.
+    for (const file of neededFiles) {
+      // A file that is not sealed, which means that it does not end with its index, is cut even if it loses no record, because a
+      // cut syncs it. An earlier start may have cut the file and failed before the sync. A power failure could then bring back
+      // the old end, which would overlap the next file.
       if (needed(file) < file.index.count || !file.isSealed) await file.cut(needed(file));
     }
+    // Remove the files that are not needed, and the drafts that an interrupted rewrite has left.
     const unused = [
-      ...opened.filter((file) => !chosen.includes(file)).map(({ path }) => path),
+      ...opened.filter((file) => !neededFiles.includes(file)).map(({ path }) => path),
       ...names.filter((name) => name.endsWith(DRAFT)).map((name) => join(directory, name)),
     ];
     for (const path of unused) await rm(path, { force: true });
     if (unused.length > 0) await syncDirectory(directory);
-    kept = chosen;
+    leftOpen = neededFiles;
   } finally {
-    for (const file of opened) if (!kept.includes(file)) await file.release();
+    for (const file of opened) if (!leftOpen.includes(file)) await file.release();
   }
   const nextNumber = Number.parseInt(newestFirst[0] ?? "0", 10) + 1;
-  return new ValueFiles(directory, kept, nextNumber, fileBytes);
+  return new ValueFiles(directory, leftOpen, nextNumber, fileBytes);
 }
 
 /** Returns the revision of the newest record, or the main revision -1 if there is no record. */
@@ -81,6 +84,7 @@ export async function newestRevision(records: Records): Promise<Position> {
  * newer one just before a crash. `files` must be ordered newest first.
  */
 function withoutReplaced(files: readonly ValueFile[]): ValueFile[] {
+  // Whether the last revision of the first file is below the first revision of `other`.
   const endsBefore = ({ index }: ValueFile, other: ValueFile): boolean =>
     index.compare(index.count - 1, other.index.mains[0] ?? 0, other.index.subs[0] ?? 0) < 0;
   const kept: ValueFile[] = [];
@@ -94,7 +98,7 @@ function withoutReplaced(files: readonly ValueFile[]): ValueFile[] {
  * Checks a file that ends with unreadable bytes. They count as an interrupted write, unless LevelDB has the summary of a later
  * record that is in no file. In that case it throws "corruption".
  */
-async function checkRest(
+async function checkUnreadableTail(
   { index, path }: ValueFile,
   files: readonly ValueFile[],
   records: Records,

@@ -1,5 +1,5 @@
 /**
- * Finds faults in the lasting ("standing") states that a member records as events: trouble with following another cluster,
+ * The doctor's rules for the lasting ("standing") states that a member records as events: trouble with following another cluster,
  * backlogs (work that piles up), stuck clients, invalid TLS files, and damage.
  */
 import type { EventCauses, EventKind } from "../../api/event-kinds.ts";
@@ -12,9 +12,9 @@ import { type Fault, periodOf } from "./fault.ts";
  * An ongoing state is reported once it has lasted this long. Shorter backlogs are normal in a busy cluster, and a standby
  * reconnects within this time.
  */
-const LASTING_MS = 8_000;
+const ONGOING_MS_MIN = 8_000;
 /** A state that has ended by itself or was repaired is reported only if it lasted this long. */
-const MEMORABLE_MS = 60_000;
+const ENDED_MS_MIN = 60_000;
 
 type Verdict = Pick<Fault, "kind" | "severity" | "effect" | "remedy">;
 
@@ -110,12 +110,19 @@ export function standingFaults(evidence: Evidence): Fault[] {
     // A summary has only the count of events that came too fast to keep.
     if (verdict === undefined || event.isSummary) return [];
     const period = periodOf(event, evidence);
-    const isReported = event.durationMs >= (period.isOngoing ? LASTING_MS : MEMORABLE_MS);
+    const isReported = event.durationMs >= (period.isOngoing ? ONGOING_MS_MIN : ENDED_MS_MIN);
+    // A fault without a severity is shown only if it explains another one.
     const severity = isReported ? verdict.severity : null;
     // Faults with different subjects are not merged, so each cause of a stuck client gets its own finding.
-    const own = verdict === STUCK ? { subject: `${event.member} ${event.cause}` } : {};
+    const ownSubject = verdict === STUCK ? { subject: `${event.member} ${event.cause}` } : {};
     return [
-      { ...period, ...verdict, ...memberAndCauseOf(event, period.isOngoing), ...own, severity },
+      {
+        ...period,
+        ...verdict,
+        ...memberAndCauseOf(event, period.isOngoing),
+        ...ownSubject,
+        severity,
+      },
     ];
   });
 }

@@ -17,13 +17,13 @@ export const CHANGE_TONES: Readonly<Record<Change["kind"], Tone>> = {
   deleted: "problem",
 };
 
-interface Seen {
+interface SeenChanges {
   /** Newest first. */
   readonly changes: readonly Change[];
   /** The number of all changes seen, including those that are no longer listed. */
   readonly total: number;
   /** How often a watch has begun. Changes between two watches are missed. */
-  readonly watches: number;
+  readonly watchCount: number;
 }
 
 export function Changes({ prefix }: { readonly prefix: string }): VNode {
@@ -41,7 +41,7 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
       }
     >
       <Loaded from={seen}>
-        {({ changes, total, watches }) =>
+        {({ changes, total, watchCount }) =>
           changes.length === 0 ? (
             <Empty icon="eye" title="No changes yet">
               Writes to these keys appear here. Select a key to see its value and versions.
@@ -63,7 +63,7 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
               <p class="more">
                 {total > changes.length && `The latest ${changes.length} of `}
                 {counted(total, "change")}.
-                {watches > 1 && " Changes made while this page was not watching are missing."}
+                {watchCount > 1 && " Changes made while this page was not watching are missing."}
               </p>
             </>
           )
@@ -73,22 +73,24 @@ export function Changes({ prefix }: { readonly prefix: string }): VNode {
   );
 }
 
-function useChanges(prefix: string, isPaused: boolean): Polled<Seen> {
-  const [state, setState] = useState<Polled<Seen>>({ data: undefined, error: null });
+function useChanges(prefix: string, isPaused: boolean): Polled<SeenChanges> {
+  const [state, setState] = useState<Polled<SeenChanges>>({ data: undefined, error: null });
+  // Runs one watch until it ends. Resolves with the delay before `useRepeated` starts the next one, or with undefined for none.
   const watch = async (signal: AbortSignal): Promise<number | undefined> => {
     if (isPaused) return undefined;
     try {
-      let isFirst = true;
+      let isFirstLine = true;
       for await (const text of linesOf(await request("changes", { prefix }, signal))) {
         const line = JSON.parse(text) as ChangeLine;
         if ("error" in line) throw new ServerError(502, line.error);
-        const newWatches = isFirst ? 1 : 0;
-        isFirst = false;
-        setState(({ data = { changes: [], total: 0, watches: 0 } }) => ({
+        const begunWatches = isFirstLine ? 1 : 0;
+        isFirstLine = false;
+        setState(({ data = { changes: [], total: 0, watchCount: 0 } }) => ({
           data: {
             changes: [...line.changes.toReversed(), ...data.changes].slice(0, CHANGES_MAX),
+            // `skipped` counts the changes that the server has left out of this line.
             total: data.total + line.changes.length + line.skipped,
-            watches: data.watches + newWatches,
+            watchCount: data.watchCount + begunWatches,
           },
           error: null,
         }));
@@ -106,10 +108,10 @@ async function* linesOf({ body }: Response): AsyncGenerator<string> {
   if (body === null) return;
   // Safari cannot iterate over a stream.
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = "";
+  let partialLine = "";
   for (let read = await reader.read(); !read.done; read = await reader.read()) {
-    const lines = (rest + read.value).split("\n");
-    rest = lines.pop() ?? "";
+    const lines = (partialLine + read.value).split("\n");
+    partialLine = lines.pop() ?? "";
     yield* lines;
   }
 }
