@@ -1,7 +1,11 @@
 /**
- * Compares the histories of two members' logs. A term and an index identify an entry only as long as no majority has lost data,
- * because members on older disks use the same terms again. So each leadership (one leader's term) gets a random ID, and a
- * member's history lists the leaderships that wrote its log. The ID 0 means that the ID is unknown. Pure.
+ * Compares the histories of two members' logs, which they exchange in handshakes. Members whose histories differ must not
+ * exchange Raft messages (integrity-7 in DESIGN.md). Pure.
+ *
+ * In Raft, a term and an index identify an entry. That holds only as long as no majority has lost data. For example, if two of
+ * three members restart from disks that were copied in term 4, they can elect a second leader of term 5, which writes other
+ * entries at the same indexes. So each leadership (one leader's term) gets a random ID, and a member's history lists the
+ * leaderships that wrote its log. The ID 0 means that the ID is unknown.
  */
 import type { Leadership, Sighting, Standing } from "../../src/api/gen/peer.ts";
 
@@ -28,14 +32,15 @@ export interface LogTerms {
  * with this log wherever they have the same term.
  */
 export function buildHistory(log: LogTerms, sources: readonly History[]): History {
-  const known = sources.flat();
+  const knownLeaderships = sources.flat();
   const history: Leadership[] = [];
   let index = log.lastIndex;
   let term = log.termAt(index);
   while (index > 0 && term !== null && history.length < LEADERSHIPS_MAX) {
-    const sameTerm = known.filter((each) => each.term === term);
+    const sameTerm = knownLeaderships.filter((each) => each.term === term);
     const start = Math.min(startOf(log, index, term), ...sameTerm.map((each) => each.start));
-    history.unshift({ term, start, id: sameTerm.find(({ id }) => id !== 0n)?.id ?? 0n });
+    const withId = sameTerm.find(({ id }) => id !== 0n);
+    history.unshift({ term, start, id: withId?.id ?? 0n });
     index = start - 1;
     term = log.termAt(index) ?? termBefore(sources, term);
   }
@@ -56,24 +61,28 @@ function startOf(log: LogTerms, index: number, term: number): number {
 /** Returns the term that precedes `term` in any of the histories, or null if none of them has one. */
 function termBefore(sources: readonly History[], term: number): number | null {
   for (const source of sources) {
-    const before = source[source.findIndex((each) => each.term === term) - 1];
-    if (before !== undefined) return before.term;
+    const at = source.findIndex((each) => each.term === term);
+    // Undefined if this history lacks the term, or begins with it.
+    const previous = source[at - 1];
+    if (previous !== undefined) return previous.term;
   }
   return null;
 }
 
 /** Returns `own` with missing IDs filled in from `other`. Two histories that share a leadership also share all earlier ones. */
 export function completeHistory(own: History, other: History): History {
-  const idOf = (term: number): bigint => other.find((its) => its.term === term)?.id ?? 0n;
-  const lastSharedAt = own.findLastIndex(({ term, id }) => id !== 0n && id === idOf(term));
+  const idInOther = (term: number): bigint => other.find((its) => its.term === term)?.id ?? 0n;
+  const lastSharedAt = own.findLastIndex(({ term, id }) => id !== 0n && id === idInOther(term));
   const canFillIn = ({ term, id }: Leadership, at: number): boolean =>
-    at < lastSharedAt && id === 0n && idOf(term) !== 0n;
+    at < lastSharedAt && id === 0n && idInOther(term) !== 0n;
   if (!own.some(canFillIn)) return own;
-  return own.map((each, at) => (canFillIn(each, at) ? { ...each, id: idOf(each.term) } : each));
+  return own.map((each, at) =>
+    canFillIn(each, at) ? { ...each, id: idInOther(each.term) } : each,
+  );
 }
 
 /** `history` describes the member's log. `followed` is the history of its last leader, which may reach further than that log. */
-type Described = Pick<Standing, "history" | "followed" | "lastIndex" | "commit">;
+type LogSummary = Pick<Standing, "history" | "followed" | "lastIndex" | "commit">;
 
 /** "unknown" if the leaderships in question are too old, or if a release without IDs wrote them. */
 export type Kinship = "shared" | "different" | "unknown";
@@ -82,30 +91,35 @@ export type Kinship = "shared" | "different" | "unknown";
  * Returns whether two logs can belong to one cluster in which no majority has forgotten data. The order of the arguments does not
  * matter.
  */
-export function compareHistories(one: Described, other: Described): Kinship {
+export function compareHistories(one: LogSummary, other: LogSummary): Kinship {
   if (
     hasTermWithTwoIds(one.history, other.history) ||
-    overrules(one, other) ||
-    overrules(other, one)
+    overrulesCommitted(one, other) ||
+    overrulesCommitted(other, one)
   )
     return "different";
-  const isShared = (index: number): boolean => {
+  const hasSameLeadershipAt = (index: number): boolean => {
     const id = leadershipAt(one, index)?.id ?? 0n;
     return id !== 0n && id === leadershipAt(other, index)?.id;
   };
-  // One leadership must have written both logs at the last index that both have, or at the last index that both have committed.
-  // If neither can be shown, the histories of the members' leaders decide.
-  const last = Math.min(one.lastIndex, other.lastIndex);
-  if (last <= FIRST_INDEX || isShared(last)) return "shared";
-  if (isShared(Math.min(one.commit, other.commit))) return "shared";
-  return haveSameLeaders(one.followed, other.followed) ? "shared" : "unknown";
+  // The logs do not contradict each other, but missing IDs could hide a branch. So one leadership must have written both logs at
+  // the last index that both have, or at the last index that both have committed. If neither can be shown, the histories of the
+  // members' leaders decide.
+  const lastCommonIndex = Math.min(one.lastIndex, other.lastIndex);
+  if (lastCommonIndex <= FIRST_INDEX || hasSameLeadershipAt(lastCommonIndex)) return "shared";
+  if (hasSameLeadershipAt(Math.min(one.commit, other.commit))) return "shared";
+  return shareRecentLeadership(one.followed, other.followed) ? "shared" : "unknown";
 }
 
 /**
  * Whether `own` has replaced an entry that the peer `witness` saw it apply. The sighting `seen` has the term and the applied
- * index that the peer saw. Only this check reveals an older copy of a disk whose log has since grown past that index.
+ * index that the peer saw.
+ *
+ * For example, the peer saw the member apply entry 100. The member then restarts from a copy of its disk that ends at entry 80,
+ * and its log grows to 120 with other entries. The log is long enough again, so only the leadership of entry 100 reveals the
+ * copy.
  */
-export function hasReplaced(own: Described, witness: Described, seen: Sighting): boolean {
+export function hasReplaced(own: LogSummary, witness: LogSummary, seen: Sighting): boolean {
   const index = Math.min(seen.index, witness.commit);
   const [current, witnessed] = [leadershipAt(own, index), leadershipAt(witness, index)];
   if (current === undefined || witnessed === undefined) return false;
@@ -123,33 +137,38 @@ function hasTermWithTwoIds(one: History, other: History): boolean {
 }
 
 /** Whether both histories share a leadership and know the IDs of all later leaderships, so that a branch would be visible. */
-function haveSameLeaders(one: History, other: History): boolean {
-  const identified = (history: History): History =>
+function shareRecentLeadership(one: History, other: History): boolean {
+  const afterLastUnknownId = (history: History): History =>
     history.slice(history.findLastIndex(({ id }) => id === 0n) + 1);
-  const terms = new Set(identified(other).map(({ term }) => term));
-  return !hasTermWithTwoIds(one, other) && identified(one).some(({ term }) => terms.has(term));
+  const terms = new Set(afterLastUnknownId(other).map(({ term }) => term));
+  return (
+    !hasTermWithTwoIds(one, other) && afterLastUnknownId(one).some(({ term }) => terms.has(term))
+  );
 }
 
 /**
  * Whether `rival` has a different entry at an index that `committer` has committed, and would keep that entry. `rival` keeps the
  * entry if it has committed it too, or if its log could win the vote of `committer`.
  */
-function overrules(rival: Described, committer: Described): boolean {
+function overrulesCommitted(rival: LogSummary, committer: LogSummary): boolean {
   const couldWin = lastTermOf(rival) >= lastTermOf(committer);
-  const lastKept = couldWin ? rival.lastIndex : rival.commit;
-  const last = Math.min(committer.commit, lastKept);
+  const lastIndexKept = couldWin ? rival.lastIndex : rival.commit;
+  const lastIndexToCompare = Math.min(committer.commit, lastIndexKept);
   // Terms change only where a leadership starts, so it is enough to compare the logs at those indexes.
   return [...committer.history, ...rival.history].some(({ start }) => {
-    const [own, its] = [leadershipAt(committer, start), leadershipAt(rival, start)];
-    return start <= last && own !== undefined && its !== undefined && own.term !== its.term;
+    const committed = leadershipAt(committer, start);
+    const kept = leadershipAt(rival, start);
+    const areTermsDifferent =
+      committed !== undefined && kept !== undefined && committed.term !== kept.term;
+    return start <= lastIndexToCompare && areTermsDifferent;
   });
 }
 
 /** Returns the leadership that wrote the entry `index`, or undefined if the history does not reach back that far. */
-function leadershipAt({ history }: Described, index: number): Leadership | undefined {
+function leadershipAt({ history }: LogSummary, index: number): Leadership | undefined {
   return history.findLast(({ start }) => start <= index);
 }
 
-function lastTermOf({ history }: Described): number {
+function lastTermOf({ history }: LogSummary): number {
   return history.at(-1)?.term ?? 0;
 }

@@ -1,7 +1,7 @@
 /**
- * Runs one connection to the source, the cluster that this one follows. The connection reads the source's changes, measures how
- * far this cluster is behind, and compares the data of both clusters. It also looks for a freeze: the alarm with which a cluster
- * that takes over stops the source's writes.
+ * Runs one connection to the source, the cluster that this standby or read replica follows. Only the leader has such a connection
+ * (source-reader.ts). The connection reads the source's changes, measures how far this cluster is behind, and compares the data
+ * of both clusters. It also looks for a freeze: the alarm with which a cluster that takes over stops the source's writes.
  *
  * A position in the source is a revision if the source is etcd, and a log index if it is Quorate.
  */
@@ -49,10 +49,11 @@ export class Connection {
   readonly log: Pipeline;
   readonly #options: ConnectionOptions;
   /** Requests for the source's position. The linearizable reads of all members share these requests. */
-  readonly #positions: SharedAnswers<number> = new SharedAnswers(() =>
+  readonly #positionRequests: SharedAnswers<number> = new SharedAnswers(() =>
     this.source.position(AbortSignal.timeout(TIMEOUT_MS)),
   );
-  readonly #freezes: SharedAnswers<bigint | null> = new SharedAnswers(() =>
+  /** Requests for the alarm that has frozen the source, which are shared in the same way. */
+  readonly #freezeRequests: SharedAnswers<bigint | null> = new SharedAnswers(() =>
     findFreeze(this.#options.context, this.client, AbortSignal.timeout(TIMEOUT_MS)),
   );
 
@@ -62,7 +63,7 @@ export class Connection {
     await unlessAborted(signal, linearize(context)); // an earlier leader may have proposed what is not applied here yet
     const client = await openOther(context.config.follow, signal);
     try {
-      await identify(context, client, signal);
+      await verifySource(context, client, signal);
       await clearAbandonedFreeze(context, client, signal);
       return new Connection(options, client);
     } catch (error) {
@@ -84,20 +85,20 @@ export class Connection {
   /** Resolves once the signal is aborted; rejects if anything fails. */
   async run(signal: AbortSignal): Promise<void> {
     try {
-      await runTogether(signal, (ending) => {
+      await runTogether(signal, (stopSignal) => {
         // Closing the pipeline ends everything that waits for commands to be applied.
-        ending.addEventListener("abort", () => this.log.close(), { once: true });
-        if (ending.aborted) this.log.close();
+        stopSignal.addEventListener("abort", () => this.log.close(), { once: true });
+        if (stopSignal.aborted) this.log.close();
         return [
-          this.source.read(this.log, ending),
+          this.source.read(this.log, stopSignal),
           this.log.failed,
-          repeat(SAMPLE_EVERY_MS, ending, () => this.#samplePosition(ending)),
-          repeat(LOOK_FOR_FREEZES_EVERY_MS, ending, () => this.#lookForFreezes(ending)),
-          this.#compareRegularly(ending),
+          repeat(SAMPLE_EVERY_MS, stopSignal, () => this.#samplePosition(stopSignal)),
+          repeat(LOOK_FOR_FREEZES_EVERY_MS, stopSignal, () => this.#lookForFreezes(stopSignal)),
+          this.#compareRegularly(stopSignal),
         ];
       });
     } catch (error) {
-      if (error instanceof OtherHistoryError) await this.#diverge(error.message, signal);
+      if (error instanceof OtherHistoryError) await this.#recordDivergence(error.message, signal);
       throw error;
     } finally {
       this.client.close();
@@ -109,22 +110,23 @@ export class Connection {
    * This must be stored, because once the source has passed this cluster's position again, the source's writes would look like a
    * continuation.
    */
-  async #diverge(reason: string, signal: AbortSignal): Promise<void> {
+  async #recordDivergence(reason: string, signal: AbortSignal): Promise<void> {
     const { context } = this.#options;
-    await identify(context, this.client, signal); // the client may have reconnected to an unrelated cluster
+    await verifySource(context, this.client, signal); // the client may have reconnected to an unrelated cluster
     await proposeChange(context, { action: FollowAction.diverge, reason });
   }
 
   /**
-   * Waits until this cluster has applied everything that the source had acknowledged before the call. Returns false if another
-   * cluster has frozen the source, because that cluster may have newer data.
+   * Like `reach`, but also checks whether another cluster has frozen the source. Returns false if so, because that cluster may
+   * have newer data.
    */
   async catchUp(signal: AbortSignal): Promise<boolean> {
     const { context, onFreeze } = this.#options;
     // Only etcd must be asked for its alarms. The alarms of a Quorate cluster arrive with its log.
     const { followsEtcd } = context.machine.following;
-    const askingEtcd = followsEtcd ? unlessAborted(signal, this.#freezes.get()) : null;
+    const askingEtcd = followsEtcd ? unlessAborted(signal, this.#freezeRequests.get()) : null;
     const [freezeInEtcd] = await Promise.all([askingEtcd, this.reach(signal)]);
+    // The ID of the alarm with which another cluster has frozen the source, or null if there is none.
     const rival = freezeInEtcd ?? context.machine.following.rivalFreeze;
     onFreeze(rival);
     return rival === null;
@@ -132,7 +134,7 @@ export class Connection {
 
   /** Resolves once everything is applied here that the source had acknowledged when this was called. */
   async reach(signal: AbortSignal): Promise<void> {
-    const position = await unlessAborted(signal, this.#positions.get());
+    const position = await unlessAborted(signal, this.#positionRequests.get());
     await unlessAborted(
       signal,
       this.log.until(() => this.source.applied >= position),
@@ -175,14 +177,15 @@ export class Connection {
    * compared at this cluster's revision, so they would not reveal that only the newest writes are missing.
    */
   async #findMissingRevisions(signal: AbortSignal): Promise<Comparison | null> {
-    const there = this.source.revision;
+    const sourceRevision = this.source.revision;
     await this.reach(signal);
-    const here = this.#options.context.machine.store.revision;
-    return here < there ? differentRevisions(here, there) : null;
+    const ownRevision = this.#options.context.machine.store.revision;
+    return ownRevision < sourceRevision ? differentRevisions(ownRevision, sourceRevision) : null;
   }
 
   /**
-   * Returns the source's position, and records it with the time of the request. The age of this cluster's data follows from that.
+   * Returns the source's position, and records it with the time of the request. Once this cluster has applied that position, its
+   * data is known to be at least as new as that time.
    */
   async #samplePosition(signal: AbortSignal): Promise<number> {
     const askedAtMs = performance.now();
@@ -206,7 +209,7 @@ export class Connection {
 }
 
 /** Rejects if the client has reached another cluster than the source. At the first contact, stores the source's cluster ID. */
-async function identify(context: Replica, client: Client, signal: AbortSignal): Promise<void> {
+async function verifySource(context: Replica, client: Client, signal: AbortSignal): Promise<void> {
   const { header } = await client.maintenance.status({ signal });
   const found = header?.clusterId ?? 0n;
   const { clusterId } = context.machine.following.record;

@@ -5,21 +5,21 @@
 import { isOutOfSpace, type DiskContext } from "./disk-watch.ts";
 
 /**
- * Work is stuck after this many election timeouts without progress: a minute by default, and more on slow machines, where users
- * raise the election timeout.
+ * Work is stuck after this many polls without progress. There is one poll in each election timeout, so this is a minute by
+ * default, and more on slow machines, where users raise the election timeout.
  */
-const STUCK_ELECTIONS = 60;
+const STUCK_AFTER_POLLS = 60;
 
 interface Work {
   readonly name: string;
   /** A number that changes whenever the work advances; null while there is nothing that it could do. */
   readonly position: () => number | null;
-  last: number | null;
+  lastPosition: number | null;
   /**
    * The number of polls since the position changed. Unlike a clock, this count does not advance while the whole process is
    * paused.
    */
-  polls: number;
+  pollsWithoutProgress: number;
 }
 
 export class Stalls {
@@ -31,24 +31,28 @@ export class Stalls {
 
   constructor(context: DiskContext) {
     this.#context = context;
-    const withSpace = (position: Work["position"]) => (): number | null =>
+    const unlessOutOfSpace = (position: Work["position"]) => (): number | null =>
       isOutOfSpace(context) ? null : position();
     const positions: Readonly<Record<string, Work["position"]>> = {
       "the Raft loop": () => context.loop.turns,
-      "a write of the log": withSpace(() => this.#logPosition()),
-      "a write of the store": withSpace(() => this.#storePosition()),
-      "applying the log": withSpace(() => this.#applyPosition()),
+      "a write of the log": unlessOutOfSpace(() => this.#logPosition()),
+      "a write of the store": unlessOutOfSpace(() => this.#storePosition()),
+      "applying the log": unlessOutOfSpace(() => this.#applyPosition()),
     };
     this.#works = Object.entries(positions).map(([name, position]) => {
-      return { name, position, last: null, polls: 0 };
+      return { name, position, lastPosition: null, pollsWithoutProgress: 0 };
     });
   }
 
   /** What is stuck; null if nothing is. */
   get reason(): string | null {
-    const stuck = this.#works.find(({ polls }) => polls >= STUCK_ELECTIONS);
+    const stuck = this.#works.find(
+      ({ pollsWithoutProgress }) => pollsWithoutProgress >= STUCK_AFTER_POLLS,
+    );
     if (stuck === undefined) return null;
-    const seconds = Math.round((stuck.polls * this.#context.config.electionMs) / 1000);
+    const seconds = Math.round(
+      (stuck.pollsWithoutProgress * this.#context.config.electionMs) / 1000,
+    );
     return `${stuck.name} has made no progress for ${seconds} seconds`;
   }
 
@@ -56,16 +60,18 @@ export class Stalls {
   poll(): void {
     for (const work of this.#works) {
       const position = work.position();
-      work.polls = position !== null && position === work.last ? work.polls + 1 : 0;
-      work.last = position;
-      if (work.polls === STUCK_ELECTIONS)
+      work.pollsWithoutProgress =
+        position !== null && position === work.lastPosition ? work.pollsWithoutProgress + 1 : 0;
+      work.lastPosition = position;
+      if (work.pollsWithoutProgress === STUCK_AFTER_POLLS)
         this.#context.logger.error({ work: work.name }, "work is stuck: restart this member");
     }
   }
 
   /**
-   * Returns a count of waits for the log's writes in progress. A new wait begins only after the previous one has ended, so the
-   * count stands still while a write hangs. If no write is in progress, a wait ends at once.
+   * Returns a number that grows unless a write of the log hangs. Each call asks the WAL to call back when its writes in progress
+   * are done, and counts that wait. While an earlier wait has not ended, no new one begins, so the count stands still. If no
+   * write is in progress, a wait ends at once.
    */
   #logPosition(): number {
     if (!this.#isAwaitingLog) {

@@ -34,11 +34,16 @@ export interface FormatFacts {
   readonly joinsFormat2: boolean;
 }
 
+/**
+ * Returns the format that the store should have. A downgrade requires format 1, even if the flag says 2. With the flag `auto`, an
+ * older member requires format 1 too. Otherwise the store keeps its format until format 2 is known to be safe.
+ */
 export function planStoreFormat(facts: FormatFacts): StoreFormat {
   if (facts.flag === "1" || facts.isDowngrading) return 1;
   if (facts.flag === "2") return 2;
   if (facts.hasOlderMember) return 1;
-  return facts.joinsFormat2 || facts.settledMs >= SETTLE_MS ? 2 : facts.current;
+  const isFormat2Safe = facts.joinsFormat2 || facts.settledMs >= SETTLE_MS;
+  return isFormat2Safe ? 2 : facts.current;
 }
 
 export interface FormatContext extends Pick<
@@ -53,10 +58,11 @@ export class FormatKeeper {
   readonly #context: FormatContext;
   /** The format that was last read from FORMAT, or successfully written to it. */
   #format: StoreFormat;
-  /** Whether FORMAT durably says `#format`. After a failed write it may say either. */
-  #isRecorded = true;
+  /** Whether FORMAT durably says `#format`. After a failed write, the file may have the old format or the new one. */
+  #isFormatFileCurrent = true;
   /** The format to which records are being converted; null if there is nothing to do. */
-  #target: StoreFormat | null = null;
+  #conversionTarget: StoreFormat | null = null;
+  /** When the cluster became stable, as `FormatFacts.settledMs` defines it. Null while it is not stable. */
   #stableSinceMs: number | null = null;
   /** The last result of `#hasRoom`, so that it warns only once. */
   #hadRoom = true;
@@ -66,18 +72,18 @@ export class FormatKeeper {
     this.#format = context.dataDir.readStoreFormat();
   }
 
-  /** A release must read this format to open the directory. */
+  /** The format in the file FORMAT. Only a release that reads this format can open the data directory. */
   get format(): StoreFormat {
     return this.#format;
   }
 
   get isConverting(): boolean {
-    return this.#target !== null;
+    return this.#conversionTarget !== null;
   }
 
   /**
-   * Whether this member has settled on format 2 by itself, which new members may copy. A choice forced by --store-format does not
-   * count, because it says nothing about the other members.
+   * Whether this member has chosen format 2 by itself, so that new members may do the same. A choice forced by --store-format
+   * does not count, because it says nothing about the other members.
    */
   get isSettled(): boolean {
     const { config, machine } = this.#context;
@@ -118,23 +124,29 @@ export class FormatKeeper {
     const { values } = machine.backend;
     values.pauseConversion(dataDir.space.isFull);
     if (wanted === 2) {
+      // If FORMAT cannot be written, no value file may be created yet.
       const isWritten = this.#writeFormat(2);
       values.usesValueFiles = isWritten;
       return;
     }
     values.usesValueFiles = false;
-    // Another store, such as a snapshot that is being received, may have value files, too.
+    // `values.isUsed` covers the value files of this store. Another store in the data directory, such as a snapshot that is being
+    // received, may have value files, too.
     const mayHaveValueFiles = values.isUsed || (this.#format === 2 && dataDir.hasOtherStores);
     this.#writeFormat(mayHaveValueFiles ? 2 : 1);
   }
 
-  /** Notes and logs when a conversion begins and ends. One that takes only this tick does both at once. */
+  /**
+   * Notes and logs when a conversion begins and ends. A conversion that is done within this tick does both at once.
+   * `formatBefore` is what FORMAT said before this tick.
+   */
   #trackConversion(wanted: StoreFormat, formatBefore: StoreFormat): void {
     const { values } = this.#context.machine.backend;
     const isDone = this.#format === wanted && values.isConverted;
     const hadNothingToDo = isDone && formatBefore === wanted;
-    if (this.#target !== wanted && !hadNothingToDo) this.#onBegin(wanted);
-    if (this.#target !== null && isDone) this.#onEnd(wanted);
+    const hasBegun = this.#conversionTarget === wanted;
+    if (!hasBegun && !hadNothingToDo) this.#onBegin(wanted);
+    if (this.#conversionTarget !== null && isDone) this.#onEnd(wanted);
   }
 
   #observe(nowMs: number): Omit<FormatFacts, "joinsFormat2"> {
@@ -154,7 +166,7 @@ export class FormatKeeper {
     this.#stableSinceMs = isStable ? (this.#stableSinceMs ?? nowMs) : null;
     const settledMs = nowMs - (this.#stableSinceMs ?? nowMs);
     // A conversion continues in its direction. For example, one to format 1 continues after the older member has left.
-    const current = this.#target ?? this.#format;
+    const current = this.#conversionTarget ?? this.#format;
     return { flag: config.storeFormat, current, isDowngrading, hasOlderMember, settledMs };
   }
 
@@ -181,27 +193,27 @@ export class FormatKeeper {
 
   /** Writes `format` to the file FORMAT. Returns false if the disk is full; the next tick then tries again. */
   #writeFormat(format: StoreFormat): boolean {
-    if (this.#isRecorded && this.#format === format) return true;
+    if (this.#isFormatFileCurrent && this.#format === format) return true;
     try {
       this.#context.dataDir.writeStoreFormat(format);
       this.#format = format;
-      this.#isRecorded = true;
+      this.#isFormatFileCurrent = true;
     } catch (error) {
       if (!isDiskFull(error)) throw error;
-      if (this.#isRecorded)
+      if (this.#isFormatFileCurrent)
         this.#context.logger.warn({ format }, "cannot record the store format: the disk is full");
-      this.#isRecorded = false;
+      this.#isFormatFileCurrent = false;
     }
-    return this.#isRecorded;
+    return this.#isFormatFileCurrent;
   }
 
   #onBegin(format: StoreFormat): void {
-    this.#target = format;
+    this.#conversionTarget = format;
     this.#context.logger.info({ format }, "converting the store to another format");
   }
 
   #onEnd(format: StoreFormat): void {
-    this.#target = null;
+    this.#conversionTarget = null;
     this.#context.logger.info({ format }, "converted the store");
   }
 }

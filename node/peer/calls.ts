@@ -19,7 +19,7 @@ const DEADLINE_MS = 5_000;
 const RENEWALS_MAX = 1_000;
 
 /** The codes of a peer's errors that clients see. Any other code, such as an exceeded deadline, is reported as "unavailable". */
-const PASSED_ON: ReadonlySet<ErrorCode> = new Set([
+const CODES_PASSED_ON: ReadonlySet<ErrorCode> = new Set([
   "unknown",
   "invalidArgument",
   "notFound",
@@ -43,11 +43,12 @@ interface Renewals {
 interface PeerClient {
   readonly client: Client;
   readonly url: string;
+  /** The route of the link when the client was created. The link gets a new route object each time that it reconnects. */
   readonly route: Route | null;
 }
 
 export class PeerCalls {
-  readonly #member: (id: MemberId) => Member | null;
+  readonly #memberOf: (id: MemberId) => Member | null;
   readonly #dial: PeerDialer;
   readonly #routeTo: (id: MemberId) => Route | null;
   readonly #clients = new Map<MemberId, PeerClient>();
@@ -60,7 +61,7 @@ export class PeerCalls {
     routeTo: (id: MemberId) => Route | null,
   ) {
     this.#routeTo = routeTo;
-    this.#member = member;
+    this.#memberOf = member;
     this.#dial = dial;
   }
 
@@ -85,6 +86,7 @@ export class PeerCalls {
     const turnEnded = new Promise<void>((resolve) => setImmediate(resolve));
     const answer = turnEnded.then(() => {
       if (this.#renewals?.ids === ids) this.#renewals = null;
+      // `tellsHolders`: this member reports separately which clients hold these leases. Older releases do not.
       return this.ask(leader, Peer.leaseRenew, { ids, tellsHolders: true });
     });
     return { leader, ids, answer };
@@ -140,12 +142,15 @@ export class PeerCalls {
   }
 
   #urlOf(peer: MemberId): string {
-    const member = this.#member(peer);
+    const member = this.#memberOf(peer);
     if (member === null) throw toError(API_ERRORS.noLeader);
     return this.#routeTo(peer)?.url ?? member.peerUrls[0] ?? "";
   }
 
-  /** Closes each client whose URL is not the first peer URL of a current member. Calls in progress still complete. */
+  /**
+   * Closes each client whose URL is not the first peer URL of a current member. Otherwise a connection without TLS, for example,
+   * would stay open after its peer has moved to https. Calls in progress still complete.
+   */
   update(members: readonly Member[]): void {
     for (const [peer, { client, url }] of this.#clients) {
       if (members.some(({ id, peerUrls }) => id === peer && peerUrls[0] === url)) continue;
@@ -208,7 +213,7 @@ export async function describePeer(
 function peerError(error: RpcError | null): QuorateError {
   const code = codeOfStatus(error?.code);
   return new QuorateError(
-    code !== null && PASSED_ON.has(code) ? code : "unavailable",
+    code !== null && CODES_PASSED_ON.has(code) ? code : "unavailable",
     error?.details ?? "the peer did not answer",
     error,
   );

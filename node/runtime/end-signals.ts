@@ -16,7 +16,7 @@ export const UNUSED_SIGNALS = [
 const STANDARD_STREAMS = [0, 1, 2] as const;
 /** If a signal ended a process, a shell reports this number plus the signal's number as the exit code. */
 const SIGNAL_EXIT_BASE = 128;
-const DIES_WITHIN_MS = 1_000;
+const EXIT_FALLBACK_MS = 1_000;
 
 /**
  * Ignores the signals that programs in Go ignore, because scripts that rotate logs may send them. In Node, SIGUSR1 would open a
@@ -27,8 +27,10 @@ export function ignoreUnusedSignals(): void {
 }
 
 /**
- * Calls `end` on SIGINT and SIGTERM, and on SIGHUP if the process has a terminal, which was then closed. Without a terminal,
- * SIGHUP is ignored here, because Node resets the signal at its start even if `nohup` or a service manager had it ignored.
+ * Calls `end` on SIGINT and SIGTERM. What SIGHUP does depends on whether the process has a terminal:
+ * - With a terminal, SIGHUP means that the terminal was closed, so `end` is called.
+ * - Without one, SIGHUP is ignored. `nohup` or a service manager may have asked for that, but Node resets the signal when it
+ *   starts.
  */
 export function onEndSignal(end: (signal: EndSignal) => void): void {
   const hasTerminal = STANDARD_STREAMS.some((descriptor) => isatty(descriptor));
@@ -42,6 +44,6 @@ export function onEndSignal(end: (signal: EndSignal) => void): void {
 export function endBySignal(signal: EndSignal): void {
   process.removeAllListeners(signal);
   process.kill(process.pid, signal);
-  // The first process of a container cannot end itself by a signal.
-  setTimeout(() => process.exit(SIGNAL_EXIT_BASE + constants.signals[signal]), DIES_WITHIN_MS);
+  // The first process of a container cannot end itself by a signal, so it exits with the code that a shell would report.
+  setTimeout(() => process.exit(SIGNAL_EXIT_BASE + constants.signals[signal]), EXIT_FALLBACK_MS);
 }

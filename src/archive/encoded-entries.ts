@@ -4,24 +4,24 @@
  */
 import type { LogMark, LogRecord } from "../api/gen/log.ts";
 
-/** u64 term | u32 length, and the data follow. */
+/** The head of an entry: u64 term | u32 length of the data. The data follow the head. */
 export const ENTRY_HEAD_BYTES = 12;
 
-/** u64 index | u64 revision | u64 time. A mark says that this entry was the cluster's last one at this time. */
+/** A mark: u64 index | u64 revision | u64 time. It says that the cluster's last entry had that index at that time. */
 export const MARK_BYTES = 24;
 
-const FIRST_BYTES = 16 * 1024;
-/** A larger buffer, after an unusual entry, is not kept. */
+const INITIAL_BUFFER_BYTES = 16 * 1024;
+/** `clear` drops a buffer that has grown beyond this size, for example for an unusually large entry. */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024;
-const U32 = 2 ** 32;
+const TWO_TO_THE_32 = 2 ** 32;
 
 export class EncodedEntries {
-  #buffer: Buffer = Buffer.allocUnsafe(FIRST_BYTES);
+  #buffer: Buffer = Buffer.allocUnsafe(INITIAL_BUFFER_BYTES);
   #length = 0;
   #count = 0;
   #lastTerm = 0;
   /** Where the data of the last entry begin. */
-  #lastAt = 0;
+  #lastDataOffset = 0;
 
   static of(entries: Iterable<LogRecord>): EncodedEntries {
     const encoded = new EncodedEntries();
@@ -33,7 +33,7 @@ export class EncodedEntries {
     return this.#count;
   }
 
-  /** Size of the entries. */
+  /** The size of the encoded entries, in bytes. */
   get length(): number {
     return this.#length;
   }
@@ -41,7 +41,10 @@ export class EncodedEntries {
   /** The last entry, or null if there is none. Its data are a view of the buffer, valid until the next change. */
   get last(): LogRecord | null {
     if (this.#count === 0) return null;
-    return { term: this.#lastTerm, data: this.#buffer.subarray(this.#lastAt, this.#length) };
+    return {
+      term: this.#lastTerm,
+      data: this.#buffer.subarray(this.#lastDataOffset, this.#length),
+    };
   }
 
   add({ term, data }: LogRecord): void {
@@ -49,8 +52,8 @@ export class EncodedEntries {
     this.#writeU64(term, at);
     this.#buffer.writeUInt32BE(data.length, at + 8);
     this.#buffer.set(data, at + ENTRY_HEAD_BYTES);
-    this.#lastAt = at + ENTRY_HEAD_BYTES;
-    this.#length = this.#lastAt + data.length;
+    this.#lastDataOffset = at + ENTRY_HEAD_BYTES;
+    this.#length = this.#lastDataOffset + data.length;
     this.#lastTerm = term;
     this.#count++;
   }
@@ -70,8 +73,9 @@ export class EncodedEntries {
   }
 
   clear(): void {
-    if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafe(FIRST_BYTES);
-    this.#length = this.#count = this.#lastTerm = this.#lastAt = 0;
+    if (this.#buffer.length > KEPT_BYTES_MAX)
+      this.#buffer = Buffer.allocUnsafe(INITIAL_BUFFER_BYTES);
+    this.#length = this.#count = this.#lastTerm = this.#lastDataOffset = 0;
   }
 
   /** Makes room for `bytes` more bytes, and returns the offset at which they begin. */
@@ -87,7 +91,7 @@ export class EncodedEntries {
 
   /** Writes the number as two halves, which is faster than converting it to a bigint. */
   #writeU64(value: number, at: number): void {
-    this.#buffer.writeUInt32BE(Math.floor(value / U32), at);
-    this.#buffer.writeUInt32BE(value % U32, at + 4);
+    this.#buffer.writeUInt32BE(Math.floor(value / TWO_TO_THE_32), at);
+    this.#buffer.writeUInt32BE(value % TWO_TO_THE_32, at + 4);
   }
 }

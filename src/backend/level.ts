@@ -56,14 +56,14 @@ interface NativeBatch {
   _clear(): void;
 }
 
-/** A key above all record keys and `PROBE`. Compacting the empty range at this key only writes the memtable to a table. */
-const BEYOND: Uint8Array = Uint8Array.of(0xff);
+/** A key above all record keys and `PROBE_KEY`. Compacting the empty range at this key flushes the memtable, and no more. */
+const ABOVE_ALL_KEYS: Uint8Array = Uint8Array.of(0xff);
 /**
  * This key is deleted after a flush to find out whether LevelDB still accepts writes. It lies above all record keys, because the
  * next table spans both the newest revisions and this key. With a lower key, that table would overlap all older tables, and
  * LevelDB would rewrite them again and again.
  */
-const PROBE: Uint8Array = Uint8Array.of(0xfe);
+const PROBE_KEY: Uint8Array = Uint8Array.of(0xfe);
 
 /** Operations added to the native batch in one turn of the event loop, which takes about 5 ms. */
 const OPERATIONS_PER_TURN = 8_000;
@@ -71,11 +71,11 @@ const OPERATIONS_PER_TURN = 8_000;
 const KEYS_PER_READ = 256;
 /** Size of the ranges into which a requested compaction is divided. */
 const SLICE_BYTES = 64 * 1024 * 1024;
-/** Bucket and main revision: the part of a record key at which ranges are divided. */
+/** The length of the bucket (1 byte) and the main revision (8 bytes) in a record key. Ranges are divided only by this prefix. */
 const SPLIT_BYTES = 9;
 
 /** A sub revision that is higher than any real one. */
-const NO_SUB_REVISION: Uint8Array = new Uint8Array(8).fill(0xff);
+const IMPOSSIBLE_SUB_REVISION: Uint8Array = new Uint8Array(8).fill(0xff);
 
 /** The most that an operation adds to a memtable beyond its key and value. */
 const MEMTABLE_ENTRY_BYTES = 128;
@@ -108,9 +108,9 @@ const OPTIONS = {
 } as const;
 
 /** The store counts as idle after this many calls of `fileBytes` have found no write and the same size. */
-const STEADY_REPEATS = 4;
+const CALLS_UNTIL_IDLE = 4;
 /** While the store is idle, only one in this many calls of `fileBytes` measures the files. */
-const IDLE_REPEATS = 20;
+const IDLE_CALLS_PER_MEASUREMENT = 20;
 
 export class LevelBackend implements Records {
   readonly #level: Level;
@@ -119,16 +119,20 @@ export class LevelBackend implements Records {
   readonly #sliceBytes: number;
   readonly #lookup: TableLookup;
   readonly #flusher: Flusher;
-  /** Every write goes through the gate, which first releases LevelDB's outdated snapshots (backend-10 in DESIGN.md). */
+  /**
+   * Every write goes through the gate. The gate runs one write at a time, and first releases LevelDB's older snapshots, because a
+   * merge under such a snapshot can bring back outdated records (backend-10 in DESIGN.md).
+   */
   readonly #gate = new WriteGate();
   /**
-   * The last measured size of the files, the number of writes at that time, and how many calls since have found both unchanged.
+   * What `fileBytes` last measured: the size of the files, and the number of writes until then. `unchangedCalls` counts the calls
+   * in a row that have found no new write and no other size.
    */
-  #measured = { bytes: 0, writes: 0, repeats: 0 };
+  #lastMeasurement = { bytes: 0, writes: 0, unchangedCalls: 0 };
   #committing = false;
   #closed: Promise<void> | null = null;
   /** Whether there were writes since the store was opened, which may be missing in the tables. */
-  #written = false;
+  #hasWritten = false;
   /**
    * An upper bound of the memtable space that all batches have taken since the store was opened. It only grows, so its values
    * also tell which of two events came first.
@@ -155,9 +159,9 @@ export class LevelBackend implements Records {
       const createIfMissing = !(await hasStore(directory));
       await removeFiles(directory, (name) => name.endsWith(".log"));
       // Under earlier releases, merges could bring back deleted records (`level/heal.ts`). The repairs are planned before the
-      // open, because LevelDB begins to merge tables as soon as it is open. `healing` is null if the tables could not be
-      // verified.
-      const healing = createIfMissing ? [] : await planHealing(directory, logger);
+      // open, because LevelDB begins to merge tables as soon as it is open. `repairs` is empty for a sound store, and null if the
+      // tables could not be verified.
+      const repairs = createIfMissing ? [] : await planHealing(directory, logger);
       const level: Level = new ClassicLevel(directory, { ...OPTIONS, cacheSize, createIfMissing });
       await level.open();
       try {
@@ -165,7 +169,7 @@ export class LevelBackend implements Records {
         await using handle = await open(directory, "r");
         await handle.sync();
         const backend = new LevelBackend(level, directory, sliceBytes);
-        if (healing !== null) await backend.#heal(healing);
+        if (repairs !== null) await backend.#heal(repairs);
         return backend;
       } catch (error) {
         await level.close();
@@ -191,7 +195,8 @@ export class LevelBackend implements Records {
     if (operations.length > 0) {
       await this.commit(operations);
       await this.flush();
-      this.#written = false;
+      // After the flush, the tables have all records again.
+      this.#hasWritten = false;
     }
     await markChecked(this.#directory);
   }
@@ -217,8 +222,11 @@ export class LevelBackend implements Records {
     }
   }
 
+  /**
+   * Reads records that are never overwritten. Such a record is current in any table that has it, so the table files are searched
+   * directly first, which is faster. LevelDB reads the records that are not found there.
+   */
   async getImmutable(keys: PackedKeys): Promise<readonly Uint8Array[]> {
-    // The records are looked up in the table files first, which is faster. LevelDB reads those that are not found there.
     const found: (Uint8Array | undefined)[] = Array.from({ length: keys.count });
     await withStorageErrors("read the store", async () => this.#lookup.find(keys, found));
     const missing: number[] = [];
@@ -235,15 +243,16 @@ export class LevelBackend implements Records {
     return await withStorageErrors("read the store", async () => this.#lookup.fields(keys, tag));
   }
 
+  /** Reads the `selected` positions of `keys` through LevelDB, and stores the payloads at the same positions of `found`. */
   async #getInto(
     keys: PackedKeys,
-    places: readonly number[],
+    selected: readonly number[],
     found: (Uint8Array | undefined)[],
   ): Promise<void> {
-    const wanted = places.map((at) => keyAt(keys, at));
+    const wanted = selected.map((at) => keyAt(keys, at));
     const values = await this.getMany(wanted);
-    for (const [at, place] of places.entries()) {
-      found[place] = requiredPayload(wanted[at] as Uint8Array, values[at]);
+    for (const [at, position] of selected.entries()) {
+      found[position] = requiredPayload(wanted[at] as Uint8Array, values[at]);
     }
   }
 
@@ -262,7 +271,7 @@ export class LevelBackend implements Records {
   async commit(operations: readonly BackendOperation[]): Promise<void> {
     assert(!this.#committing, "one batch is committed at a time");
     this.#committing = true;
-    this.#written = true;
+    this.#hasWritten = true;
     const bytesAfter = this.#memtableBytes + memtableBytesOf(operations);
     if (operations.some(({ type, key }) => type === "del" && key[0] === Bucket.keys))
       this.#bytesAtLastDelete = bytesAfter;
@@ -286,7 +295,7 @@ export class LevelBackend implements Records {
   }
 
   async #attemptFlush(): Promise<void> {
-    await this.#compactRange(BEYOND, BEYOND);
+    await this.#compactRange(ABOVE_ALL_KEYS, ABOVE_ALL_KEYS);
     await this.#probe();
   }
 
@@ -310,7 +319,7 @@ export class LevelBackend implements Records {
    * rejects every write with that error.
    */
   async #probe(): Promise<void> {
-    await this.#gate.write(async () => this.#level.del(PROBE));
+    await this.#gate.write(async () => this.#level.del(PROBE_KEY));
   }
 
   async compact(
@@ -321,7 +330,7 @@ export class LevelBackend implements Records {
     await withStorageErrors("compact the store", async () => {
       // Flush first, because deletes that are only in memory free nothing.
       await this.#flusher.flush();
-      await this.#compactSlices(from, end ?? BEYOND, pause);
+      await this.#compactSlices(from, end ?? ABOVE_ALL_KEYS, pause);
       await this.#probe();
     });
   }
@@ -345,16 +354,18 @@ export class LevelBackend implements Records {
   }
 
   /**
-   * Makes the next compaction rewrite every table of revisions in the range. For each table, it deletes a revision that cannot
-   * exist but lies in that table's range.
+   * Makes the next compaction rewrite every table of revisions in the range.
    *
-   * LevelDB rewrites a table of its last level only if a newer table overlaps it. Without these extra deletes, a record that has
-   * reached the last level in the same table as its delete would stay on disk.
+   * LevelDB rewrites a table of its last level only if a newer table overlaps it. So a record that has reached the last level in
+   * the same table as its delete would stay on disk. To create an overlap, this deletes one key in each table's range: the
+   * table's first main revision with a sub revision that cannot exist.
    */
   async #overlapTables(from: Uint8Array, end: Uint8Array): Promise<void> {
-    const impossibleKeys = (await readRuns(this.#directory))
-      .flat()
-      .map(({ smallest }) => Buffer.concat([smallest.subarray(0, SPLIT_BYTES), NO_SUB_REVISION]))
+    const tables = (await readRuns(this.#directory)).flat();
+    const impossibleKeys = tables
+      .map(({ smallest }) =>
+        Buffer.concat([smallest.subarray(0, SPLIT_BYTES), IMPOSSIBLE_SUB_REVISION]),
+      )
       .filter((key) => key[0] === Bucket.keys && key.compare(from) >= 0 && key.compare(end) < 0);
     await this.#gate.write(async () =>
       this.#level.batch(impossibleKeys.map((key) => ({ type: "del", key }))),
@@ -369,7 +380,7 @@ export class LevelBackend implements Records {
     // Until the first write, the table files have all records, and reading them directly is faster. `rest` is the key from which
     // LevelDB must read the remaining records, or null if none remain.
     let rest: Uint8Array | null = from;
-    if (!this.#written) {
+    if (!this.#hasWritten) {
       rest = await withStorageErrors("read the store", async () =>
         scanTables(this.#directory, bucket, from, visit),
       );
@@ -387,19 +398,25 @@ export class LevelBackend implements Records {
    */
   async fileBytes(): Promise<number> {
     const { writes } = this.#gate;
-    const last = this.#measured;
-    const repeats = last.writes === writes ? ++last.repeats : 0;
-    const isIdle = repeats > STEADY_REPEATS;
-    if (isIdle && repeats % IDLE_REPEATS !== 0) return last.bytes;
+    const last = this.#lastMeasurement;
+    const unchangedCalls = last.writes === writes ? ++last.unchangedCalls : 0;
+    const isIdle = unchangedCalls > CALLS_UNTIL_IDLE;
+    if (isIdle && unchangedCalls % IDLE_CALLS_PER_MEASUREMENT !== 0) return last.bytes;
     const bytes = await this.#measureFiles();
-    this.#measured = { bytes, writes, repeats: bytes === last.bytes ? repeats : 0 };
+    this.#lastMeasurement = {
+      bytes,
+      writes,
+      unchangedCalls: bytes === last.bytes ? unchangedCalls : 0,
+    };
     return bytes;
   }
 
   async #measureFiles(): Promise<number> {
     const names = await withStorageErrors("list the store", async () => readdir(this.#directory));
-    const own = names.filter((name) => !VALUE_FILE.test(name) && !name.endsWith(DRAFT));
-    const sizes = await Promise.all(own.map(async (name) => sizeOf(join(this.#directory, name))));
+    const levelFiles = names.filter((name) => !VALUE_FILE.test(name) && !name.endsWith(DRAFT));
+    const sizes = await Promise.all(
+      levelFiles.map(async (name) => sizeOf(join(this.#directory, name))),
+    );
     return sizes.reduce((sum, size) => sum + size, 0);
   }
 
@@ -472,6 +489,7 @@ function middleOf(from: Uint8Array, end: Uint8Array): Uint8Array | null {
   return Buffer.from(middle.toString(16).padStart(2 * SPLIT_BYTES, "0"), "hex");
 }
 
+/** Returns the first `SPLIT_BYTES` of a key as a number. A shorter key is padded with zeros. */
 function leadingNumber(key: Uint8Array): bigint {
   const head = Buffer.alloc(SPLIT_BYTES);
   head.set(key.subarray(0, SPLIT_BYTES));

@@ -10,11 +10,12 @@ export class Http1Stream implements HttpStream {
   readonly #connection: Http1Connection | null;
   readonly #onError: (error: unknown) => void;
   #receiver: HttpReceiver | null = null;
-  #queued = 0;
+  /** Bytes that were passed to `write`, and that node:http has not flushed yet. */
+  #queuedBytes = 0;
   /** Bytes that are still to be written of the HTTP chunk that `beginChunk` began; 0 outside such a chunk. */
   #chunkBytesLeft = 0;
   /** `#onDrained` is called when the queue has shrunk to this many bytes. */
-  #drainedBytes = 0;
+  #drainedAtBytes = 0;
   #onDrained: (() => void) | null = null;
 
   constructor(
@@ -30,11 +31,12 @@ export class Http1Stream implements HttpStream {
   }
 
   get queuedBytes(): number {
-    return this.#queued;
+    return this.#queuedBytes;
   }
 
-  reconnect(ageMsLeast: number): boolean {
-    return this.#connection?.reconnect(this.#response, ageMsLeast) ?? false;
+  /** Asks the client to use a new connection, if this one is at least `ageMsMin` old. Returns whether it has asked. */
+  reconnect(ageMsMin: number): boolean {
+    return this.#connection?.reconnect(this.#response, ageMsMin) ?? false;
   }
 
   /** Passes the body to `receiver`. */
@@ -73,8 +75,8 @@ export class Http1Stream implements HttpStream {
 
   write(bytes: Uint8Array): void {
     if (this.#response.writableEnded || this.#response.destroyed || bytes.length === 0) return;
-    this.#queued += bytes.length;
-    this.#response.write(bytes, () => this.#wrote(bytes.length));
+    this.#queuedBytes += bytes.length;
+    this.#response.write(bytes, () => this.#onWritten(bytes.length));
     if (this.#chunkBytesLeft === 0) return;
     this.#chunkBytesLeft -= bytes.length;
     assert(this.#chunkBytesLeft >= 0, "a chunk has the size that was announced");
@@ -100,8 +102,8 @@ export class Http1Stream implements HttpStream {
   /** Calls back once, when the queue has shrunk to half of `limitBytes`. The other half is room for the next writes. */
   onDrained(limitBytes: number, callback: () => void): void {
     if (this.#response.destroyed) return;
-    this.#drainedBytes = limitBytes / 2;
-    if (this.#queued <= this.#drainedBytes) callback();
+    this.#drainedAtBytes = limitBytes / 2;
+    if (this.#queuedBytes <= this.#drainedAtBytes) callback();
     else this.#onDrained = callback;
   }
 
@@ -109,14 +111,16 @@ export class Http1Stream implements HttpStream {
     if (!this.#response.destroyed) this.#response.end();
   }
 
-  #wrote(count: number): void {
-    this.#queued -= count;
+  #onWritten(count: number): void {
+    this.#queuedBytes -= count;
     const callback = this.#onDrained;
-    if (callback === null || this.#response.destroyed || this.#queued > this.#drainedBytes) return;
+    if (callback === null || this.#response.destroyed || this.#queuedBytes > this.#drainedAtBytes)
+      return;
     this.#onDrained = null;
     this.#guard(callback);
   }
 
+  /** Runs a callback of the service. If that throws, reports the error and aborts the reply. */
   #guard(run: () => void): void {
     try {
       run();

@@ -1,6 +1,8 @@
 /**
  * Holds the pending changes: those that are applied, but not yet written to the backend on disk. Reads of the history find them
  * here. In this file, "committed" means written to the backend, not committed by Raft.
+ *
+ * As in etcd, `main` is the revision of a transaction, and `sub` numbers the changes within that transaction.
  */
 import type { Key } from "../base/bytes.ts";
 import type { Change } from "./change.ts";
@@ -16,8 +18,12 @@ export class StoredChange implements Change {
   readonly sub: number;
   /** The version that this change replaces. Null if there is none, or if the change was read from the backend. */
   readonly previous: Version | null;
-  /** Index of the log entry before this change's entry. The change is committed once the backend commits a higher index. */
+  /**
+   * The applied index just before this change's log entry. For a change of entry 8, this is 7, and the change is committed once
+   * the backend has committed an index above 7.
+   */
   readonly afterIndex: number;
+  /** Null for a delete, until `record` is first read. */
   #record: Uint8Array | null;
 
   constructor(
@@ -103,8 +109,8 @@ export class PendingChanges {
     let end = changes.length;
     while (from < end) {
       const middle = (from + end) >>> 1;
-      const there = changes[middle] as StoredChange;
-      if (there.main < main || (there.main === main && there.sub < sub)) from = middle + 1;
+      const change = changes[middle] as StoredChange;
+      if (change.main < main || (change.main === main && change.sub < sub)) from = middle + 1;
       else end = middle;
     }
     return from;

@@ -1,4 +1,4 @@
-/** Serves /livez, /readyz, /metrics, and a program's own pages over plain HTTP. */
+/** Serves /livez, /readyz, /metrics, and a program's own pages over plain HTTP. The operator and the archiver use this server. */
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Registry } from "prom-client";
@@ -24,14 +24,14 @@ export interface Probes {
 }
 
 const REQUEST_MS_MAX = 10_000;
-const TEXT = "text/plain; charset=utf-8";
+const PLAIN_TEXT = "text/plain; charset=utf-8";
 
 /** Resolves when the server listens. Rejects if the port is in use. */
 export async function serveProbes(options: ProbeOptions): Promise<Probes> {
   const server = createServer({ requestTimeout: REQUEST_MS_MAX }, (request, response) => {
     answer(options, request).then(
-      ({ status, type, body }) => end(request, response, status, type, body),
-      (thrown: unknown) => end(request, response, 500, TEXT, `${String(thrown)}\n`),
+      ({ status, type, body }) => sendReply(request, response, status, type, body),
+      (thrown: unknown) => sendReply(request, response, 500, PLAIN_TEXT, `${String(thrown)}\n`),
     );
   });
   await new Promise<void>((resolve, reject) => {
@@ -41,7 +41,7 @@ export async function serveProbes(options: ProbeOptions): Promise<Probes> {
       resolve,
     );
   });
-  return { port: (server.address() as AddressInfo).port, close: () => closed(server) };
+  return { port: (server.address() as AddressInfo).port, close: () => closeServer(server) };
 }
 
 interface Reply {
@@ -55,7 +55,7 @@ async function answer(
   request: IncomingMessage,
 ): Promise<Reply> {
   if (request.method !== "GET" && request.method !== "HEAD")
-    return { status: 405, type: TEXT, body: "only GET and HEAD are allowed\n" };
+    return { status: 405, type: PLAIN_TEXT, body: "only GET and HEAD are allowed\n" };
   const path = (request.url ?? "").replace(/\?.*$/, "");
   const page = Object.hasOwn(pages, path) ? pages[path] : undefined;
   if (page !== undefined)
@@ -69,16 +69,16 @@ async function answer(
     case "/metrics":
       return { status: 200, type: registry.contentType, body: await registry.metrics() };
     default:
-      return { status: 404, type: TEXT, body: "not found\n" };
+      return { status: 404, type: PLAIN_TEXT, body: "not found\n" };
   }
 }
 
 function checkReply(reasons: readonly string[]): Reply {
-  if (reasons.length === 0) return { status: 200, type: TEXT, body: "ok\n" };
-  return { status: 503, type: TEXT, body: reasons.map((reason) => `${reason}\n`).join("") };
+  if (reasons.length === 0) return { status: 200, type: PLAIN_TEXT, body: "ok\n" };
+  return { status: 503, type: PLAIN_TEXT, body: reasons.map((reason) => `${reason}\n`).join("") };
 }
 
-function end(
+function sendReply(
   request: IncomingMessage,
   response: ServerResponse,
   status: number,
@@ -89,7 +89,7 @@ function end(
   response.end(request.method === "HEAD" ? undefined : body);
 }
 
-function closed(server: Server): Promise<void> {
+function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => {
     server.close(() => resolve());
     server.closeAllConnections();

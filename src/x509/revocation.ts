@@ -5,13 +5,13 @@ import { decodePem } from "./pem.ts";
 export interface RevocationList {
   /** In the form of `toSerial`. */
   readonly serials: ReadonlySet<string>;
-  /** When the issuer will publish a newer list; null if it does not say. */
+  /** When the issuer will publish a newer list; null if it does not say. With several lists, the earliest of their times. */
   readonly nextUpdate: Date | null;
 }
 
 /**
- * Reads DER, or PEM with one or more lists. Does not verify signatures: a process that can forge the file can also empty it.
- * Throws QuorateError "invalidArgument" for anything else.
+ * Reads DER, or PEM with one or more lists. Throws QuorateError "invalidArgument" for anything else. Signatures are not verified,
+ * because a process that can write a forged list to the file could just as well empty the file.
  */
 export function readRevocationList(bytes: Uint8Array): RevocationList {
   const blocks = decodePem("X509 CRL", Buffer.from(bytes).toString("latin1"));
@@ -33,23 +33,19 @@ function readOneList(der: Uint8Array, serials: Set<string>): Date | null {
   }
   const fields = readAll(body.content);
   // version (optional), algorithm, issuer, thisUpdate, nextUpdate (optional), revoked (optional), extensions (optional)
-  const at = fields[0]?.tag === Tag.integer ? 1 : 0;
-  if (
-    fields[at]?.tag !== Tag.sequence ||
-    fields[at + 1]?.tag !== Tag.sequence ||
-    !isTime(fields[at + 2])
-  ) {
+  const hasVersion = fields[0]?.tag === Tag.integer;
+  const [algorithm, issuer, thisUpdate, ...optionalFields] = fields.slice(hasVersion ? 1 : 0);
+  if (algorithm?.tag !== Tag.sequence || issuer?.tag !== Tag.sequence || !isTime(thisUpdate)) {
     throw malformed("it is not a revocation list");
   }
-  const next = fields[at + 3];
-  const hasNext = isTime(next);
-  const revoked = fields[hasNext ? at + 4 : at + 3];
+  const nextUpdate = isTime(optionalFields[0]) ? optionalFields[0] : undefined;
+  const revoked = optionalFields[nextUpdate === undefined ? 0 : 1];
   for (const entry of revoked?.tag === Tag.sequence ? readAll(revoked.content) : []) {
     const [serial] = readAll(entry.content);
     if (serial?.tag !== Tag.integer) throw malformed("a revoked certificate has no serial");
     serials.add(toSerial(Buffer.from(serial.content).toString("hex")));
   }
-  return hasNext && next !== undefined ? readTime(next) : null;
+  return nextUpdate === undefined ? null : readTime(nextUpdate);
 }
 
 function isTime(field: DerElement | undefined): boolean {

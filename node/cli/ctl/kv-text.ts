@@ -1,4 +1,9 @@
-/** Keys and values as the commands print them. They may be any bytes, so the text is latin1: one character for each byte. */
+/**
+ * Formats the responses of the KV service in two of etcdctl's output formats: the functions `simple…` are for
+ * `--write-out=simple`, and the functions `fields…` for `--write-out=fields`.
+ *
+ * Keys and values may be any bytes, so the text is latin1: one character for each byte.
+ */
 import type {
   DeleteRangeResponse,
   PutResponse,
@@ -17,13 +22,13 @@ export interface KvStyle {
   readonly isKeyOnly?: boolean;
 }
 
-function raw(bytes: Uint8Array): string {
+function rawText(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString("latin1");
 }
 
-/** Converts normal text, so that it can be joined with latin1 text. */
+/** Returns the UTF-8 bytes of `text` as latin1 text, so that it can be joined with the other text of this file. */
 export function latin(text: string): string {
-  return raw(Buffer.from(text));
+  return rawText(Buffer.from(text));
 }
 
 /** The bytes of latin1 text. */
@@ -36,7 +41,7 @@ function hexText(bytes: Uint8Array): string {
 }
 
 export function simpleRow(row: KeyValue, style: KvStyle): string {
-  const text = style.isHex ? hexText : raw;
+  const text = style.isHex ? hexText : rawText;
   const key = style.isValueOnly ? "" : `${text(row.key)}\n`;
   return style.isKeyOnly === true ? key : `${key}${text(row.value)}\n`;
 }
@@ -89,28 +94,28 @@ export function fieldsRow(prefix: string, row: KeyValue, isHex: boolean): string
   return `${lines.join("\n")}\n`;
 }
 
-function nestedHeader(header: RangeResponse["header"], isHex: boolean): string {
+function optionalHeader(header: RangeResponse["header"], isHex: boolean): string {
   return header === null ? "" : headerFields(header, isHex);
 }
 
 export function fieldsRange(answer: RangeResponse, isHex: boolean): string {
   const rows = answer.kvs.map((row) => fieldsRow("", row, isHex)).join("");
-  return `${nestedHeader(answer.header, isHex)}${rows}"More" : ${answer.more}\n"Count" : ${answer.count}\n`;
+  return `${optionalHeader(answer.header, isHex)}${rows}"More" : ${answer.more}\n"Count" : ${answer.count}\n`;
 }
 
 export function fieldsPut(answer: PutResponse, isHex: boolean): string {
   const previous = answer.prevKv === null ? "" : fieldsRow("Prev", answer.prevKv, isHex);
-  return `${nestedHeader(answer.header, isHex)}${previous}`;
+  return `${optionalHeader(answer.header, isHex)}${previous}`;
 }
 
 export function fieldsDelete(answer: DeleteRangeResponse, isHex: boolean): string {
   const rows = answer.prevKvs.map((row) => fieldsRow("Prev", row, isHex)).join("");
-  return `${nestedHeader(answer.header, isHex)}"Deleted" : ${answer.deleted}\n${rows}`;
+  return `${optionalHeader(answer.header, isHex)}"Deleted" : ${answer.deleted}\n${rows}`;
 }
 
 export function fieldsTxn(answer: TxnResponse, isHex: boolean): string {
   const parts = answer.responses.map((one) => fieldsOp(one, isHex));
-  return `${nestedHeader(answer.header, isHex)}"Succeeded" : ${answer.succeeded}\n${parts.join("")}`;
+  return `${optionalHeader(answer.header, isHex)}"Succeeded" : ${answer.succeeded}\n${parts.join("")}`;
 }
 
 function fieldsOp({ response }: ResponseOp, isHex: boolean): string {

@@ -12,6 +12,7 @@ export const LITERAL_FLAG = {
   ),
 };
 
+/** Returns the point that --at or --revision names, or null if neither flag is given. */
 export function pointOf(flags: Record<"at" | "revision", number | null>): HistoryPoint | null {
   const { at, revision } = flags;
   if (at !== null && revision !== null)
@@ -21,7 +22,9 @@ export function pointOf(flags: Record<"at" | "revision", number | null>): Histor
 }
 
 /**
- * Returns the key that `name` stands for. `isObject` is true if `name` is a Kubernetes object, such as `deployments/prod/web`.
+ * Returns the key that `name` stands for. If `name` looks like a Kubernetes object, such as `deployments/prod/web`, the cluster
+ * is asked for that object's key. If there is one, it is shown to the user, and `isObject` is true. A prefix never names an
+ * object.
  */
 export async function keyOf(
   ctl: Context<typeof LITERAL_FLAG>,

@@ -1,7 +1,9 @@
 /**
- * Uses a snapshot file (the base) and the archived log after it as the data of a new member. The log is applied up to a target: a
- * time, a revision, or its end. The log comes in parts, which have entries and marks. A mark records the cluster's last entry and
- * revision at one point in time.
+ * Uses a snapshot file (the base) and the archived log after it as the data of a new member. A restore from an archive does that,
+ * and so does the search for a key's past changes (key-archive.ts).
+ *
+ * The log is applied up to a target: a time, a revision, or its end. The log comes in parts, which have entries and marks. A mark
+ * records the cluster's last entry and revision at one point in time.
  */
 import { createHash } from "node:crypto";
 import { MARK_DELAY_MS_MAX } from "../../../src/api/log-marks.ts";
@@ -51,6 +53,7 @@ export interface ReplayObserver {
 }
 
 export class LogSource implements MemberSource {
+  /** Identifies the restored data. The IDs of the new cluster and its members are derived from it. */
   readonly digest: Buffer;
   readonly #base: CheckedFile;
   readonly #log: ArchivedLog;
@@ -85,17 +88,22 @@ export class LogSource implements MemberSource {
     this.digest = createHash("sha256").update(base.digest).update(log.digest).digest();
   }
 
+  /**
+   * Writes the snapshot to the empty store in `path`, applies the log, and makes `members` the only members. `bump` is added to
+   * the last revision.
+   */
   async fill(path: string, members: readonly Member[], bump: number): Promise<void> {
     await this.#writeBase(path);
-    const { options, failed } = quietOptions(this.#options.config);
+    const { options, failed: backgroundFailure } = quietOptions(this.#options.config);
     const { id } = assertDefined(members[0], "a new cluster has members");
     const machine = await openStateMachine(options, path, { memberId: id as MemberId });
     try {
-      await Promise.race([this.#replay(machine), failed]);
+      await Promise.race([this.#replay(machine), backgroundFailure]);
       if (bump > 0) bumpRevision(machine.buffer, machine.store.revision, bump);
       // The new cluster inherits neither a downgrade that the old cluster had begun, nor its frozen state, nor its members.
       machine.versions.setDowngrade({ enabled: false, targetVersion: "" });
       machine.alarms.thaw();
+      // The members change as if by one more log entry, in a new term.
       machine.keepOnly(members, machine.appliedIndex + 1, machine.appliedTerm + 1);
     } finally {
       await machine.close();
@@ -127,21 +135,23 @@ export class LogSource implements MemberSource {
   /** Applies the log up to the target. Rejects if the target turns out not to be restorable. */
   async #replay(machine: StateMachine): Promise<void> {
     // When the cluster was frozen, according to the first mark at or after `#frozenIndex`. Null while it is not frozen.
-    let frozenMs: number | null = null;
+    let frozenAtUnixMs: number | null = null;
     this.#options.observer?.onSnapshot(machine.store);
     for await (const part of this.#log.parts()) {
       const wantsMore = await this.#apply(machine, part);
-      const since = this.#frozenIndex;
-      if (since === null) frozenMs = null;
-      else frozenMs ??= part.marks.find(({ index }) => index >= since)?.unixMs ?? null;
+      const frozenIndex = this.#frozenIndex;
+      if (frozenIndex === null) frozenAtUnixMs = null;
+      else frozenAtUnixMs ??= part.marks.find(({ index }) => index >= frozenIndex)?.unixMs ?? null;
       if (!wantsMore) break;
     }
     const { target } = this.#options;
     // Earlier releases kept archiving a frozen cluster after the switch. Such an archive looks as if nothing was written,
-    // although the writes went to the cluster that took over. So a time after the freeze is rejected, unless the frozen cluster
-    // later accepted writes again.
+    // although the writes went to the cluster that took over. So a time after the freeze is rejected, unless the first mark after
+    // the target shows that the cluster accepted writes again. The time of a mark is exact only to within `MARK_DELAY_MS_MAX`.
     const isAfterFreeze =
-      target.kind === "time" && frozenMs !== null && target.unixMs > frozenMs + MARK_DELAY_MS_MAX;
+      target.kind === "time" &&
+      frozenAtUnixMs !== null &&
+      target.unixMs > frozenAtUnixMs + MARK_DELAY_MS_MAX;
     if (isAfterFreeze && !this.#log.isWrittenLater)
       throw usageError(
         `--to-time=${timeText(target.unixMs)} is after the cluster was frozen for a switch, at revision ${machine.store.revision}: restore that revision, or the cluster that took over`,
@@ -156,8 +166,8 @@ export class LogSource implements MemberSource {
   async #apply(machine: StateMachine, { entries, marks }: Continuation): Promise<boolean> {
     const { target, io, observer } = this.#options;
     observer?.onMarks(marks);
-    const revisions = new Map(marks.map(({ index, revision }) => [index, revision]));
-    checkRevision(machine, revisions);
+    const revisionByIndex = new Map(marks.map(({ index, revision }) => [index, revision]));
+    checkRevision(machine, revisionByIndex);
     for (const entry of entries) {
       if (entry.index > this.#log.lastIndex) return false;
       if (target.kind === "revision" && machine.store.revision >= target.revision) return false;
@@ -165,7 +175,7 @@ export class LogSource implements MemberSource {
       await applyEntry(machine, entry);
       observer?.onApplied(machine.store, entry);
       this.#frozenIndex = machine.alarms.isFrozen ? (this.#frozenIndex ?? entry.index) : null;
-      checkRevision(machine, revisions);
+      checkRevision(machine, revisionByIndex);
     }
     return true;
   }
@@ -177,9 +187,9 @@ export class LogSource implements MemberSource {
  */
 function checkRevision(
   { appliedIndex, store }: StateMachine,
-  revisions: ReadonlyMap<number, number>,
+  revisionByIndex: ReadonlyMap<number, number>,
 ): void {
-  const expected = revisions.get(appliedIndex);
+  const expected = revisionByIndex.get(appliedIndex);
   if (expected === undefined || expected === store.revision) return;
   throw new QuorateError(
     "corruption",

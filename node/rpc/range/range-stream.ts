@@ -20,7 +20,7 @@ import { type Batch, freeBatch, ReadAhead } from "./read-ahead.ts";
 import type { RequestStream } from "../row.ts";
 
 /** Rows of the first message, as in etcd. */
-const FIRST_ROWS = 10;
+const FIRST_MESSAGE_ROWS = 10;
 /** The response to a request that only counts. */
 const NO_ROWS: Batch = {
   kind: "batch",
@@ -39,8 +39,8 @@ export class RangeStream implements RequestStream {
   readonly #context: KvContext;
   readonly #call: StreamCall;
   #reader: ReadAhead | null = null;
-  /** This stream's share of `ResponseBudget.streamedBytes`. */
-  #budgetBytes = 0;
+  /** This stream's share of `ResponseBudget.streamedBytes`, which is the total that all streams have queued for their clients. */
+  #reportedBytes = 0;
 
   constructor(context: KvContext, call: StreamCall) {
     this.#context = context;
@@ -57,13 +57,13 @@ export class RangeStream implements RequestStream {
 
   onClose(): void {
     this.#reader?.close();
-    this.#updateBudget(0);
+    this.#reportQueuedBytes(0);
   }
 
   /** Never rejects. */
   async #run(query: RangeQuery, serializable: boolean, principal: Principal | null): Promise<void> {
     try {
-      const error = await this.#errorBefore(serializable);
+      const error = await this.#awaitReadable(serializable);
       if (error !== null) throw toError(error);
       if (this.#call.ended || failOutdated(this.#context, this.#call, principal)) return;
       if (query.countOnly) await this.#sendCount(query);
@@ -74,17 +74,20 @@ export class RangeStream implements RequestStream {
   }
 
   /**
-   * Waits until the data is as new as the request requires. Resolves with an error if it cannot be, and with null otherwise. A
-   * standby or a read replica follows another cluster, so its data can be too old even after a read index.
+   * Waits until the data is as new as the request requires. Resolves with an error if it cannot be, and with null otherwise.
+   *
+   * A standby or a read replica follows another cluster, so its data can be too old even after a read index. There, a
+   * linearizable read first waits for everything that the followed cluster has acknowledged, and a serializable read fails if the
+   * data is too old.
    */
-  async #errorBefore(serializable: boolean): Promise<ApiError | null> {
+  async #awaitReadable(serializable: boolean): Promise<ApiError | null> {
     const { freshness, machine } = this.#context;
     if (serializable) return freshness.error;
-    // Such a cluster first waits for everything that the followed cluster has acknowledged.
-    const isFresh = machine.following.isActive;
-    if (isFresh) await freshness.confirm();
+    const waitsForFollowedCluster = machine.following.isActive;
+    if (waitsForFollowedCluster) await freshness.confirm();
     await linearize(this.#context);
-    return takeoverError(this.#context, isFresh);
+    // The read also fails if this cluster is frozen, or has begun to follow another one during the wait.
+    return takeoverError(this.#context, waitsForFollowedCluster);
   }
 
   async #sendCount(query: RangeQuery): Promise<void> {
@@ -101,8 +104,8 @@ export class RangeStream implements RequestStream {
       (bytes) => (responses.aheadBytes += bytes),
     );
     this.#reader = reader;
-    let sent = 0;
-    for (let rowsMax = FIRST_ROWS; ;) {
+    let sentRows = 0;
+    for (let rowsMax = FIRST_MESSAGE_ROWS; ;) {
       // The revision is checked before each message, so that a compaction ends the stream as in etcd. Rows that were read ahead
       // stay readable after a compaction, so taking them would not reveal it.
       const readRevision = query.revision > 0 ? query.revision : reader.revision;
@@ -113,17 +116,19 @@ export class RangeStream implements RequestStream {
         failRevision(this.#call, batch);
         return;
       }
-      sent += batch.rows;
+      sentRows += batch.rows;
       if (batch.isLast) {
         const { revision } = reader;
-        // The last message has the count of the whole range, which includes the keys beyond the limit, from `rest` on.
-        const unsent = batch.rest === null ? 0 : await this.#countFrom(batch.rest, query, revision);
-        if (unsent !== null) this.#finish(batch, revision, sent + unsent);
+        // The last message has the count of the whole range. If the limit has cut the range short, `rest` is the key at which it
+        // continues, and the keys from there on must be counted too.
+        const keysBeyondLimit =
+          batch.rest === null ? 0 : await this.#countFrom(batch.rest, query, revision);
+        if (keysBeyondLimit !== null) this.#finish(batch, revision, sentRows + keysBeyondLimit);
         return;
       }
       this.#send(batch);
-      rowsMax = this.#nextRows(rowsMax, batch.bytes);
-      await this.#drained(reader);
+      rowsMax = this.#nextRowCount(rowsMax, batch.bytes);
+      await this.#awaitDrained(reader);
     }
   }
 
@@ -135,7 +140,10 @@ export class RangeStream implements RequestStream {
     return await reading;
   }
 
-  /** Resolves with the number of keys from `from` on, or with null after ending the call with an error. */
+  /**
+   * Resolves with the number of keys from `from` on, or with null after ending the call with an error. `firstRevision` is the
+   * store's revision when the stream began to read.
+   */
   async #countFrom(from: Key, query: RangeQuery, firstRevision: number): Promise<number | null> {
     const revision = query.revision > 0 ? query.revision : firstRevision;
     const rest: RangeQuery = { ...query, key: from, revision, limit: 0, countOnly: true };
@@ -149,7 +157,7 @@ export class RangeStream implements RequestStream {
     const { parts, bytes } = batch;
     this.#call.sendParts([copyBytes(encodeRangeStreamHead(bytes, null)), ...parts]);
     this.#call.onSent(() => freeBatch(batch));
-    this.#updateBudget(this.#call.queuedBytes);
+    this.#reportQueuedBytes(this.#call.queuedBytes);
   }
 
   #finish(batch: Batch, revision: number, count: number): void {
@@ -161,10 +169,11 @@ export class RangeStream implements RequestStream {
   }
 
   /**
-   * Returns the number of rows for the next message, from the `rows` and `bytes` of the last one. As in etcd, messages approach
-   * the maximum request size. They are smaller while much is queued for slow clients.
+   * Returns the number of rows for the next message, from the `rows` and `bytes` of the last one. As in etcd, the number doubles
+   * or halves until a message has between half and twice the maximum request size. While much is queued for slow clients, the
+   * response budget allows fewer bytes than that, and the number shrinks in proportion.
    */
-  #nextRows(rows: number, bytes: number): number {
+  #nextRowCount(rows: number, bytes: number): number {
     const targetBytes = this.#context.config.maxRequestBytes;
     let next = rows;
     if (bytes < targetBytes / 2) next *= 2;
@@ -176,21 +185,21 @@ export class RangeStream implements RequestStream {
   }
 
   /** Resolves when the client has received most of what is queued. Stays pending if the call ends. */
-  #drained(reader: ReadAhead): Promise<void> {
+  #awaitDrained(reader: ReadAhead): Promise<void> {
     return new Promise((resolve) => {
-      const pause = setTimeout(() => reader.release(), PAUSE_MS);
+      const releaseTimer = setTimeout(() => reader.release(), PAUSE_MS);
       // `onDrained` calls back when the queue has shrunk to half of its argument.
       this.#call.onDrained(2 * WAITING_BYTES_MAX, () => {
-        clearTimeout(pause);
-        this.#updateBudget(this.#call.queuedBytes);
+        clearTimeout(releaseTimer);
+        this.#reportQueuedBytes(this.#call.queuedBytes);
         resolve();
       });
     });
   }
 
-  #updateBudget(queuedBytes: number): void {
+  #reportQueuedBytes(queuedBytes: number): void {
     const bytes = this.#call.ended ? 0 : queuedBytes;
-    this.#context.responses.streamedBytes += bytes - this.#budgetBytes;
-    this.#budgetBytes = bytes;
+    this.#context.responses.streamedBytes += bytes - this.#reportedBytes;
+    this.#reportedBytes = bytes;
   }
 }

@@ -107,7 +107,7 @@ function isPositionQuery({ key, end, countOnly }: RangeQuery): boolean {
 }
 
 /** Describes a serializable range that could not be answered at once, in case it is logged as a slow request. */
-class LocalRange implements Trace {
+class SerializableRangeTrace implements Trace {
   readonly #query: RangeQuery;
 
   constructor(query: RangeQuery) {
@@ -124,7 +124,8 @@ class LocalRange implements Trace {
 }
 
 /**
- * Answers a range from the state that is applied here. `knownBytes` is the size of its rows, if an earlier attempt has found it.
+ * Answers a range from the state that is applied here. If the range must wait for its connection, for memory, or for the disk,
+ * this function runs again afterward. `knownBytes` is the size of the rows if an earlier attempt has found it, and otherwise 0.
  */
 export function serveRange(
   context: KvContext,
@@ -138,9 +139,9 @@ export function serveRange(
   const isList = query.end !== null && !query.countOnly;
   const expectedBytes = isList ? knownBytes || expectedBytesOf(context, query) : 0;
   const isLarge = expectedBytes > PART_BYTES;
-  const whenReady = neededWait(context, call, query, isLarge);
+  const whenReady = waitBeforeRead(context, call, query, isLarge);
   if (whenReady !== null) {
-    call.trace ??= new LocalRange(query);
+    call.trace ??= new SerializableRangeTrace(query);
     whenReady(() => {
       if (!failOutdated(context, call, principal))
         serveRange(context, call, query, principal, knownBytes);
@@ -157,9 +158,9 @@ export function serveRange(
     if (beganMs >= 0) ranges.onSampled((performance.now() - beganMs) / 1000);
     return;
   }
-  call.trace ??= new LocalRange(query);
+  call.trace ??= new SerializableRangeTrace(query);
   recordDuration(context.stats, context.config.warnApplyMs, reading);
-  const ended = reading.catch((error: unknown) => {
+  const readEnded = reading.catch((error: unknown) => {
     // `RowsReleased` only means that the reply was aborted, for example because the client canceled the call.
     if (!(error instanceof RowsReleased)) failWith(call, error);
   });
@@ -167,17 +168,18 @@ export function serveRange(
   // A short range counts toward the backpressure of its connection and toward `DiskReads` until its read has ended.
   call.expectReply(context.diskReads.expectedBytes);
   const endRead = context.diskReads.beginRead(call.remoteAddress);
-  void ended.finally(endRead);
+  void readEnded.finally(endRead);
 }
 
 /** Returns null if the range may be read now. Otherwise returns a function that calls back when it is time to try again. */
-function neededWait(
+function waitBeforeRead(
   context: KvContext,
   call: UnaryCall,
   query: RangeQuery,
   isLarge: boolean,
 ): ((again: () => void) => void) | null {
   const { responses, diskReads } = context;
+  // Every range waits for its connection. Then a large range waits for memory, and a short one for its turn to read from disk.
   if (call.hasBackpressure) return call.onConnectionDrained.bind(call);
   if (isLarge) return responses.freeBytes > 0 ? null : responses.onRoom.bind(responses);
   if (diskReads.mayRead(call.remoteAddress) || isInMemory(context, query)) return null;
@@ -206,6 +208,7 @@ function serveKey(
   return null;
 }
 
+/** Answers a range of at most one row once the store has read it. */
 async function answerLater(
   context: KvContext,
   call: UnaryCall,
@@ -235,8 +238,9 @@ function serveList(
   expectedBytes: number,
 ): Promise<void> | null {
   const isShort = expectedBytes <= PART_BYTES;
-  const hasRoom = context.responses.freeBytes > 0;
+  const budgetHadRoom = context.responses.freeBytes > 0;
   const reply = new RangeReply(context, call, expectedBytes);
+  // `cancelRange` finds the reply there.
   call.context = reply;
   const send = (outcome: RangeSummary | RevisionError): Promise<void> | null => {
     const { bytes } = reply.rows;
@@ -245,7 +249,7 @@ function serveList(
       failRevision(call, outcome);
       return null;
     }
-    if (hasRoom || bytes <= PART_BYTES) return reply.send(outcome);
+    if (budgetHadRoom || bytes <= PART_BYTES) return reply.send(outcome);
     // The rows are larger than expected and the budget had no room, so the range starts over and waits for the budget.
     reply.abort();
     serveRange(context, call, query, principal, bytes);
@@ -270,7 +274,7 @@ function serveList(
   }
 }
 
-/** Records the duration of an asynchronous range when it settles. */
+/** Records the duration of an asynchronous range when it settles. One that exceeds `warnMs` also counts as a slow apply. */
 export function recordDuration(stats: MemberStats, warnMs: number, range: Promise<unknown>): void {
   const beganMs = performance.now();
   const onEnd = (ok: boolean): void => {
@@ -302,8 +306,9 @@ export function cancelRange(call: ServerCall): void {
 
 /** Whether a short range certainly needs no record from disk, so that it does not have to wait for reads that do. */
 function isInMemory(context: KvContext, query: RangeQuery): boolean {
-  // The key index is in memory. It answers some queries alone, and has the current `record` of some keys; null means on disk.
+  // The key index is in memory, and suffices for queries that need no values.
   if (query.countOnly || isIndexed(query)) return true;
+  // The index also caches the current `record` of some keys. A null record is only on disk, as older versions may be.
   if (query.revision > 0) return false;
   const { store } = context.machine;
   if (query.end === null) return (store.current(query.key)?.record ?? null) !== null;

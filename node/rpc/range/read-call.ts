@@ -1,4 +1,7 @@
-/** The base of ranges and read-only transactions, which both wait for a read index. */
+/**
+ * The base class of linearizable ranges and read-only transactions, which both wait for a read index. An instance is also the
+ * trace of its call, so `describe` and `phases` explain the call if it is slow.
+ */
 import { Status, type UnaryCall } from "../../../src/grpc/service.ts";
 import type { ReadFailure, ReadWaiter } from "../../consensus/linearizable-reads.ts";
 import { fail } from "../../consensus/fail.ts";
@@ -13,9 +16,12 @@ export abstract class ReadCall<Request> implements ReadWaiter, Trace {
   protected readonly call: UnaryCall;
   protected readonly request: Request;
   protected readonly principal: Principal | null;
-  /** Whether the read has waited for the cluster that this one follows, as a standby or a read replica must. See `whenFresh`. */
+  /**
+   * Whether the read has waited until this cluster had all writes of the cluster that it follows. Only a standby or a read
+   * replica does that, in `whenFresh` (../fresh-reads.ts).
+   */
   protected readonly isFresh: boolean;
-  /** Null until the read index is applied. */
+  /** When the read index was requested, confirmed, and applied. Null until it is applied. */
   protected times: ReadTimes | null = null;
 
   constructor(

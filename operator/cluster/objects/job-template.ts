@@ -10,7 +10,7 @@ interface Affinity {
 }
 
 /** Fields of a pod's spec that say where it may run. */
-const PLACEMENT = [
+const PLACEMENT_FIELDS = [
   "nodeSelector",
   "affinity",
   "tolerations",
@@ -22,7 +22,7 @@ const PLACEMENT = [
 function placementOf(template: PodTemplateSpec | undefined): JsonObject {
   const spec = template?.spec ?? {};
   return Object.fromEntries(
-    PLACEMENT.flatMap((field) => {
+    PLACEMENT_FIELDS.flatMap((field) => {
       const value = spec[field];
       return value === undefined ? [] : [[field, value]];
     }),
@@ -30,8 +30,8 @@ function placementOf(template: PodTemplateSpec | undefined): JsonObject {
 }
 
 /**
- * Like `placementOf`, but keeps only the node affinity. The anti-affinity between pods would keep the Job away from running
- * members.
+ * Like `placementOf`, but reduces `affinity` to its node affinity. The anti-affinity between the members' pods would keep the Job
+ * away from the nodes of running members.
  */
 function nodePlacementOf(template: PodTemplateSpec | undefined): JsonObject {
   const { affinity, ...placement } = placementOf(template);
@@ -39,13 +39,16 @@ function nodePlacementOf(template: PodTemplateSpec | undefined): JsonObject {
   return nodeAffinity === undefined ? placement : { ...placement, affinity: { nodeAffinity } };
 }
 
-/** Returns the template for Jobs that read from members or from a store. `podTemplate` is that of the running members. */
+/**
+ * Returns the template for Jobs that read from members or from a backup store. They get the node constraints of `podTemplate`,
+ * which is that of the running members, unless `jobTemplate` overrides them.
+ */
 export function jobTemplateOf(
   cluster: QuorateCluster,
   podTemplate: PodTemplateSpec | undefined,
 ): JobTemplateSpec {
-  const given = cluster.spec.jobTemplate?.spec;
-  return templateOf(cluster, { ...nodePlacementOf(podTemplate), ...given });
+  const userSpec = cluster.spec.jobTemplate?.spec;
+  return templateOf(cluster, { ...nodePlacementOf(podTemplate), ...userSpec });
 }
 
 /**
@@ -56,28 +59,37 @@ export function volumeJobTemplateOf(
   cluster: QuorateCluster,
   podTemplate: PodTemplateSpec | undefined,
 ): JobTemplateSpec {
-  const given = Object.entries(cluster.spec.jobTemplate?.spec ?? {});
-  const free = given.filter(([field]) => !PLACEMENT.some((placed) => placed === field));
-  return templateOf(cluster, { ...Object.fromEntries(free), ...placementOf(podTemplate) });
+  const userFields = Object.entries(cluster.spec.jobTemplate?.spec ?? {});
+  const withoutPlacement = userFields.filter(
+    ([field]) => !PLACEMENT_FIELDS.some((each) => each === field),
+  );
+  return templateOf(cluster, {
+    ...Object.fromEntries(withoutPlacement),
+    ...placementOf(podTemplate),
+  });
 }
 
 /**
- * Returns the template for a Job that checks that a claim can be mounted together with a member's volume. `reach` selects the
- * nodes that can mount that volume, and is empty if all can.
+ * Returns the template for the Job that checks, before a restore, that a claim can be mounted together with a member's volume.
+ * The Job runs on a node on which members may run, and that also matches `volumeTerms`. Those terms select the nodes that can
+ * mount the volume, and are empty if all nodes can.
  */
 export function nodeJobTemplateOf(
   cluster: QuorateCluster,
   podTemplate: PodTemplateSpec | undefined,
-  reach: readonly NodeTerm[],
+  volumeTerms: readonly NodeTerm[],
 ): JobTemplateSpec {
   const template = volumeJobTemplateOf(cluster, podTemplate);
   const { nodeAffinity } = (template.spec?.["affinity"] ?? {}) as Affinity;
-  const own = nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
-  return { ...template, spec: { ...template.spec, affinity: affinityOf(intersect(own, reach)) } };
+  const memberTerms =
+    nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? [];
+  const affinity = affinityOf(intersect(memberTerms, volumeTerms));
+  return { ...template, spec: { ...template.spec, affinity } };
 }
 
 /**
- * Returns terms for the nodes that match both `a` and `b`. A node matches a list if it meets all requirements of any one term.
+ * Returns terms for the nodes that match both `a` and `b`. A node matches a list if it meets all requirements of any one term, so
+ * the result has a term for each pair: (a1 or a2) and b1 becomes (a1 and b1) or (a2 and b1). An empty list matches all nodes.
  */
 function intersect(a: readonly NodeTerm[], b: readonly NodeTerm[]): readonly NodeTerm[] {
   if (a.length === 0 || b.length === 0) return [...a, ...b];
@@ -103,10 +115,11 @@ function affinityOf(nodeSelectorTerms: readonly NodeTerm[]): JsonObject {
     : { nodeAffinity: { requiredDuringSchedulingIgnoredDuringExecution: { nodeSelectorTerms } } };
 }
 
-function templateOf({ spec: cluster }: QuorateCluster, spec: JsonObject): JobTemplateSpec {
-  const { inheritedMetadata, jobTemplate, image } = cluster;
-  // Jobs run in the members' namespace, so they get the members' pull secrets. A QuorateBackup stores this template, for Jobs
-  // that run after the cluster is deleted.
+/** Returns a template with the pod spec `spec`, and with the cluster's labels, annotations, and pull secrets. */
+function templateOf(cluster: QuorateCluster, spec: JsonObject): JobTemplateSpec {
+  const { inheritedMetadata, jobTemplate, image } = cluster.spec;
+  // Jobs run in the members' namespace, so they can use the members' pull secrets. A QuorateBackup stores this template, so Jobs
+  // that run after the cluster is deleted still get them.
   const pullSecrets = image?.pullSecrets?.map(({ name }) => ({ name }));
   const labels = { ...inheritedMetadata?.labels, ...jobTemplate?.metadata?.labels };
   const annotations = { ...inheritedMetadata?.annotations, ...jobTemplate?.metadata?.annotations };

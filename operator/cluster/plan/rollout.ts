@@ -4,7 +4,8 @@
  * seen healthy twice and is not impaired.
  *
  * In the operation, `current` is the pod that is being restarted, and `seenAt` is when its member was first seen healthy again. A
- * revision is the StatefulSet's name for a template.
+ * revision is the StatefulSet's name for a template. A slot is one ordinal of the StatefulSet, with its pod and its entry in the
+ * member list (`member`). Either may be missing.
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -43,7 +44,7 @@ import { isWindowOpen } from "./update-windows.ts";
 import { awaitLargerQuota } from "./volume-growth.ts";
 
 /** The minimum time between the two observations of a healthy member after its restart. */
-const HEALTHY_MS = 3_000;
+const STAY_HEALTHY_MS = 3_000;
 /** After this many attempts to transfer leadership, the leader is restarted anyway. The leader tries again on SIGTERM. */
 const TRANSFERS_MAX = 3;
 
@@ -51,29 +52,29 @@ export function planRolloutStart(view: ClusterView): Action | null {
   // The template that failed is not tried again before the spec changes.
   if (view.journal.failed !== null) return null;
   const revision = updateRevision(view);
-  // A pod that is being deleted comes back with the new template.
-  const outdated = view.slots.filter(
-    (slot) => isOutdated(view, slot) && slot.pod !== null && !isTerminating(slot.pod),
-  );
+  const outdated = slotsToUpdate(view);
   if (revision === null)
     return wait("AwaitRevision", "the StatefulSet controller has not processed the template yet");
   if (outdated.length === 0) return null;
-  // The user restarts the pods. The operator asks for that only if the new template has a larger quota that would end NOSPACE.
+  // With the strategy Manual, the user restarts the pods. The operator asks for that only if the alarm NOSPACE is raised and the
+  // new template has a larger quota.
   if (view.spec.update.strategy === "Manual") {
     if (spaceAlarms(view).length === 0 || !isQuotaRaised(view)) return null;
     const why = "the members must restart to get the larger quota, and update.strategy is Manual";
     return stalled("AwaitRestarts", `${why}: ${REMEDIES.restartPods()}`);
   }
-  // The revision whose pods can change in place, or null if there are no such pods. A change in place needs no update window.
+  // Pods of the old revision `resizeFrom` differ from the new template only in CPU and memory, so they can change in place, even
+  // outside an update window. It is null if every outdated pod has to restart.
   const resizeFrom = resizableSlots(view).length === 0 ? null : resizableRevision(view);
-  if (resizeFrom === null && !mayRestartNow(view))
+  if (resizeFrom === null && !isInUpdateWindow(view))
     return wait(
       "AwaitWindow",
       `${outdated.length} pods are outdated and are waiting for the next update window`,
       60_000,
     );
-  const growth = resizeFrom === null ? awaitLargerQuota(view) : null;
-  if (growth !== null) return growth;
+  // Volumes that are growing will raise the quota in the template. Waiting for them saves a second round of restarts.
+  const waitForVolumes = resizeFrom === null ? awaitLargerQuota(view) : null;
+  if (waitForVolumes !== null) return waitForVolumes;
   return begin(view, {
     type: "Roll",
     step: "ChoosePod",
@@ -84,7 +85,14 @@ export function planRolloutStart(view: ClusterView): Action | null {
   });
 }
 
-function mayRestartNow({ spec, observed }: ClusterView): boolean {
+/** Returns the slots with outdated pods, except for pods that are being deleted: those come back with the new template. */
+function slotsToUpdate(view: ClusterView): MemberSlot[] {
+  return view.slots.filter(
+    (slot) => isOutdated(view, slot) && slot.pod !== null && !isTerminating(slot.pod),
+  );
+}
+
+function isInUpdateWindow({ spec, observed }: ClusterView): boolean {
   return isWindowOpen(spec.update.windows ?? [], spec.update.timeZone, observed.now);
 }
 
@@ -99,12 +107,16 @@ export function planEarlyRolloutFailure(view: ClusterView): Action | null {
     (each) =>
       each.pod !== null &&
       revisionOf(each.pod) === revision &&
-      (cannotStart(each) || each.boot?.refusal !== undefined) &&
+      (cannotStart(each) || isRejectedByPeers(each)) &&
       needsReplacement(view, each) === null,
   );
   if (slot === undefined || hasNewerSpec(view)) return null;
   const why = `${slot.name} was restarted and is not healthy: ${describePod(view, slot)}`;
   return planTemplateRollback(view, slot, why);
+}
+
+function isRejectedByPeers({ boot }: MemberSlot): boolean {
+  return boot?.refusal !== undefined;
 }
 
 export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">): Action {
@@ -125,7 +137,7 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
       lastGood: lastGoodNow(view),
     });
   // A rollout that resizes pods may have begun outside an update window, but a restart needs a window.
-  if (operation.resizeFrom !== undefined && !mayRestartNow(view))
+  if (operation.resizeFrom !== undefined && !isInUpdateWindow(view))
     return finish(
       view,
       "Abandoned",
@@ -136,8 +148,8 @@ export function planRolloutStep(view: ClusterView, operation: Operation<"Roll">)
   const unreadable = whyUnreadable(view.journal, templateSource(view.journal), [next]);
   if (unreadable !== null)
     return planRolloutFailure(view, next, unreadable) ?? stalled("RollFailed", unreadable);
-  const reason = reasonToWait(view, next);
-  if (reason !== null) return reason;
+  const delay = planWaitBeforeRestart(view, next);
+  if (delay !== null) return delay;
   const podUid = assertDefined(next.pod, "an outdated slot has a pod").metadata.uid ?? "";
   return proceed(view, operation, {
     step: "DeletePod",
@@ -161,7 +173,7 @@ function planCurrentPod(
   if (slot === null) return wait("AwaitPod", `${current.member} no longer exists`);
   if (pod === null) {
     const why = `${slot.name} has no pod yet${rejectionOf(view, slot)}`;
-    if (isInTime(view, operation)) return wait("AwaitPod", why);
+    if (isBeforeDeadline(view, operation)) return wait("AwaitPod", why);
     return planRolloutFailure(view, slot, why) ?? wait("AwaitPod", why);
   }
   // The old pod still exists.
@@ -170,22 +182,22 @@ function planCurrentPod(
     if (!isOutdated(view, slot))
       return proceed(view, operation, { step: "ChoosePod", current: null });
     if (isDown(slot)) return deleteDown(pod);
-    return reasonToWait(view, slot) ?? replacePod(view, operation, slot, current.podUid);
+    return planWaitBeforeRestart(view, slot) ?? replacePod(view, operation, slot, current.podUid);
   }
   // The new pod still has the old template, so it must be replaced again.
   if (isOutdated(view, slot))
     return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
-  // If the list cannot be read, the pod is treated as a member.
+  // Only a member has to become healthy. If the member list cannot be read, the pod is treated as a member.
   const isMember = view.memberList === null || slot.member !== null;
   if (isMember && !slot.isHealthy) return planUnhealthyAfterRestart(view, operation, slot);
   const now = new Date(view.observed.now).toISOString();
   if (isMember && operation.seenAt === null)
     return proceed(view, operation, { step: "SeeAgain", seenAt: now });
-  if (isMember && view.observed.now - Date.parse(operation.seenAt ?? now) < HEALTHY_MS)
+  if (isMember && view.observed.now - Date.parse(operation.seenAt ?? now) < STAY_HEALTHY_MS)
     return wait(
       "SeeAgain",
       `${slot.name} has restarted and is healthy: the rollout continues if it stays healthy for a few seconds`,
-      HEALTHY_MS,
+      STAY_HEALTHY_MS,
     );
   return proceed(view, operation, { step: "ChoosePod", current: null, seenAt: null });
 }
@@ -203,8 +215,8 @@ function planUnhealthyAfterRestart(
   // A member that is catching up gets more time.
   const extension = extendDeadline(view, operation, slot);
   if (extension !== null) return extension;
-  const mayRecover = isInTime(view, operation) && !isFaulty(slot);
-  // A failed node says nothing about the template.
+  const mayRecover = isBeforeDeadline(view, operation) && !isFaulty(slot);
+  // If the pod's node has stopped reporting, the template is not to blame, so the wait continues beyond the deadline.
   if (mayRecover || isOnSilentNode(view, slot)) return wait("AwaitParticipating", why);
   return (
     planRolloutFailure(view, slot, why) ??
@@ -212,7 +224,7 @@ function planUnhealthyAfterRestart(
   );
 }
 
-function isInTime({ observed }: ClusterView, { deadline }: Operation<"Roll">): boolean {
+function isBeforeDeadline({ observed }: ClusterView, { deadline }: Operation<"Roll">): boolean {
   return deadline === null || observed.now <= Date.parse(deadline);
 }
 
@@ -251,9 +263,7 @@ function replacePod(
  * followers from the highest ordinal down, and the leader last.
  */
 function choosePod(view: ClusterView): MemberSlot | null {
-  const outdated = view.slots.filter(
-    (slot) => isOutdated(view, slot) && slot.pod !== null && !isTerminating(slot.pod),
-  );
+  const outdated = slotsToUpdate(view);
   const rank = (slot: MemberSlot): number => {
     if (slot.member === null || isDown(slot)) return 0;
     if (!slot.isHealthy) return 1;
@@ -265,12 +275,13 @@ function choosePod(view: ClusterView): MemberSlot | null {
 }
 
 /** Returns a wait if this pod must not be stopped now, and otherwise null. A pod in which nothing runs may always be deleted. */
-function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
+function planWaitBeforeRestart(view: ClusterView, next: MemberSlot): Action | null {
   const { observed } = view;
   if (isDown(next)) return null;
-  // Without the list any pod may be the leader.
+  // Without the member list, `member` is null in every slot, so even the leader's pod would look safe to delete below.
   if (view.memberList === null)
     return wait("AwaitMemberList", "the member list cannot be read now");
+  // A pod that is not a member does not count toward the quorum.
   if (next.member === null) return null;
   const unhealthyOther = view.slots.find(
     ({ member, isHealthy, name }) => member !== null && !isHealthy && name !== next.name,
@@ -293,7 +304,7 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
     observed.alarms.known && (observed.alarms.value.every(isFreeze) || isQuotaRaised(view));
   if (!isClear) return wait("AwaitAlarms", "an alarm is raised, or the alarms cannot be read");
   if (isBackupReading(observed)) return wait("AwaitBackup", "a backup is reading from a member");
-  if (!mayRestartNow(view))
+  if (!isInUpdateWindow(view))
     return wait(
       "AwaitWindow",
       "the update window has closed; the rollout continues in the next one",
@@ -304,7 +315,8 @@ function reasonToWait(view: ClusterView, next: MemberSlot): Action | null {
       "AwaitQuorum",
       `the cluster needs ${next.name} for its quorum, so ${next.name} cannot restart yet`,
     );
-  // If the member has a local volume on a cordoned node, its next pod could not start anywhere.
+  // With fewer than three voters, `canRestart` allows a restart although the quorum is lost until the member is back. But if the
+  // member has a local volume on a cordoned node, its next pod could not start anywhere.
   const node = next.pod?.spec?.nodeName ?? "";
   if (view.voters.length < 3 && observed.cordonedNodes.has(node))
     return wait(

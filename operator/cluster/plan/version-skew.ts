@@ -1,7 +1,11 @@
 /**
- * Keeps the members, and the data on their disks, at most one minor version apart. For each member, the journal's `versionsLeft`
- * lists the earlier versions that may have been the last to write its disk. The pinned version is the version that the journal
- * has for the pod template.
+ * Keeps the members, and the data on their disks, at most one minor version apart.
+ *
+ * The pinned version is the version that the journal has for the pod template. The journal's `versionsLeft` lists, for each
+ * member, the versions that the template has left behind, but that may still be the last to have written that member's disk.
+ *
+ * For example, when the pinned version changes from 0.2.0 to 0.3.0, 0.2.0 is listed for every member. A member's list is removed
+ * once that member runs 0.3. While any list has 0.2.0, a spec that asks for 0.4.0 is not accepted.
  */
 import type { Action } from "../model/action.ts";
 import type { Journal } from "../model/journal.ts";
@@ -30,42 +34,51 @@ export function skipsMinor(from: string, to: string): boolean {
  */
 export function refuseVersionSkew(view: ClusterView, wanted: string): string | null {
   const { journal, slots } = view;
-  const left = journal.versionsLeft ?? {};
+  const versionsByMember = journal.versionsLeft ?? {};
   for (const { name } of slots) {
-    const far = left[name]?.find((version) => Math.abs(minorOf(wanted) - minorOf(version)) > 1);
-    if (far !== undefined)
-      return `spec.version ${wanted} skips a minor version for ${name}, which may still run ${far}. The new version is accepted when every member runs ${journal.pinned.version}`;
+    const tooDistant = versionsByMember[name]?.find(
+      (version) => Math.abs(minorOf(wanted) - minorOf(version)) > 1,
+    );
+    if (tooDistant !== undefined)
+      return `spec.version ${wanted} skips a minor version for ${name}, which may still run ${tooDistant}. The new version is accepted when every member runs ${journal.pinned.version}`;
   }
   return null;
 }
 
-/** When the pinned minor version changes, records which older versions may have written each member's disk. */
+/**
+ * Returns the change of the journal for pinning the version `next`. If the minor version changes, the version that was pinned so
+ * far is added to every member's list. Otherwise nothing changes.
+ */
 export function olderVersionsOnDisk(
   view: ClusterView,
   next: string,
 ): Pick<Journal, "versionsLeft"> {
   const { pinned, versionsLeft = {} } = view.journal;
   if (minorOf(next) === minorOf(pinned.version)) return {};
-  const left = view.slots.map(({ name }): [string, readonly string[]] => [
+  const entries = view.slots.map(({ name }): [string, readonly string[]] => [
     name,
     [...new Set([...(versionsLeft[name] ?? []), pinned.version])],
   ]);
-  return { versionsLeft: Object.fromEntries(left) };
+  return { versionsLeft: Object.fromEntries(entries) };
 }
 
 /** Removes the entries in `versionsLeft` of members that run the pinned minor version. They have no data of older versions. */
 export function planUpgradedMembers(view: ClusterView): Action | null {
-  const left = Object.entries(view.journal.versionsLeft ?? {});
-  const arrived = new Set(view.slots.filter((each) => hasArrived(view, each)).map(nameOf));
-  const rest = left.filter(([name]) => !arrived.has(name));
-  if (rest.length === left.length) return null;
-  return write(view, { versionsLeft: Object.fromEntries(rest) });
+  const entries = Object.entries(view.journal.versionsLeft ?? {});
+  const upgraded = new Set(view.slots.filter((each) => isUpgraded(view, each)).map(nameOf));
+  const remaining = entries.filter(([name]) => !upgraded.has(name));
+  if (remaining.length === entries.length) return null;
+  return write(view, { versionsLeft: Object.fromEntries(remaining) });
 }
 
-/** Whether the member has the pinned minor version, and either runs with its data or has an empty disk. */
-function hasArrived({ journal }: ClusterView, { boot }: MemberSlot): boolean {
+/**
+ * Whether the member has the pinned minor version, and either runs with its data or has an empty disk. `boot` is the member's own
+ * report of its version and phase, or null if it did not answer.
+ */
+function isUpgraded({ journal }: ClusterView, { boot }: MemberSlot): boolean {
   if (boot === null || minorOf(boot.version) !== minorOf(journal.pinned.version)) return false;
-  return boot.phase === "Running" || (boot.phase === "AwaitingTicket" && boot.memberId === null);
+  const hasEmptyDisk = boot.phase === "AwaitingTicket" && boot.memberId === null;
+  return boot.phase === "Running" || hasEmptyDisk;
 }
 
 function nameOf({ name }: MemberSlot): string {

@@ -22,9 +22,13 @@ function runningTransports({ slots }: ClusterView): readonly Transport[] {
   return slots.flatMap(({ transport }) => transport ?? []);
 }
 
+function templateAndPodTransports(view: ClusterView): readonly Transport[] {
+  return [view.journal.pinned.transport, ...runningTransports(view)];
+}
+
 /** The URL with which clients reach every member, now and after restarts. */
 export function endpointOf(view: ClusterView): string {
-  return endpointBy(view, clientSchemeOf(view));
+  return endpointWithScheme(view, clientSchemeOf(view));
 }
 
 /**
@@ -37,11 +41,10 @@ export function memberEndpointsOf(view: ClusterView): string[] {
   // With `names: ExtraNames`, the certificate is not valid for the names of the pods.
   if (scheme === "https" && spec.tls?.client?.names === "ExtraNames") return [];
   const { name, namespace = "" } = observed.cluster.metadata;
+  // While the cluster is scaled, this leaves out the members that are yet to be added, and those that are to be removed.
+  const lastingSize = Math.min(journal.size, spec.replicas);
   return slots
-    .filter(
-      ({ ordinal, member }) =>
-        ordinal < Math.min(journal.size, spec.replicas) && member?.isLearner !== true,
-    )
+    .filter(({ ordinal, member }) => ordinal < lastingSize && member?.isLearner !== true)
     .map(
       (slot) =>
         `${scheme}://${podHost({ name, namespace }, slot.name, journal.pinned.clusterDomain)}:${CLIENT_PORT}`,
@@ -60,7 +63,7 @@ function clientSchemeOf(view: ClusterView): Scheme {
  * Returns the client URL for this scheme. With `names: ExtraNames`, the certificate is not valid for the name of the Service, so
  * the URL uses one of the extra names.
  */
-function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
+function endpointWithScheme({ observed, spec }: ClusterView, scheme: Scheme): string {
   const { name, namespace = "" } = observed.cluster.metadata;
   const { names, extraNames = [] } = spec.tls?.client ?? {};
   const needsExtraName = scheme === "https" && names === "ExtraNames";
@@ -74,25 +77,24 @@ function endpointBy({ observed, spec }: ClusterView, scheme: Scheme): string {
  * that uses only TLS.
  */
 export function buildTransportCondition(view: ClusterView): ClusterCondition<"TLSReady"> | null {
-  const { transport: current } = view.journal.pinned;
   const wanted = wantedTransport(view.spec);
-  const all = [current, ...runningTransports(view)];
+  const transports = templateAndPodTransports(view);
   // Whether the template, the pods, and the peer URLs all match the spec.
   const isMoveComplete =
-    all.every((one) => one === wanted) && transportStepOf(view).kind === "none";
+    transports.every((one) => one === wanted) && transportStepOf(view).kind === "none";
   const condition = (
     reason: ClusterReason<"TLSReady">,
     message: string,
   ): ClusterCondition<"TLSReady"> => ({
     type: "TLSReady",
-    status: all.every((one) => servesClients(one, "https")) ? "True" : "False",
+    status: transports.every((one) => servesClients(one, "https")) ? "True" : "False",
     reason,
     message,
   });
-  if (!isMoveComplete) return condition(...moveInProgress(view, wanted));
+  if (!isMoveComplete) return condition(...describeMove(view, wanted));
   if (wanted === "Tls") return null;
-  const plain = endpointBy(view, "http");
-  const secure = endpointBy(view, "https");
+  const plain = endpointWithScheme(view, "http");
+  const secure = endpointWithScheme(view, "https");
   return wanted === "Plaintext"
     ? condition("Plaintext", `unsafe.plaintext is true: there is no TLS, and clients use ${plain}`)
     : condition(
@@ -103,11 +105,10 @@ export function buildTransportCondition(view: ClusterView): ClusterCondition<"TL
 
 /**
  * Returns the reason and the message during a move to TLS or away from it. The part of the message after the last "; " says what
- * clients have to do, and the events depend on that part.
+ * clients have to do. events.ts relies on that: it emits an event whenever that part or the reason changes.
  */
-function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"TLSReady">, string] {
-  const { transport: current } = view.journal.pinned;
-  const [plain, secure] = [endpointBy(view, "http"), endpointBy(view, "https")];
+function describeMove(view: ClusterView, wanted: Transport): [ClusterReason<"TLSReady">, string] {
+  const [plain, secure] = [endpointWithScheme(view, "http"), endpointWithScheme(view, "https")];
   const currentUrl = endpointOf(view);
   // Whether all members already serve the scheme that clients will use in the end.
   const canClientsMove = currentUrl.startsWith(`${advertisedBy(wanted)}:`);
@@ -115,34 +116,41 @@ function moveInProgress(view: ClusterView, wanted: Transport): [ClusterReason<"T
     return [
       "TurningTLSOff",
       canClientsMove
-        ? `${stageOf(view)}; clients must move to ${plain} now: clients with TLS are rejected after the last restarts`
-        : `${stageOf(view)}; clients continue to use ${currentUrl}`,
+        ? `${describeStage(view)}; clients must move to ${plain} now: clients with TLS are rejected after the last restarts`
+        : `${describeStage(view)}; clients continue to use ${currentUrl}`,
     ];
-  // All members use TLS; only whether they also accept plaintext changes.
-  if ([current, ...runningTransports(view)].every((one) => !servesPeers(one, "http")))
+  // If the peers already use only TLS, all that changes is whether clients may also use plaintext.
+  const doPeersRequireTls = templateAndPodTransports(view).every(
+    (one) => !servesPeers(one, "http"),
+  );
+  if (doPeersRequireTls)
     return wanted === "Tls"
-      ? ["RefusingPlaintext", `${stageOf(view)}; clients use ${secure}`]
+      ? ["RefusingPlaintext", `${describeStage(view)}; clients use ${secure}`]
       : [
           "AcceptingPlaintext",
-          `${stageOf(view)}; clients continue to use ${currentUrl} until the members have restarted`,
+          `${describeStage(view)}; clients continue to use ${currentUrl} until the members have restarted`,
         ];
-  const after =
+  const plaintextOutlook =
     wanted === "Tls"
       ? `clients without TLS are rejected after the last restarts; with unsafe.acceptPlaintext, they are still accepted`
       : `clients without TLS are accepted until unsafe.acceptPlaintext is removed`;
   return [
     "TurningTLSOn",
     canClientsMove
-      ? `${stageOf(view)}; clients must move to ${secure} now: ${after}`
-      : `${stageOf(view)}; clients continue to use ${currentUrl}`,
+      ? `${describeStage(view)}; clients must move to ${secure} now: ${plaintextOutlook}`
+      : `${describeStage(view)}; clients continue to use ${currentUrl}`,
   ];
 }
 
-function stageOf(view: ClusterView): string {
+/**
+ * Says how far the move has come. Once all pods have the template's transport, that depends on the next step: "switch" changes
+ * the template's transport again, and "move" changes the scheme of the peer URLs.
+ */
+function describeStage(view: ClusterView): string {
   const { transport } = view.journal.pinned;
-  const behind = view.slots.filter((slot) => (slot.transport ?? transport) !== transport);
-  if (behind.length > 0)
-    return `members are restarting one at a time: ${behind.map(({ name }) => name).join(", ")} must still restart`;
+  const notRestarted = view.slots.filter((slot) => (slot.transport ?? transport) !== transport);
+  if (notRestarted.length > 0)
+    return `members are restarting one at a time: ${notRestarted.map(({ name }) => name).join(", ")} must still restart`;
   const step = transportStepOf(view);
   switch (step.kind) {
     case "switch":

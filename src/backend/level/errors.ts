@@ -1,7 +1,7 @@
 /** Turns errors of LevelDB and the disk into QuorateErrors. */
 import { QuorateError } from "../../base/errors.ts";
 
-/** The texts of POSIX for EAGAIN and EACCES, and LevelDB's own if this process itself holds the lock. */
+/** How LevelDB's message ends if another process holds the lock (EAGAIN or EACCES), or if this process does. */
 const LOCK_HELD =
   /: (?:Resource temporarily unavailable|Permission denied|already held by process)$/;
 
@@ -14,8 +14,8 @@ export async function withStorageErrors<T>(action: string, run: () => Promise<T>
   }
 }
 
-/** Returns the error code of classic-level, and the message of LevelDB. */
-function levelError(error: unknown): { readonly code: unknown; readonly text: string } {
+/** Returns the error code of classic-level, and the message of LevelDB. If the error wraps another, both come from that one. */
+function codeAndTextOf(error: unknown): { readonly code: unknown; readonly text: string } {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   if (!(cause instanceof Error)) return { code: null, text: String(cause) };
   return { code: "code" in cause ? cause.code : null, text: cause.message };
@@ -26,17 +26,20 @@ function levelError(error: unknown): { readonly code: unknown; readonly text: st
  * systems that have no locks.
  */
 export function isLockHeld(error: unknown): boolean {
-  const { code, text } = levelError(error);
+  const { code, text } = codeAndTextOf(error);
   return code === "LEVEL_LOCKED" && LOCK_HELD.test(text);
 }
 
 /** Whether files of the store contradict each other or are missing. */
 export function isInconsistent(error: unknown): boolean {
-  const { code, text } = levelError(error);
+  const { code, text } = codeAndTextOf(error);
   return code === "LEVEL_CORRUPTION" || text.endsWith(": No such file or directory");
 }
 
-/** Whether the disk could not deliver a part of an open file. Only repeated reads show whether that lasts. */
+/**
+ * Whether the error, or one of its causes, is an I/O error in reading an open file. It may be temporary, or come from an
+ * unreadable sector. Only reading again can tell which.
+ */
 export function isReadError(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const { syscall, code, cause } = error as NodeJS.ErrnoException;
@@ -45,7 +48,7 @@ export function isReadError(error: unknown): boolean {
 
 export function storageError(action: string, error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
-  const { code, text } = levelError(error);
+  const { code, text } = codeAndTextOf(error);
   return new QuorateError(
     code === "LEVEL_CORRUPTION" ? "corruption" : "storage",
     `Could not ${action}: ${text}`,

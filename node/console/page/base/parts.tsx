@@ -7,6 +7,7 @@ import "./parts.css";
 
 export type Tone = "ok" | "info" | "warning" | "problem" | "accent";
 
+/** The props of a component that has children. */
 export interface Parent {
   readonly children?: ComponentChildren;
 }
@@ -64,8 +65,10 @@ export function Meter({ share, tone }: { readonly share: number; readonly tone: 
   );
 }
 
+/** Returns the tone for a meter that shows how full something is. */
 export function fillTone(share: number): Tone {
-  return share >= 0.95 ? "problem" : share >= 0.8 ? "warning" : "accent";
+  if (share >= 0.95) return "problem";
+  return share >= 0.8 ? "warning" : "accent";
 }
 
 export function Time({ unixMs }: { readonly unixMs: number }): VNode {
@@ -82,9 +85,11 @@ export interface Choice<Value extends string> {
   readonly parameter: string;
   readonly title: string;
   readonly labels: Readonly<Record<Value, string>>;
+  /** The value if the URL lacks the parameter. Links to this value leave the parameter out. */
   readonly initial: NoInfer<Value>;
 }
 
+/** Returns the value that the URL selects, or the initial one if the parameter is missing or has an unknown value. */
 export function chosen<Value extends string>(
   { parameter, labels, initial }: Choice<Value>,
   query: Readonly<Record<string, string>>,
@@ -93,6 +98,7 @@ export function chosen<Value extends string>(
   return Object.hasOwn(labels, given) ? (given as Value) : initial;
 }
 
+/** Shows a link for each value of a choice, and highlights the current `value`. */
 export function Choices<Value extends string>(props: {
   readonly choice: Choice<Value>;
   readonly value: Value;

@@ -1,4 +1,7 @@
-/** The cluster page, which shows the present state of the cluster and its recent events. */
+/**
+ * The cluster page, which shows the present state of the cluster and its recent events. Its data is the pulse (pulse.ts): the
+ * doctor's findings, and recent samples of the overview (each member's status) and of the vitals (each member's counters).
+ */
 import type { VNode } from "preact";
 import { countedTowardQuota } from "../../../../src/reports/quota.ts";
 import { span } from "../../../../src/base/time-text.ts";
@@ -86,10 +89,12 @@ function Summary({
 }): VNode {
   const health = healthOf(pulse);
   const leader = overview.members.find(({ role }) => role === "leader");
+  // The status of the member with the largest store. Undefined if no member has responded.
   const [fullest] = overview.members
     .flatMap(({ status }) => status ?? [])
     .toSorted((a, b) => b.storeBytes - a.storeBytes);
-  const rate = revisionRate(overview, pulse.overviews.at(-2)?.data);
+  const previousOverview = pulse.overviews.at(-2)?.data;
+  const rate = revisionRate(overview, previousOverview);
   return (
     <dl class="stats">
       <Stat title="Status" tone={health.tone} note={health.note}>
@@ -106,7 +111,7 @@ function Summary({
         note={
           fullest !== undefined &&
           fullest.quotaBytes > 0 &&
-          `${percent(Math.max(...overview.members.map((member) => quotaShareOf(member, pulse))))} of the ${bytes(fullest.quotaBytes)} quota`
+          `${percent(highestQuotaShare(overview, pulse))} of the ${bytes(fullest.quotaBytes)} quota`
         }
       >
         {fullest === undefined ? NONE : bytes(fullest.storeBytes)}
@@ -123,6 +128,7 @@ function vitalsOf({ id, status }: Member, pulse: Pulse): Vitals | undefined {
   return pulse.vitals.at(-1)?.data.vitals.find(({ memberId }) => memberId === id);
 }
 
+/** Returns the share of its quota that the member uses, where 1 is all of it. Returns 0 if the quota is not known. */
 function quotaShareOf(member: Member, pulse: Pulse): number {
   const { status } = member;
   if (status === null || status.quotaBytes === 0) return 0;
@@ -130,8 +136,13 @@ function quotaShareOf(member: Member, pulse: Pulse): number {
   return countedTowardQuota(reportedBytes, status.storeBytes) / status.quotaBytes;
 }
 
+function highestQuotaShare({ members }: Overview, pulse: Pulse): number {
+  return Math.max(...members.map((member) => quotaShareOf(member, pulse)));
+}
+
 function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
-  const upMs = (member: Member): number | null => {
+  // Rounded to whole seconds.
+  const uptimeMs = (member: Member): number | null => {
     const vitals = vitalsOf(member, pulse);
     return vitals ? Math.round((vitals.unixMs - vitals.startedUnixMs) / 1000) * 1000 : null;
   };
@@ -142,7 +153,7 @@ function columnsOf(members: readonly Member[], pulse: Pulse): Column<Member>[] {
     },
     { title: "Role", cell: ({ role }) => <Badge tone={ROLE_TONES[role]}>{role}</Badge> },
     { title: "etcd API", cell: ({ status }) => status?.version ?? null },
-    numberColumn("Uptime", upMs, span),
+    numberColumn("Uptime", uptimeMs, span),
     numberColumn(
       "Connections",
       (member) => vitalsOf(member, pulse)?.traffic.connections ?? null,

@@ -1,13 +1,13 @@
 /**
- * Draws a treemap, in which the area of each rectangle is the size of a prefix. The table below it also has the prefixes that are
- * too small to draw.
+ * Draws the treemap of the usage page, in which the area of each tile is the size of a prefix. Prefixes that are too small to
+ * draw appear only in the table below it.
  */
 import { hierarchy, treemap, treemapSquarify } from "d3-hierarchy";
 import type { VNode } from "preact";
 import { useRef } from "preact/hooks";
 import { useSize } from "../base/size.ts";
 
-const GAP = 3;
+const GAP_PX = 3;
 /** The sizes that a label needs, in pixels. Smaller tiles have only a tooltip. */
 const LABEL = { widthMin: 64, heightMin: 30, noteHeight: 19 };
 
@@ -16,7 +16,7 @@ export interface Tile {
   /** Lines of text below the name. Only those that fit are shown. */
   readonly notes: readonly string[];
   readonly value: number;
-  /** The part of the tile that is hatched, between 0 and 1. */
+  /** The part of the tile that is hatched, between 0 and 1. It stands for the history that a compaction removes. */
   readonly hatched: number;
   readonly color: string;
   readonly href: string | undefined;
@@ -30,15 +30,16 @@ export function Treemap({ tiles }: { readonly tiles: readonly Tile[] }): VNode {
     (tile) => tile?.value ?? 0,
   );
   const layout = treemap<Tile | null>().tile(treemapSquarify.ratio(1.2)).size([width, height]);
-  const placed = layout.paddingInner(GAP).round(true)(root).leaves();
+  const placed = layout.paddingInner(GAP_PX).round(true)(root).leaves();
   return (
     <div class="treemap" ref={box} role="group" aria-label="Treemap">
       {placed.map(({ data: tile, x0, x1, y0, y1 }) => {
-        const [wide, high] = [x1 - x0, y1 - y0];
-        if (tile === null || !(wide >= 1 && high >= 1)) return null;
-        const hasLabel = wide >= LABEL.widthMin && high >= LABEL.heightMin;
+        const [tileWidth, tileHeight] = [x1 - x0, y1 - y0];
+        const isVisible = tileWidth >= 1 && tileHeight >= 1;
+        if (tile === null || !isVisible) return null;
+        const hasLabel = tileWidth >= LABEL.widthMin && tileHeight >= LABEL.heightMin;
         const title = `${tile.name}: ${tile.notes.join(", ")}`;
-        const notes = tile.notes.slice(0, (high - LABEL.heightMin) / LABEL.noteHeight);
+        const notes = tile.notes.slice(0, (tileHeight - LABEL.heightMin) / LABEL.noteHeight);
         return (
           <a
             key={tile.href ?? tile.name}
