@@ -1,4 +1,7 @@
-/** Reads `--auth-token`, which sets the kind of token that a user gets after logging in with a password. */
+/**
+ * Reads the flags for password logins: `--auth-token` and `--auth-token-ttl`, which set the token that a user gets after logging
+ * in, and `--bcrypt-cost`.
+ */
 import { JWT_METHODS, JwtTokens } from "../../src/auth/jwt.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { readUserBytes, readUserPem } from "../../src/base/user-file.ts";
@@ -7,8 +10,8 @@ import { throwConfigError } from "./flag.ts";
 import { FLAGS, type MemberFlags } from "./flags.ts";
 
 const JWT_TTL_DEFAULT_MS = 5 * 60_000;
-const COST_MIN = 4;
-const COST_MAX = 31;
+const BCRYPT_COST_MIN = 4;
+const BCRYPT_COST_MAX = 31;
 
 /** The parsed value of `--auth-token`. With the kind `none`, no login succeeds, so only certificates identify users. */
 export type AuthTokenOptions =
@@ -31,16 +34,19 @@ export interface AuthConfig {
 /** Parses the flags for authentication. The key files are read later, by `openTokens`. */
 export function readAuth(flags: MemberFlags, warnings: string[]): AuthConfig {
   let bcryptCost = flags["bcrypt-cost"];
-  if (bcryptCost < COST_MIN || bcryptCost > COST_MAX) {
+  if (bcryptCost < BCRYPT_COST_MIN || bcryptCost > BCRYPT_COST_MAX) {
     const given = `--bcrypt-cost=${bcryptCost}`;
     bcryptCost = Number(FLAGS["bcrypt-cost"].default);
-    warnings.push(`${given} is not between ${COST_MIN} and ${COST_MAX}: using ${bcryptCost}`);
+    warnings.push(
+      `${given} is not between ${BCRYPT_COST_MIN} and ${BCRYPT_COST_MAX}: using ${bcryptCost}`,
+    );
   }
-  const ttlMs = 1000 * flags["auth-token-ttl"];
-  return { authToken: parseAuthToken(flags["auth-token"], ttlMs, warnings), bcryptCost };
+  const simpleTtlMs = 1000 * flags["auth-token-ttl"];
+  return { authToken: parseAuthToken(flags["auth-token"], simpleTtlMs, warnings), bcryptCost };
 }
 
-function parseAuthToken(text: string, ttlMs: number, warnings: string[]): AuthTokenOptions {
+/** Parses a value such as `simple` or `jwt,sign-method=RS256,priv-key=key.pem,ttl=10m`. */
+function parseAuthToken(text: string, simpleTtlMs: number, warnings: string[]): AuthTokenOptions {
   const [kind, ...rest] = text.split(",");
   const options = new Map<string, string>();
   for (const option of rest) {
@@ -57,7 +63,7 @@ function parseAuthToken(text: string, ttlMs: number, warnings: string[]): AuthTo
   if (kind === "simple") {
     if (options.size > 0)
       warnings.push("--auth-token=simple ignores its options: use --auth-token-ttl");
-    return { kind, ttlMs };
+    return { kind, ttlMs: simpleTtlMs };
   }
   if (kind !== "jwt")
     throwConfigError(`--auth-token=${text} must be simple, or jwt with its options`);

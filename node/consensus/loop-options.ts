@@ -1,4 +1,7 @@
-/** Declares what the Raft loop needs from the rest of the member. */
+/**
+ * Declares what the Raft loop (`raft-loop.ts`) needs from the rest of the member. The loop runs in turns. Each turn passes what
+ * has arrived to Raft, and then persists, sends, and applies what Raft returns.
+ */
 import type { Clock, Logger } from "../../src/base/ports.ts";
 import type { Contradiction } from "../../src/raft/contradiction.ts";
 import type { Message } from "../../src/raft/message.ts";
@@ -18,12 +21,14 @@ export interface LoopLog {
   append(entries: readonly Entry[], hardState: HardState | null, onDurable: () => void): void;
   /** Calls back once everything appended so far is durable, or at once if it already is. Does not cause a write. */
   afterAppends(onDurable: () => void): void;
+  /** Restarts the log after a received snapshot, whose last entry has this index and term. */
   reset(index: Index, term: Term, hardState: HardState, onDurable: () => void): void;
 }
 
 export interface LoopStateMachine {
   /** Applies an entry. Returns false if only a part of the entry was applied; `resume` then continues it. */
   apply(entry: Entry): boolean;
+  /** Applies the next part of that entry. Returns false if more of it is left. */
   resume(): boolean;
   /** Reads ahead from the disk what `resume` needs, so that `resume` does not block. Returns null if there is nothing to read. */
   load(): Promise<void> | null;
@@ -54,6 +59,7 @@ export interface LoopOptions {
   readonly soon: (turn: () => void, atOnce: boolean) => void;
   /** Ends the process. */
   readonly onFatal: (error: unknown) => void;
+  /** The index of the last applied entry when the loop starts. */
   readonly applied: Index;
   readonly hardState: HardState;
   readonly proposalBudgetBytes: number;

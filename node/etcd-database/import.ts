@@ -1,6 +1,9 @@
 /**
- * Reads an etcd database as records of the store. Checks the file's structure as bbolt does, and also checks the content. A
- * member can therefore use any file that was read to its end without an error.
+ * Converts an etcd database, such as a snapshot file or the database of a stopped etcd, to records of Quorate's store. A row is a
+ * key and value in one of etcd's bbolt buckets, and a record is what a member stores for that row.
+ *
+ * Reading checks the file's structure as bbolt does, and also checks the content. A member can therefore use any file that was
+ * read to its end without an error.
  */
 import { decodeRole, decodeUser, encodeRole } from "../../src/api/gen/auth.ts";
 import { decodeStoredLease } from "../../src/api/gen/command.ts";
@@ -46,7 +49,7 @@ export interface RowVisitor {
 }
 
 /** The newest etcd version whose files can be read. */
-const NEWEST = { major: 3, minor: 7 } as const;
+const NEWEST_ETCD = { major: 3, minor: 7 } as const;
 const KNOWN_BUCKETS: ReadonlySet<string> = new Set(ETCD_BUCKETS);
 
 export class EtcdFile {
@@ -90,7 +93,7 @@ export class EtcdFile {
 export class EtcdReading {
   readonly #scan: BoltScan;
   readonly #visit: RowVisitor | null;
-  readonly #reader = new RecordReader();
+  readonly #recordReader = new RecordReader();
   #revision = 0;
   #compactRevision = -1;
   #storageVersion = "";
@@ -116,7 +119,7 @@ export class EtcdReading {
         if (visit !== null) for (const [key, value] of rows) visit.onRow(key, value);
         const records: ImportedRecord[] = [];
         for (const row of rows) {
-          const record = this.#record(bucket, row);
+          const record = this.#toRecord(bucket, row);
           if (record !== null) records.push(record);
         }
         yield records;
@@ -138,7 +141,7 @@ export class EtcdReading {
   }
 
   /** Returns the record for a row, or null if a member does not keep the row. */
-  #record(bucket: EtcdBucket, [key, value]: BoltRow): ImportedRecord | null {
+  #toRecord(bucket: EtcdBucket, [key, value]: BoltRow): ImportedRecord | null {
     try {
       switch (bucket) {
         case EtcdBucket.key:
@@ -167,6 +170,7 @@ export class EtcdReading {
           return unreachable(bucket);
       }
     } catch (error) {
+      // A "configuration" error comes from `checkVersion`: the database is too new, but not damaged.
       if (error instanceof QuorateError && error.code === "configuration") throw error;
       throw new QuorateError("corruption", describeInvalid(bucket, key), error);
     }
@@ -176,7 +180,7 @@ export class EtcdReading {
     const revisionKey = fromEtcdRevision(key);
     if (revisionKey === null) throw new Error("no revision");
     const { main, tombstone } = readRevisionKey(revisionKey);
-    const reader = this.#reader;
+    const reader = this.#recordReader;
     reader.read(value);
     const hasOnlyKey = reader.keyEnd === value.length && value.length > 0;
     // A restore raises the revision by writing an empty record.
@@ -198,19 +202,20 @@ export class EtcdReading {
       this.#storageVersion = value.toString();
       checkVersion(this.#storageVersion);
     }
-    if (name === MetaKey.consistentIndex) this.#index = numberOf(value);
-    if (name === MetaKey.term) this.#term = numberOf(value);
+    if (name === MetaKey.consistentIndex) this.#index = readSafeInteger(value);
+    if (name === MetaKey.term) this.#term = readSafeInteger(value);
     if (name !== MetaKey.scheduled && name !== MetaKey.finished) return null;
     const revisionKey = fromEtcdRevision(value);
     if (revisionKey === null) throw new Error("no revision");
     const { main } = readRevisionKey(revisionKey);
     if (name === MetaKey.scheduled) this.#compactRevision = main;
+    // A member stores only the main revision, which is the first eight bytes.
     const mainBytes = revisionKey.subarray(0, 8);
     return { recordKey: toRecordKey(Bucket.meta, key), payload: mainBytes };
   }
 }
 
-function numberOf(value: Buffer): number {
+function readSafeInteger(value: Buffer): number {
   const number = value.length === 8 ? readU64(value, 0) : Number.NaN;
   if (!Number.isSafeInteger(number)) throw new Error("no number");
   return number;
@@ -249,10 +254,11 @@ function checkVersion(version: string): void {
   const match = /^(\d+)\.(\d+)\.\d+$/.exec(version);
   if (match === null) throw new Error("no version");
   const [major, minor] = [Number(match[1]), Number(match[2])];
-  if (major < NEWEST.major || (major === NEWEST.major && minor <= NEWEST.minor)) return;
+  if (major < NEWEST_ETCD.major || (major === NEWEST_ETCD.major && minor <= NEWEST_ETCD.minor))
+    return;
   throw new QuorateError(
     "configuration",
-    `the database has etcd's storage version ${version}, this release reads up to ${NEWEST.major}.${NEWEST.minor}: downgrade that cluster first`,
+    `the database has etcd's storage version ${version}, this release reads up to ${NEWEST_ETCD.major}.${NEWEST_ETCD.minor}: downgrade that cluster first`,
   );
 }
 

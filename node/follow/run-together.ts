@@ -1,9 +1,9 @@
-/** Runs several tasks until one of them fails. */
+/** Runs the concurrent tasks with which a cluster follows another one, so that they all end together. */
 import { setTimeout as sleep } from "node:timers/promises";
 
 /**
- * Runs the tasks that `start` returns. Resolves once the signal is aborted, and rejects if a task rejects. In both cases the
- * remaining tasks are aborted and awaited first.
+ * Runs the tasks that `start` returns until the first of them ends, and then aborts and awaits the others. The tasks must end
+ * when the signal that `start` receives is aborted. Rejects if that first task has rejected, unless `signal` was aborted.
  */
 export async function runTogether(
   signal: AbortSignal,

@@ -1,6 +1,7 @@
 /**
- * Follows an etcd by watching all its keys. Each event has the revision, the create revision, and the version of its key, so this
- * cluster builds the same history. See src/state-machine/followed-revision.ts.
+ * Follows an etcd, as in a live migration, by watching all its keys. Each event has the revision, the create revision, and the
+ * version of its key, so this cluster builds the same history (src/state-machine/followed-revision.ts). Leases, users, and roles
+ * have no events, so they are polled.
  */
 import {
   encodeFollowChange,
@@ -27,37 +28,40 @@ import {
   SourceGoneError,
 } from "./source.ts";
 
-const LOOK_EVERY_MS = 5_000;
+/** How often leases, users, and roles are compared with etcd's. */
+const COMPARE_EVERY_MS = 5_000;
 /**
  * The size limit of one revision. A revision becomes one log entry, which goes to each member in one message of at most 512 MiB.
  */
 const REVISION_BYTES_MAX = 128 * 1024 * 1024;
 /**
- * Matches etcd before 3.6. When most of those releases compact at a revision, they remove that revision's deletions, but still
- * send its other events to a watch.
+ * Matches the versions of etcd before 3.6. In most of them, a compaction at revision 100 also removes the deletions that were
+ * made in revision 100. A watch from 100 still succeeds, but silently lacks those deletions.
  */
-const DROPS_DELETIONS = /^3\.[0-5]\./;
+const VERSIONS_THAT_DROP_DELETIONS = /^3\.[0-5]\./;
 
 export class EtcdSource implements Source {
-  readonly #context: Replica;
+  readonly #replica: Replica;
   readonly #client: Client;
   readonly #leases: EtcdLeases;
   readonly #users: EtcdUsers;
-  #revision = 0;
+  #highestEtcdRevision = 0;
 
-  constructor(context: Replica, client: Client) {
-    this.#context = context;
+  constructor(replica: Replica, client: Client) {
+    this.#replica = replica;
     this.#client = client;
-    this.#leases = new EtcdLeases(context, client);
-    this.#users = new EtcdUsers(context, client);
+    this.#leases = new EtcdLeases(replica, client);
+    this.#users = new EtcdUsers(replica, client);
   }
 
+  /** The last revision of etcd that this cluster has applied. The two clusters number their revisions alike. */
   get applied(): number {
-    return this.#context.machine.store.revision;
+    return this.#replica.machine.store.revision;
   }
 
+  /** The highest revision that etcd has reported to `position`; 0 before the first. */
   get revision(): number {
-    return this.#revision;
+    return this.#highestEtcdRevision;
   }
 
   /** Returns etcd's current revision. Rejects if that is lower than this cluster's revision. */
@@ -75,17 +79,19 @@ export class EtcdSource implements Source {
 
   async #readRevision(signal: AbortSignal): Promise<number> {
     const { revision } = await this.#client.kv.range("\0", { countOnly: true, signal });
-    this.#revision = Math.max(this.#revision, revision);
+    this.#highestEtcdRevision = Math.max(this.#highestEtcdRevision, revision);
     return revision;
   }
 
   async read(log: FollowedLog, signal: AbortSignal): Promise<void> {
-    // Any etcd member may list the leases, because a later listing finds those that it has left out.
-    const exactly = false;
+    // If an etcd member is behind and leaves out a lease, a later comparison finds that lease.
+    const needsCaughtUpMember = false;
     await runTogether(signal, (ending) => [
       this.#readEvents(log, ending),
-      repeat(LOOK_EVERY_MS, ending, async () => log.add(await this.#leaseChange(ending, exactly))),
-      repeat(LOOK_EVERY_MS, ending, async () => {
+      repeat(COMPARE_EVERY_MS, ending, async () =>
+        log.add(await this.#leaseChange(ending, needsCaughtUpMember)),
+      ),
+      repeat(COMPARE_EVERY_MS, ending, async () => {
         if (await this.#users.haveChanged(ending))
           await log.add([await this.#users.replacement(ending)]);
       }),
@@ -100,15 +106,19 @@ export class EtcdSource implements Source {
         "aborted",
         "users or roles have just changed in the followed cluster: try again",
       );
-    const exactly = true;
-    return await this.#leaseChange(signal, exactly);
+    const needsCaughtUpMember = true;
+    return await this.#leaseChange(signal, needsCaughtUpMember);
   }
 
   /**
-   * Returns a command that makes the leases here match etcd's, if they differ. `exactly` asks only a member that has caught up.
+   * Returns a command that makes the leases here match etcd's, if they differ. An etcd member that is behind may leave out the
+   * newest leases, unless `needsCaughtUpMember` is set.
    */
-  async #leaseChange(signal: AbortSignal, exactly: boolean): Promise<readonly FollowedCommand[]> {
-    const difference = await this.#leases.difference(signal, exactly);
+  async #leaseChange(
+    signal: AbortSignal,
+    needsCaughtUpMember: boolean,
+  ): Promise<readonly FollowedCommand[]> {
+    const difference = await this.#leases.difference(signal, needsCaughtUpMember);
     const isEqual = difference.leases.length + difference.revokedLeases.length === 0;
     return isEqual ? [] : [toCommand(difference)];
   }
@@ -116,11 +126,12 @@ export class EtcdSource implements Source {
   async #readEvents(log: FollowedLog, signal: AbortSignal): Promise<void> {
     let next = this.applied + 1;
     try {
-      // If etcd already has `next`, check with a read that it was not compacted. A watch would start, and only then end.
+      // If etcd already has `next`, check with a read that it was not compacted. The watch would tell too late: etcd first
+      // confirms a watch of a compacted revision, and only then cancels it.
       if ((await this.position(signal)) >= next) {
         const { version } = await this.#client.maintenance.status({ signal });
-        // In an etcd before 3.6, `next` may lack deletions if it was compacted exactly there. So `next - 1` must exist too.
-        const revision = DROPS_DELETIONS.test(version) ? next - 1 : next;
+        // An etcd before 3.6 must not be compacted at `next` itself either, which a read at `next - 1` rules out.
+        const revision = VERSIONS_THAT_DROP_DELETIONS.test(version) ? next - 1 : next;
         await this.#client.kv.range("\0", { revision, countOnly: true, signal });
       }
       const options = { fromRevision: next, fragments: false, signal };
@@ -131,13 +142,13 @@ export class EtcdSource implements Source {
         const missingLeases = await this.#leases.missingFor(events, signal);
         for (const ofRevision of groupByRevision(events)) {
           // A compaction at the watch's first revision may have removed that revision without any error.
-          if (ofRevision[0]?.row.modRevision !== next) throw gone(next);
+          if (ofRevision[0]?.row.modRevision !== next) throw compactedRevisionError(next);
           await log.add([toRevision(next, ofRevision, missingLeases)]);
           next++;
         }
       }
     } catch (error) {
-      throw error instanceof CompactedError ? gone(next, error) : error;
+      throw error instanceof CompactedError ? compactedRevisionError(next, error) : error;
     }
   }
 }
@@ -184,7 +195,7 @@ function toCommand(change: Partial<FollowedRevision>): FollowedCommand {
   return { field: CommandField.followedRevision, body };
 }
 
-function gone(revision: number, cause?: unknown): SourceGoneError {
+function compactedRevisionError(revision: number, cause?: unknown): SourceGoneError {
   return new SourceGoneError(
     `the followed cluster has compacted revision ${revision}, which this one needs next: create this cluster again from a newer snapshot, and start it sooner after that, or compact the other one less often`,
     cause,

@@ -17,19 +17,23 @@ const QUESTIONS_MAX = 3_600;
 
 export class Staleness {
   /** The questions whose position is not applied here yet. They are ordered by time, and so by position. */
-  #open: Question[] = [];
+  #pending: Question[] = [];
   #asOfMs = Number.NEGATIVE_INFINITY;
 
   add(question: Question): void {
-    if (this.#open.length < QUESTIONS_MAX) this.#open.push(question);
+    if (this.#pending.length < QUESTIONS_MAX) this.#pending.push(question);
   }
 
-  /** Returns the latest time at which the source had nothing beyond the position `applied`, or -Infinity if that is unknown. */
+  /**
+   * Returns the latest time at which the source had nothing beyond the position `applied`, or -Infinity if that is unknown. For
+   * example, if the source reported 10 at second 1 and 20 at second 2, then with 15 applied, the data is as of second 1. Forgets
+   * the questions whose position is applied.
+   */
   asOfMs(applied: number): number {
-    const waiting = this.#open.findIndex(({ position }) => position > applied);
-    const reached = waiting < 0 ? this.#open.length : waiting;
-    this.#asOfMs = this.#open[reached - 1]?.askedAtMs ?? this.#asOfMs;
-    if (reached > 0) this.#open = this.#open.slice(reached);
+    const firstUnapplied = this.#pending.findIndex(({ position }) => position > applied);
+    const appliedCount = firstUnapplied < 0 ? this.#pending.length : firstUnapplied;
+    this.#asOfMs = this.#pending[appliedCount - 1]?.askedAtMs ?? this.#asOfMs;
+    if (appliedCount > 0) this.#pending = this.#pending.slice(appliedCount);
     return this.#asOfMs;
   }
 }

@@ -23,9 +23,10 @@ export class SelfRemoval {
   readonly #context: SelfRemovalContext;
   readonly #end: (reason: string) => void;
   readonly #refusedBy = new Set<bigint>();
-  #announced = false;
+  #hasLoggedRemoval = false;
   #ended = false;
 
+  /** `end` stops the member. It is called at most once. */
   constructor(context: SelfRemovalContext, end: (reason: string) => void) {
     this.#context = context;
     this.#end = end;
@@ -35,21 +36,22 @@ export class SelfRemoval {
     return this.#context.machine.members.isRemoved(this.#context.identity.memberId);
   }
 
+  /** Called at the start, and whenever the list of members may have changed. */
   onMembers(): void {
-    if (this.isRemoved) this.#announce();
+    if (this.isRemoved) this.#logRemovalOnce();
     this.#endOnceQuorumKnows();
   }
 
   /** Called when `peer` rejected a handshake because it has applied this member's removal. */
   onRefused(peer: MemberId): void {
-    this.#announce();
+    this.#logRemovalOnce();
     this.#refusedBy.add(peer);
     this.#endOnceQuorumKnows();
   }
 
-  #announce(): void {
-    if (this.#announced) return;
-    this.#announced = true;
+  #logRemovalOnce(): void {
+    if (this.#hasLoggedRemoval) return;
+    this.#hasLoggedRemoval = true;
     this.#context.logger.warn(
       {},
       "member was removed from the cluster; it stops once a quorum of the remaining members has applied the removal",

@@ -26,7 +26,7 @@ type Read = () => number;
 export function exposeQuorate(registry: Registry, parts: QuorateParts): void {
   exposeBudgets(registry, parts.member);
   exposeMemory(registry, parts.member);
-  exposeLoop(registry, parts);
+  exposeProcess(registry, parts);
   exposeHealth(registry, parts.member);
   exposeRaft(registry, parts.member);
   exposeLog(registry, parts.member);
@@ -101,7 +101,7 @@ function exposeHealth(registry: Registry, { detours, forwarder, health, states }
 
 function exposeMemory(registry: Registry, member: Member): void {
   const { gauge } = prefixed(registry, "quorate_memory_");
-  const room = (): MemoryReport =>
+  const memoryReport = (): MemoryReport =>
     buildMemoryReport(
       member.config,
       member.machine.store.indexSize(),
@@ -116,7 +116,7 @@ function exposeMemory(registry: Registry, member: Member): void {
   gauge(
     "keys_limit_bytes",
     "What the memory limit and the JavaScript heap leave for the keys, beside the process and its budgets.",
-    () => room().keysBytesMax ?? Infinity,
+    () => memoryReport().keysBytesMax ?? Infinity,
   );
   gauge(
     "limit_bytes",
@@ -125,7 +125,7 @@ function exposeMemory(registry: Registry, member: Member): void {
   );
 }
 
-function exposeLoop(registry: Registry, { member, slow }: QuorateParts): void {
+function exposeProcess(registry: Registry, { member, slow }: QuorateParts): void {
   const { stats } = member;
   exposeLabeled(
     registry,
@@ -203,6 +203,10 @@ function exposeRaft(registry: Registry, member: Member): void {
     () => member.machine.members.list().length,
   );
   gauge("learners", "Learners of the cluster.", () => member.machine.membership().learners.length);
+  const alarmTypes = [
+    ["NOSPACE", AlarmType.nospace],
+    ["CORRUPT", AlarmType.corrupt],
+  ] as const;
   exposeLabeled(
     registry,
     "gauge",
@@ -210,12 +214,10 @@ function exposeRaft(registry: Registry, member: Member): void {
     "1 while any member has raised this alarm.",
     ["alarm"],
     () =>
-      (
-        [
-          ["NOSPACE", AlarmType.nospace],
-          ["CORRUPT", AlarmType.corrupt],
-        ] as const
-      ).map(([alarm, type]): Sample => [{ alarm }, member.machine.alarms.isRaised(type) ? 1 : 0]),
+      alarmTypes.map(([alarm, type]): Sample => [
+        { alarm },
+        member.machine.alarms.isRaised(type) ? 1 : 0,
+      ]),
   );
   exposeLabeled(
     registry,
@@ -350,10 +352,18 @@ function exposePeers(registry: Registry, member: Member): void {
     () =>
       member.links.all().map((link): Sample => [{ To: link.peer.toString(16) }, link.queuedBytes]),
   );
-  const bytes = (verb: string, byPeer: ReadonlyMap<bigint, Transfers>, help: string): void =>
+  const exposeSnapshotBytes = (
+    verb: string,
+    byPeer: ReadonlyMap<bigint, Transfers>,
+    help: string,
+  ): void =>
     expose(registry, "counter", `quorate_snapshot_${verb}_bytes_total`, help, () =>
       [...byPeer.values()].reduce((sum, each) => sum + each.bytes, 0),
     );
-  bytes("sent", member.stats.sent.byPeer, "Bytes of snapshots sent to peers.");
-  bytes("received", member.stats.received.byPeer, "Bytes of snapshots received from peers.");
+  exposeSnapshotBytes("sent", member.stats.sent.byPeer, "Bytes of snapshots sent to peers.");
+  exposeSnapshotBytes(
+    "received",
+    member.stats.received.byPeer,
+    "Bytes of snapshots received from peers.",
+  );
 }

@@ -33,11 +33,10 @@ const DAY_MS = 86_400_000;
 /**
  * Returns the names of the backups to delete, oldest first. Days, weeks (from Monday), and months follow `timeZone`.
  *
- * A backup is deleted only if a newer backup of the same cluster is verified. A recreated cluster may be empty, so its backups do
- * not replace the backups of a recent earlier cluster.
+ * A backup expires if no rule keeps it and a newer, verified backup replaces it (see `isReplaced` below).
  *
- * A missing backup never causes another backup to expire. The missing backup itself expires no sooner than if it existed, because
- * its file may come back.
+ * A missing backup expires only when it would if it existed, because its file may come back. But it never causes another backup
+ * to expire. For example, with `keepLast: 2` and three backups of which the newest is missing, all three stay.
  */
 export function planRetention(
   backups: readonly EndedBackup[],
@@ -45,7 +44,7 @@ export function planRetention(
   timeZone: string,
 ): string[] {
   const existing = backups.filter(({ outcome }) => outcome !== "missing");
-  // An existing backup must also expire when the missing ones are left out, so that none of them takes its place in a rule.
+  // The rules run twice, with and without the missing backups. An existing backup is deleted only if it expires both times.
   const expiredWithoutMissing = new Set(expiredAmong(existing, retention, timeZone));
   return expiredAmong(backups, retention, timeZone)
     .filter((backup) => backup.outcome === "missing" || expiredWithoutMissing.has(backup))
@@ -59,12 +58,12 @@ function expiredAmong(
   timeZone: string,
 ): EndedBackup[] {
   const newestFirst = backups.toSorted((a, b) => b.at - a.at || (a.name < b.name ? 1 : -1));
-  const clusters = new Set(
+  const clustersNewestFirst = new Set(
     newestFirst.filter(({ outcome }) => outcome !== "failed").map(({ cluster }) => cluster),
   );
-  const recentClusters = new Set([...clusters].slice(0, CLUSTERS_KEPT));
-  // A newer verified backup replaces a backup of the same cluster. It also replaces a failed backup of any cluster, and a backup
-  // of a cluster that is not among the recent ones.
+  const recentClusters = new Set([...clustersNewestFirst].slice(0, CLUSTERS_KEPT));
+  // Normally, only a backup of the same cluster is a replacement, because a recreated cluster may be empty. A backup of any
+  // cluster will do in two cases: the older backup has failed, or its cluster is not among the recent ones.
   const isReplaced = ({ at, cluster, outcome }: EndedBackup): boolean =>
     backups.some(
       (other) =>

@@ -1,4 +1,4 @@
-/** Builds the Secret that an application uses to log in. */
+/** Builds the Secret with which an application logs in as a QuorateUser. */
 import { randomBytes, randomUUID } from "node:crypto";
 import { assertDefined } from "../../src/base/assert.ts";
 import { FIELD_MANAGER, SECRET, apiVersion } from "../kube/resources.ts";
@@ -17,9 +17,9 @@ const PASSWORD_BYTES = 24;
 export interface Login {
   readonly userName: string;
   readonly endpoint: string;
-  /** Null: the cluster serves no TLS. */
+  /** Null if the cluster serves no TLS. */
   readonly tls: (Pair & { readonly ca: string }) | null;
-  /** Null: the certificate names the user. */
+  /** Null if the user logs in with the client certificate instead. */
   readonly password: Password | null;
 }
 
@@ -38,14 +38,16 @@ export function isOrphanOfUser(secret: Secret, cluster: KubeObject, userName: st
 }
 
 /**
- * Returns the password that is in the user's Secret (`held`), or else a new password with a new ID. `given` is the password from
- * `spec.passwordSecretRef`, or null if the operator generates the password.
+ * Returns the password for the user's Secret. `requested` is the password from `spec.passwordSecretRef`, or null if the operator
+ * generates one. The password and ID in the `existing` Secret are kept, unless one of them is missing or another password is
+ * requested. In those cases, the result has a new ID.
  */
-export function passwordFor(held: Secret | null, given: string | null): Password {
-  const text = held === null ? null : verbatimPassword(held);
-  const id = held?.metadata.annotations?.[CREDENTIAL_ANNOTATION];
-  if (text !== null && id !== undefined && (given === null || given === text)) return { text, id };
-  return { text: given ?? randomBytes(PASSWORD_BYTES).toString("base64url"), id: randomUUID() };
+export function passwordFor(existing: Secret | null, requested: string | null): Password {
+  const text = existing === null ? null : verbatimPassword(existing);
+  const id = existing?.metadata.annotations?.[CREDENTIAL_ANNOTATION];
+  if (text !== null && id !== undefined && (requested === null || requested === text))
+    return { text, id };
+  return { text: requested ?? randomBytes(PASSWORD_BYTES).toString("base64url"), id: randomUUID() };
 }
 
 /** Builds the user's Secret. `inherited` is the metadata that the cluster passes on to every object that is created for it. */

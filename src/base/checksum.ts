@@ -1,6 +1,9 @@
 /**
- * The CRC-32 of zlib, which protects files, and the CRC-32C (Castagnoli), which HashKV needs. To shift a CRC by some bytes means
- * to compute what it becomes after that many zero bytes, which takes a few table lookups.
+ * Computes two checksums: zlib's CRC-32, which protects files, and CRC-32C (Castagnoli), which etcd's HashKV call needs.
+ *
+ * Node has no CRC-32C, so this file computes it with the tables of `crc-shift.ts`. To "shift" a CRC's state by n bytes means to
+ * compute what the state becomes after n zero bytes, which takes a few table lookups. To add a word of the input, the code XORs
+ * the word into the state, and shifts the state by four bytes.
  */
 import { crc32 as zlibCrc32 } from "node:zlib";
 
@@ -9,21 +12,23 @@ import { buildShiftTables, shift, shiftOnce, TABLE } from "./crc-shift.ts";
 
 /** The tables for the polynomial of CRC-32C, in reflected bit order. */
 const tables: Int32Array = buildShiftTables(0x82f63b78);
-/** Offsets of the tables for shifts by 4 and by 16 bytes. */
+/** Offsets within `tables`. The table at `n * TABLE` shifts by 2^n bytes. */
 const FOUR_BYTES = 2 * TABLE;
 const SIXTEEN_BYTES = 4 * TABLE;
-/** Below this length, creating a view of the words costs more than it saves. */
-const WORDS_BYTES_MIN = 128;
+/** Below this length, creating the `DataView` for `addBlocks` costs more than it saves. */
+const BLOCKWISE_BYTES_MIN = 128;
 
-// `folding` speeds up a CRC for long inputs. Each list has the exponents of a multiple of that CRC's polynomial.
+// `folding` speeds up a CRC by first shortening a long input. For that, it needs a multiple of the CRC's polynomial that has few
+// terms. Each list has the exponents of such a multiple: the first one stands for x^300 + x^155 + x^117 + x^89 + 1.
 export const crc32: Crc = folding(zlibCrc32, [300, 155, 117, 89, 0]);
 export const crc32c: Crc = folding(tableCrc32c, [209, 144, 54, 39, 14, 0]);
 
+/** Adds the input in blocks of 16 bytes if it is long enough, then in words of four bytes, and then byte by byte. */
 function tableCrc32c(bytes: Uint8Array, crc = 0): number {
   const { length } = bytes;
   let state = ~crc;
   let at = 0;
-  if (length >= WORDS_BYTES_MIN) {
+  if (length >= BLOCKWISE_BYTES_MIN) {
     at = length & ~15;
     state = addBlocks(new DataView(bytes.buffer, bytes.byteOffset, at), state);
   }

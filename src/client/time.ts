@@ -47,23 +47,26 @@ export class Deadline {
 
   /** Calls `stop` when a signal is aborted, immediately if it already is. Returns a function that removes the listener. */
   onAbort(stop: (signal: AbortSignal) => void): () => void {
-    const undo = this.#signals.map((signal) => onAborted(signal, () => stop(signal)));
-    return () => undo.forEach((each) => each());
+    const removers = this.#signals.map((signal) => onAborted(signal, () => stop(signal)));
+    return () => removers.forEach((remove) => remove());
   }
 
-  /** Waits for `promise`, at most `ms`, until the deadline, or until a signal is aborted. Rejects only if `promise` does. */
+  /**
+   * Waits until the first of these happens: `promise` settles, `ms` have passed, the deadline is reached, or a signal is aborted.
+   * Rejects only if `promise` does.
+   */
   async wait(ms: number, promise: Promise<unknown> | null = null): Promise<void> {
-    let undo = (): void => {};
+    let stopListening = (): void => {};
     let timer: Timer | undefined;
-    const over = new Promise<void>((resolve) => {
-      undo = this.onAbort(() => resolve());
+    const timeoutOrAbort = new Promise<void>((resolve) => {
+      stopListening = this.onAbort(() => resolve());
       const waitMs = Math.min(ms, this.leftMs);
       if (Number.isFinite(waitMs)) timer = new Timer(Math.ceil(waitMs), resolve);
     });
     try {
-      await (promise === null ? over : Promise.race([promise, over]));
+      await (promise === null ? timeoutOrAbort : Promise.race([promise, timeoutOrAbort]));
     } finally {
-      undo();
+      stopListening();
       timer?.cancel();
     }
   }

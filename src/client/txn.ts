@@ -44,46 +44,49 @@ const OPS = arrayOf(
   ),
 );
 
-/** A transaction is immutable: each method returns a new one. */
+/**
+ * A transaction is immutable: each method returns a new one. `Done` is the type of the operations that were passed to `do`, and
+ * `Else` of those that were passed to `else`.
+ */
 export class Txn<
   Done extends readonly Op<unknown>[] = readonly [],
   Else extends readonly Op<unknown>[] = readonly [],
 > {
   readonly #calls: Calls;
   readonly #compares: readonly Compare[];
-  readonly #done: Done;
-  readonly #else: Else;
+  readonly #doOps: Done;
+  readonly #elseOps: Else;
 
   constructor(calls: Calls, compares: readonly Compare[], done: Done, otherwise: Else) {
     this.#calls = calls;
     this.#compares = compares;
-    this.#done = done;
-    this.#else = otherwise;
+    this.#doOps = done;
+    this.#elseOps = otherwise;
   }
 
   /** Adds conditions. All must hold. */
   if(...compares: readonly Compare[]): Txn<Done, Else> {
     check("compares", compares, COMPARES);
-    return new Txn(this.#calls, [...this.#compares, ...compares], this.#done, this.#else);
+    return new Txn(this.#calls, [...this.#compares, ...compares], this.#doOps, this.#elseOps);
   }
 
   /** Sets the operations for the case that all conditions hold. It is not named `then`, because `await` would call that. */
   do<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Ops, Else> {
     check("ops", ops, OPS);
-    return new Txn(this.#calls, this.#compares, ops, this.#else);
+    return new Txn(this.#calls, this.#compares, ops, this.#elseOps);
   }
 
   /** Sets the operations for the case that a condition does not hold. */
   else<const Ops extends readonly Op<unknown>[]>(...ops: Ops): Txn<Done, Ops> {
     check("ops", ops, OPS);
-    return new Txn(this.#calls, this.#compares, this.#done, ops);
+    return new Txn(this.#calls, this.#compares, this.#doOps, ops);
   }
 
   /** Applies all operations in one revision, or none. */
   async commit(options: CallOptions = {}): Promise<TxnResult<Done, Else>> {
     const kind = this.#isRead() ? "read" : "write";
     check("options", options, optionsOf(kind));
-    return this.#read(await this.#calls.unary(KV.txn, this.#request(), kind, options));
+    return this.#toResult(await this.#calls.unary(KV.txn, this.#request(), kind, options));
   }
 
   /** Makes this transaction an operation of another one. */
@@ -93,26 +96,26 @@ export class Txn<
       isRead: this.#isRead(),
       read: ({ response }) => {
         if (response?.kind !== "responseTxn") throw mismatched();
-        return this.#read(response.value);
+        return this.#toResult(response.value);
       },
     };
   }
 
   #isRead(): boolean {
-    return [...this.#done, ...this.#else].every(({ isRead }) => isRead);
+    return [...this.#doOps, ...this.#elseOps].every(({ isRead }) => isRead);
   }
 
   #request(): TxnRequest {
     const requests = (ops: readonly Op<unknown>[]): RequestOp[] => ops.map((each) => each.request);
     return {
       compare: this.#compares,
-      success: requests(this.#done),
-      failure: requests(this.#else),
+      success: requests(this.#doOps),
+      failure: requests(this.#elseOps),
     };
   }
 
-  #read(response: TxnResponse): TxnResult<Done, Else> {
-    const ops: readonly Op<unknown>[] = response.succeeded ? this.#done : this.#else;
+  #toResult(response: TxnResponse): TxnResult<Done, Else> {
+    const ops: readonly Op<unknown>[] = response.succeeded ? this.#doOps : this.#elseOps;
     if (ops.length !== response.responses.length) throw mismatched();
     const responses = ops.map((each, at) =>
       each.read(response.responses[at] ?? { response: null }),

@@ -12,11 +12,17 @@ const ENTRY_COST_BYTES = 160;
 /** Fills the slots of evicted entries, so that their data can be garbage-collected before the slots are removed. */
 const EVICTED: Entry = makeEntry(NO_TERM, NO_INDEX, EntryKind.normal, new Uint8Array(0));
 
-/** Slots of evicted entries are removed once there are this many and they are half of the array: amortized O(1) an entry. */
-const SLOTS_CUT_MIN = 1024;
+/**
+ * The slots of evicted entries are removed in bulk, once there are at least this many and they make up half of the array or more.
+ * That keeps the amortized cost of an eviction at O(1).
+ */
+const EVICTED_SLOTS_MIN = 1024;
 
 export class LogTail {
-  /** The slots of evicted entries, and then the entries [offset, end) without a hole. */
+  /**
+   * The slots of evicted entries, and then the entries [offset, end) without a hole. A slot is a position in this array, whereas
+   * `offset` and `end` are indexes of the log.
+   */
   #entries: Entry[] = [];
   /** The slot of the entry at `offset`. */
   #firstSlot = 0;
@@ -75,6 +81,7 @@ export class LogTail {
   slice(from: Index, end: Index, bytesMax: number): Entry[] {
     const start = this.#slotOf(from);
     let stop = this.#slotOf(end);
+    // There is no need to count if the whole tail fits.
     if (this.#bytes > bytesMax) {
       let sum = 0;
       for (let at = start; at < stop; at++) {
@@ -95,7 +102,7 @@ export class LogTail {
       this.#firstSlot++;
       this.#offset = plus(this.#offset, 1);
     }
-    if (this.#firstSlot >= SLOTS_CUT_MIN && this.#firstSlot * 2 >= this.#entries.length) {
+    if (this.#firstSlot >= EVICTED_SLOTS_MIN && this.#firstSlot * 2 >= this.#entries.length) {
       this.#entries.splice(0, this.#firstSlot);
       this.#firstSlot = 0;
     }

@@ -1,13 +1,14 @@
 /**
- * Declares the report on what fills the store. The size of a version is that of its key and value, plus about 15 bytes for its
- * revisions.
+ * Declares the report on what fills the store, which `quorate ctl usage` prints. It is based on a count, which adds up the sizes
+ * of the versions of keys in a cluster or in a snapshot file. The size of a version is that of its key and value, plus about 15
+ * bytes for its revisions.
  */
 import type { Report, ShownKey } from "./report.ts";
 import type { ShownLimit } from "./writers-report.ts";
 
 /**
- * A warning is due if the latest growth would fill the quota within this time. The time is short because that growth is measured
- * over only minutes.
+ * A warning is due if the store would reach its quota within this time, at the rate at which it has just been growing. The time
+ * is short because that rate is measured over a few minutes at most.
  */
 export const NEAR_FULL_MS = 3_600_000;
 /** Growth that was measured over less than this time is no trend. It may be a burst, or the history between two compactions. */
@@ -15,7 +16,7 @@ export const TREND_MS_MIN = 3_600_000;
 
 export type UsageBy = "prefix" | "resource" | "namespace";
 
-/** A figure is null if it could not be seen. */
+/** The figures for a group of keys. A figure is null if it is not known, such as the growth if there is no earlier count. */
 export interface UsageFigures {
   readonly keys: number;
   /** The current versions. */
@@ -68,9 +69,12 @@ export interface UsageSpace {
   readonly quotaUsedBytes: number;
   /** Null if there is no quota, or the member does not tell it. */
   readonly quotaBytes: number | null;
-  /** The time until the quota is reached, at the latest growth or the growth since `sinceUnixMs`; null if never or unknown. */
+  /**
+   * The time until the quota is reached; null if never or unknown. This is the sooner of two forecasts: one from the growth of
+   * the last few minutes, and one from the growth since `UsageReport.sinceUnixMs`.
+   */
   readonly fullInMs: number | null;
-  /** The time in which that growth was measured; null if it is not known. */
+  /** The length of the period over which the growth for `fullInMs` was measured; null if it is not known. */
   readonly growthMs: number | null;
 }
 

@@ -1,4 +1,7 @@
-/** Flags of get, put and del, and the requests made from them. Shared by these commands and by `txn`. */
+/**
+ * Declares the flags of `quorate ctl get`, `put`, and `del`, and builds the requests from them. `txn` uses this file too, for the
+ * operations of a transaction.
+ */
 import {
   type DeleteRangeRequest,
   type PutRequest,
@@ -66,11 +69,12 @@ export const DEL_FLAGS = {
   ),
 };
 
-const ONE_OF_TWO = "`--prefix` and `--from-key` cannot be set at the same time, choose one";
-const TOO_MANY =
+const PREFIX_WITH_FROM_KEY =
+  "`--prefix` and `--from-key` cannot be set at the same time, choose one";
+const UNEXPECTED_RANGE_END =
   "too many arguments, only accept one argument when `--prefix` or `--from-key` is set";
 
-const TARGETS: Readonly<Record<string, number>> = {
+const SORT_TARGETS: Readonly<Record<string, number>> = {
   CREATE: SortTarget.create,
   KEY: SortTarget.key,
   MODIFY: SortTarget.mod,
@@ -78,7 +82,7 @@ const TARGETS: Readonly<Record<string, number>> = {
   VERSION: SortTarget.version,
   "": SortTarget.key,
 };
-const ORDERS: Readonly<Record<string, number>> = {
+const SORT_ORDERS: Readonly<Record<string, number>> = {
   ASCEND: SortOrder.ascend,
   DESCEND: SortOrder.descend,
   "": SortOrder.none,
@@ -89,16 +93,16 @@ export function isSerializable({ consistency }: flag.FlagValues<typeof CONSISTEN
   throw new CtlError(Exit.badFeature, `unknown consistency flag "${consistency}"`);
 }
 
-function keyRange({ flags, args }: Line<typeof RANGE_FLAGS>, what: string): WireRange {
+function keyRange({ flags, args }: Line<typeof RANGE_FLAGS>, command: string): WireRange {
   const [key, end] = args;
   if (key === undefined) {
     throw badArgs(
-      `${what} command needs one argument as key and an optional argument as range_end`,
+      `${command} command needs one argument as key and an optional argument as range_end`,
     );
   }
   const [isPrefix, isFrom] = [flags.prefix, flags["from-key"]];
-  if (isPrefix && isFrom) throw badArgs(ONE_OF_TWO);
-  if (end !== undefined && (isPrefix || isFrom)) throw badArgs(TOO_MANY);
+  if (isPrefix && isFrom) throw badArgs(PREFIX_WITH_FROM_KEY);
+  if (end !== undefined && (isPrefix || isFrom)) throw badArgs(UNEXPECTED_RANGE_END);
   if (isPrefix) return toWireRange({ prefix: bytesOfWord(key) });
   if (isFrom) return toWireRange({ from: bytesOfWord(key) });
   return { key: bytesOfWord(key), rangeEnd: bytesOfWord(end ?? "") };
@@ -111,9 +115,9 @@ export function getRequest(line: Line<typeof GET_FLAGS>): RangeRequest {
     throw badArgs("`--keys-only` and `--count-only` cannot be set at the same time, choose one");
   }
   const serializable = isSerializable(flags);
-  const sortOrder = ORDERS[flags.order.toUpperCase()];
+  const sortOrder = SORT_ORDERS[flags.order.toUpperCase()];
   if (sortOrder === undefined) throw new CtlError(Exit.badFeature, `bad sort order ${flags.order}`);
-  const sortTarget = TARGETS[flags["sort-by"].toUpperCase()];
+  const sortTarget = SORT_TARGETS[flags["sort-by"].toUpperCase()];
   if (sortTarget === undefined)
     throw new CtlError(Exit.badFeature, `bad sort target ${flags["sort-by"]}`);
   return rangeRequest({
@@ -123,8 +127,8 @@ export function getRequest(line: Line<typeof GET_FLAGS>): RangeRequest {
     serializable,
     keysOnly: flags["keys-only"],
     countOnly: flags["count-only"],
-    ...bounds("Create", flags["min-create-rev"], flags["max-create-rev"]),
-    ...bounds("Mod", flags["min-mod-rev"], flags["max-mod-rev"]),
+    ...revisionBounds("Create", flags["min-create-rev"], flags["max-create-rev"]),
+    ...revisionBounds("Mod", flags["min-mod-rev"], flags["max-mod-rev"]),
     // Like etcd's client library, send no sort order for ascending keys, since that is the default order.
     ...(sortTarget === SortTarget.key && sortOrder === SortOrder.ascend
       ? { sortOrder: SortOrder.none, sortTarget }
@@ -132,10 +136,10 @@ export function getRequest(line: Line<typeof GET_FLAGS>): RangeRequest {
   });
 }
 
-function bounds(field: "Create" | "Mod", min: number, max: number): Partial<RangeRequest> {
+function revisionBounds(field: "Create" | "Mod", min: number, max: number): Partial<RangeRequest> {
   if (max > 0 && min > max) {
-    const [a, b] = [`getMin${field}Rev`, `getMax${field}Rev`];
-    throw new CtlError(Exit.badFeature, `${a}(=${min}) > ${b}(=${max})`);
+    const [minName, maxName] = [`getMin${field}Rev`, `getMax${field}Rev`];
+    throw new CtlError(Exit.badFeature, `${minName}(=${min}) > ${maxName}(=${max})`);
   }
   const [from, to] = [Math.max(0, min), Math.max(0, max)];
   return field === "Create"
@@ -148,16 +152,16 @@ export async function putRequestOf(
   { flags, args }: Line<typeof PUT_FLAGS>,
   readValue: () => Promise<Uint8Array>,
 ): Promise<PutRequest> {
-  const [key, given] = args;
-  const needs = "put command needs 1 argument and input from stdin or 2 arguments";
-  if (key === undefined) throw badArgs(needs);
+  const [key, valueArg] = args;
+  const missingArgument = "put command needs 1 argument and input from stdin or 2 arguments";
+  if (key === undefined) throw badArgs(missingArgument);
   const ignoreValue = flags["ignore-value"];
-  if (ignoreValue && given !== undefined)
+  if (ignoreValue && valueArg !== undefined)
     throw badArgs("put command needs only 1 argument when 'ignore-value' is set");
   let value = EMPTY;
   if (!ignoreValue) {
-    value = given === undefined ? await readValue() : bytesOfWord(given);
-    if (given === undefined && value.length === 0) throw badArgs(needs);
+    value = valueArg === undefined ? await readValue() : bytesOfWord(valueArg);
+    if (valueArg === undefined && value.length === 0) throw badArgs(missingArgument);
   }
   return putRequest({
     key: bytesOfWord(key),
@@ -169,7 +173,7 @@ export async function putRequestOf(
   });
 }
 
-/** Parses a lease id in hexadecimal. */
+/** Parses a lease ID in hexadecimal. If it is invalid, throws an error that begins with `message`. */
 export function leaseOf(text: string, message: string): bigint {
   try {
     return parseInt64(text, 16);

@@ -1,7 +1,7 @@
 /**
- * Reads the log that follows a snapshot from a folder of archived segments. A segment is a file with consecutive log entries, and
- * with marks. A mark records the cluster's last entry and revision at one point in time, so the marks tell at which entry a
- * restore to a given time or revision (the target) ends.
+ * Reads the archived log that `quorate snapshot restore --log` applies on top of a snapshot. The log is a folder of segments. A
+ * segment is a file with consecutive log entries, and with marks. A mark records the cluster's last entry and revision at one
+ * point in time, so the marks tell at which entry a restore to a given time or revision (the target) ends.
  *
  * The needed segments are read twice: `open` verifies them before any entry is used, and `parts` yields their entries.
  */
@@ -43,11 +43,11 @@ export class ArchivedLog {
   readonly #tail: Continuation | null;
   readonly #base: Base;
   readonly #io: CommandIo;
-  /** The last entry to apply. If the target is a revision, this is only an upper bound: see RestorePoint. */
+  /** The last entry to apply. If the target is a revision, the restore may end earlier, at the entry that reaches it. */
   readonly lastIndex: number;
-  /** Whether the first mark after the target shows that the cluster still took writes. */
+  /** Whether the revision rose between the marks on either side of the target, which shows that the cluster still took writes. */
   readonly isWrittenLater: boolean;
-  /** Identifies the end of the restore. Restores that end with different entries have different digests. */
+  /** Identifies the end of the restore. It goes into the restored cluster's IDs, so that different ends give different IDs. */
   readonly digest: Buffer;
 
   /**
@@ -64,17 +64,17 @@ export class ArchivedLog {
       throw usageError(
         "the snapshot does not record its last log entry: --log requires a snapshot taken by Quorate",
       );
-    const all = filesIn(folder);
-    const files = all.length === 0 ? [] : filesAfter(all, base, folder);
+    const allFiles = filesIn(folder);
+    const files = allFiles.length === 0 ? [] : filesAfter(allFiles, base, folder);
     const chain = new SegmentChain(base.index, base.term);
     const point = new RestorePoint(target, base.index, base.revision);
     using progress = new Progress(io, "checking the log", bytesOf(files));
-    const used: SegmentFile[] = [];
+    const neededFiles: SegmentFile[] = [];
     for (const file of files) {
-      // `isSettled`: no later segment can change whether the target is restorable.
+      // Stop once no later segment can change whether the target is restorable.
       if (point.isSettled) break;
-      // `isPassed`: a mark beyond the target was read. Later segments are read only to check that mark's time. The restore does
-      // not need their entries, so damage in them is no error.
+      // Once a mark beyond the target was read, later segments serve only to check that mark's time. The restore does not need
+      // their entries, so damage in them is no error.
       const isNeeded = !point.isPassed;
       try {
         point.add(await readNext(file, chain, point));
@@ -82,30 +82,30 @@ export class ArchivedLog {
         if (isNeeded) throw error;
         break;
       }
-      if (isNeeded) used.push(file);
+      if (isNeeded) neededFiles.push(file);
       progress.add(file.bytes);
     }
     const tail = point.isPassed ? null : await readTail(join(folder, TAIL_NAME), chain);
     if (tail !== null) point.add(tail);
     const lastRead = chain.position.index;
-    const afterGap = all.find(({ first }) => first > lastRead + 1) ?? null;
+    const afterGap = allFiles.find(({ first }) => first > lastRead + 1) ?? null;
     const shortfall = point.shortfall(afterGap !== null);
     if (shortfall !== null)
       throw usageError(await explain(shortfall, target, point, lastRead, afterGap));
-    return new ArchivedLog({ files: used, tail }, base, target, point, io);
+    return new ArchivedLog({ files: neededFiles, tail }, base, target, point, io);
   }
 
   private constructor(
     { files, tail }: { readonly files: readonly SegmentFile[]; readonly tail: Continuation | null },
     base: Base,
     target: RestoreTarget,
-    { lastIndex, before, after }: RestorePoint,
+    { lastIndex, before: markBefore, after: markAfter }: RestorePoint,
     io: CommandIo,
   ) {
     this.#files = files;
     this.#tail = tail;
     this.#base = base;
-    this.isWrittenLater = (after?.revision ?? 0) > (before?.revision ?? 0);
+    this.isWrittenLater = (markAfter?.revision ?? 0) > (markBefore?.revision ?? 0);
     this.#io = io;
     this.lastIndex = lastIndex;
     const end = target.kind === "revision" ? `revision ${target.revision}` : `entry ${lastIndex}`;
@@ -153,13 +153,14 @@ function filesIn(folder: string): SegmentFile[] {
   return files.toSorted((a, b) => a.first - b.first);
 }
 
+/** Returns the segments that continue the snapshot, in order. Throws if the log does not connect to the snapshot. */
 function filesAfter(
   files: readonly SegmentFile[],
   { index }: Base,
   folder: string,
 ): readonly SegmentFile[] {
-  const path = pathFromSnapshot(files, index);
-  if (path.length > 0) return path;
+  const following = pathFromSnapshot(files, index);
+  if (following.length > 0) return following;
   const next = files.find(({ first }) => first > index);
   throw usageError(
     next === undefined
@@ -180,13 +181,13 @@ async function readSegment(path: string): Promise<Segment> {
 async function readNext(
   { path }: SegmentFile,
   chain: SegmentChain,
-  { before }: RestorePoint,
+  { before: markBefore }: RestorePoint,
 ): Promise<Continuation> {
   try {
     return chain.add(decodeSegment(await readFile(path)));
   } catch (error) {
     const until =
-      before === null ? "" : `; writes up to ${timeText(before.unixMs)} can be restored`;
+      markBefore === null ? "" : `; writes up to ${timeText(markBefore.unixMs)} can be restored`;
     throw withPath(path, error, until);
   }
 }
@@ -222,23 +223,25 @@ async function explain(
   lastRead: number,
   afterGap: SegmentFile | null,
 ): Promise<string> {
-  const { before } = point;
+  const { before: markBefore } = point;
   const wanted = describe(target);
   if (shortfall.kind === "untimed")
     return `${wanted} cannot be restored: ${untimedText(shortfall)}`;
   if (shortfall.kind === "beforeSnapshot")
     return `${wanted} is before the end of this snapshot: use an earlier one, or ${restorableFrom(point)}`;
   const end =
-    before === null ? "" : `, at ${timeText(before.unixMs)} and revision ${before.revision}`;
+    markBefore === null
+      ? ""
+      : `, at ${timeText(markBefore.unixMs)} and revision ${markBefore.revision}`;
   if (afterGap === null)
     return `${wanted} is after the end of the log${end}: leave it out to restore everything`;
-  const firstMs = await timeOf(afterGap.path);
+  const firstMs = await readFirstTimeMs(afterGap.path);
   const later = firstMs === 0 ? "" : ` for times after ${timeText(firstMs)}`;
   return `${wanted} cannot be restored from this snapshot, because the entries ${lastRead + 1} to ${afterGap.first - 1} are missing: the log before them ends${end}. Use a newer snapshot${later}`;
 }
 
 /** The first time in a segment; 0 if it has none. */
-async function timeOf(path: string): Promise<number> {
+async function readFirstTimeMs(path: string): Promise<number> {
   try {
     return decodeSegmentHead(await readFile(path)).firstMs;
   } catch (error) {
@@ -257,9 +260,9 @@ function describe(target: RestoreTarget): string {
   }
 }
 
-function restorableFrom({ after }: RestorePoint): string {
+function restorableFrom({ after: markAfter }: RestorePoint): string {
   // Rounded up, since the text has no fractions of a second.
-  return after === null
+  return markAfter === null
     ? "wait until more of the log is archived"
-    : `a time from ${timeText(after.unixMs + 999)} on`;
+    : `a time from ${timeText(markAfter.unixMs + 999)} on`;
 }

@@ -18,6 +18,7 @@ import {
   unchanged,
 } from "./shared.ts";
 
+/** The length limits of strings in a status: `TEXT` for messages, and `WORD` for names, IDs, and versions. */
 const TEXT = { maxLength: 32768 } as const;
 const WORD = { maxLength: 253 } as const;
 
@@ -103,7 +104,7 @@ export function backupSpec(doc: string): ObjectNode {
   );
 }
 
-const BACKUP = backupSpec("What to back up, and where to store it. Cannot be updated.");
+const SPEC_WITHOUT_RULES = backupSpec("What to back up, and where to store it. Cannot be updated.");
 /**
  * A CEL expression for the one change that a backup's spec allows. Version 0.1.0 stored a default deadline of 900 in the object.
  * `kubectl replace` with the original manifest removes that value, and must not be rejected for that.
@@ -113,10 +114,10 @@ const DROPS_STORED_DEADLINE =
 
 /** The spec of a QuorateBackup, with the rule that no field can change. The template of a schedule has no such rule. */
 export const BACKUP_SPEC: ObjectNode = {
-  ...BACKUP,
+  ...SPEC_WITHOUT_RULES,
   rules: [
     {
-      rule: Object.keys(BACKUP.fields)
+      rule: Object.keys(SPEC_WITHOUT_RULES.fields)
         .map((field) =>
           field === "activeDeadlineSeconds"
             ? `(${unchanged(field)} || ${DROPS_STORED_DEADLINE})`
@@ -186,7 +187,7 @@ export const BACKUP_STATUS: ObjectNode = object("QuorateBackupStatus", "The stat
   conditions: conditions("Conditions of the backup: Complete, Failed, Reconciling, and Stalled."),
 });
 
-function kept(doc: string): ReturnType<typeof int32> {
+function retentionCount(doc: string): ReturnType<typeof int32> {
   return int32(doc, { minimum: 1, maximum: 1000 });
 }
 
@@ -194,17 +195,17 @@ const retention: ObjectNode = object(
   "BackupRetention",
   "Which QuorateBackups of this schedule to keep. A backup is kept if any of these fields selects it. The others are deleted once a newer backup has been verified, but their files remain unless their deletionPolicy is Delete. If omitted, all backups are kept.",
   {
-    keepLast: kept("Keeps this many of the newest backups."),
-    hourly: kept(
+    keepLast: retentionCount("Keeps this many of the newest backups."),
+    hourly: retentionCount(
       "Keeps the newest backup of each hour, for this many hours. Hours without a backup do not count.",
     ),
-    daily: kept(
+    daily: retentionCount(
       "Keeps the newest backup of each day, for this many days. Days without a backup do not count.",
     ),
-    weekly: kept(
+    weekly: retentionCount(
       "Keeps the newest backup of each week, for this many weeks. Weeks without a backup do not count.",
     ),
-    monthly: kept(
+    monthly: retentionCount(
       "Keeps the newest backup of each month, for this many months. Months without a backup do not count.",
     ),
   },

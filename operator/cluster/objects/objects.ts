@@ -1,4 +1,7 @@
-/** Builds all objects that a cluster needs now. */
+/**
+ * Builds the Kubernetes objects of a QuorateCluster as they should be now. `plan/owned-objects.ts` compares them with the live
+ * objects, and applies them.
+ */
 import type { AppliedObject } from "../model/action.ts";
 import { liveBudget, podsKeptBy, podsToKeep } from "../model/budget.ts";
 import { templateSource } from "../model/journal.ts";
@@ -12,32 +15,35 @@ import { buildClientService, buildPeerService } from "./services.ts";
 import { buildStatefulSet } from "./stateful-set.ts";
 import { withClass } from "../model/volumes.ts";
 
-/** All objects except the StatefulSet. */
+/** Builds all objects except the StatefulSet. An object of an optional kind is left out if the API server lacks that kind. */
 export function desiredObjects(view: ClusterView): AppliedObject[] {
   const { observed, spec, journal } = view;
   const { cluster, served, defaults } = observed;
-  const wanted = spec.replicas === 0 ? 0 : Math.max(spec.replicas, journal.size);
-  const kept = podsToKeep(view);
+  // `journal.size` is the current number of pods, which exceeds `spec.replicas` during a scale-in or with a surge member.
+  const memberCount = spec.replicas === 0 ? 0 : Math.max(spec.replicas, journal.size);
+  const minAvailable = podsToKeep(view);
   // The disruption budget is only raised here. `plan/evictions.ts` lowers it, since it knows whether a voter is about to stop.
   const budget =
-    kept === null ? null : buildBudget(cluster, Math.max(kept, podsKeptBy(liveBudget(view))));
-  const has = (kind: string): boolean => served.has(kind);
+    minAvailable === null
+      ? null
+      : buildBudget(cluster, Math.max(minAvailable, podsKeptBy(liveBudget(view))));
+  const isKindServed = (kind: string): boolean => served.has(kind);
   return [
     buildServiceAccount(cluster),
     buildPeerService(cluster, spec),
     buildClientService(cluster, spec),
-    ...buildListeners(cluster, spec, wanted, has("TLSRoute")),
+    ...buildListeners(cluster, spec, memberCount, isKindServed("TLSRoute")),
     ...(spec.networkPolicy === "Enabled"
       ? [buildNetworkPolicy(cluster, spec, defaults.namespace)]
       : []),
     ...(budget === null ? [] : [budget]),
-    ...(spec.monitoring.podMonitor === "IfAvailable" && has("PodMonitor")
+    ...(spec.monitoring.podMonitor === "IfAvailable" && isKindServed("PodMonitor")
       ? [buildPodMonitor(cluster, spec)]
       : []),
-    ...(spec.monitoring.rules === "IfAvailable" && has("PrometheusRule")
+    ...(spec.monitoring.rules === "IfAvailable" && isKindServed("PrometheusRule")
       ? [buildRules(cluster, spec)]
       : []),
-    ...(has("Certificate") ? buildCertificates(view) : []),
+    ...(isKindServed("Certificate") ? buildCertificates(view) : []),
   ];
 }
 
@@ -48,19 +54,23 @@ export function desiredObjects(view: ClusterView): AppliedObject[] {
 export function desiredStatefulSet({ observed, spec, journal }: ClusterView): AppliedObject {
   const { cluster, statefulSet } = observed;
   const { size, volumeAttributesClassName } = spec.storage;
-  const claim = statefulSet?.spec.volumeClaimTemplates?.[0];
-  const { labels, annotations } = claim?.metadata ?? {};
-  const { spec: template, pinned } = templateSource(journal);
-  const { storageClassName } = claim?.spec ?? spec.storage;
+  const liveClaim = statefulSet?.spec.volumeClaimTemplates?.[0];
+  const { labels, annotations } = liveClaim?.metadata ?? {};
+  // This is the accepted spec or, after a failed rollout, the last good one.
+  const { spec: templateSpec, pinned } = templateSource(journal);
+  const { storageClassName } = liveClaim?.spec ?? spec.storage;
   return buildStatefulSet({
     cluster,
-    spec: { ...template, storage: withClass(template.storage, storageClassName) },
+    spec: { ...templateSpec, storage: withClass(templateSpec.storage, storageClassName) },
     pinned,
     replicas: statefulSet?.spec.replicas ?? journal.size,
     restartedAt: lastRestartRequest(observed),
-    claimSize: claim?.spec?.resources?.requests?.storage ?? size,
+    claimSize: liveClaim?.spec?.resources?.requests?.storage ?? size,
     attributesClass:
-      claim === undefined ? volumeAttributesClassName : claim.spec?.volumeAttributesClassName,
+      liveClaim === undefined
+        ? volumeAttributesClassName
+        : liveClaim.spec?.volumeAttributesClassName,
+    // Without `claimMetadata`, the claim template gets its metadata from the spec.
     ...(labels === undefined
       ? {}
       : { claimMetadata: { labels, ...(annotations === undefined ? {} : { annotations }) } }),

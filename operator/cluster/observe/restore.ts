@@ -1,4 +1,10 @@
-/** Reads the Jobs of a restore. */
+/**
+ * Reads the Jobs of a restore, as part of observing a cluster. A restore has up to three kinds of Jobs:
+ *
+ * - The check Job verifies the snapshot while the members still run.
+ * - The restore Job writes the snapshot to the first member's volume, after the members have stopped or in a new cluster.
+ * - The relay Job serves the claim that holds the backups to Jobs on other nodes.
+ */
 import type { QuorateCluster } from "../../api/gen/types.ts";
 import type { KubeApi, ObjectRef } from "../../kube/api.ts";
 import { JOB } from "../../kube/resources.ts";
@@ -21,35 +27,37 @@ interface Reader {
   readonly now: () => number;
 }
 
+/** Returns the names of the cluster's Jobs, and the progress of those that the current restore waits for. */
 export async function readRestore(
   { kube, restores, now }: Reader,
   admin: Admin,
   { metadata: { name, namespace = "" } }: QuorateCluster,
   journal: StoredJournal | null,
 ): Promise<Pick<ObservedState, "jobs" | "restore" | "check" | "relay">> {
-  const none = { jobs: [], restore: null, check: null };
-  if (journal === null) return none;
+  const noJobs = { jobs: [], restore: null, check: null };
+  if (journal === null) return noJobs;
   const { operation, history } = journal.document;
   // Jobs can outlive their restore, so they are also listed while the journal's history has a restore.
-  if (![operation, ...history].some((each) => each?.type === "Restore")) return none;
+  if (![operation, ...history].some((each) => each?.type === "Restore")) return noJobs;
   const { items } = await kube.list(JOB, { namespace, labelSelector: `${CLUSTER_LABEL}=${name}` });
   const jobs = items.filter((job) => !isTerminating(job)).map(({ metadata }) => metadata.name);
-  if (operation?.type !== "Restore" || operation.restored !== null) return { ...none, jobs };
+  // `restored` is the result of the restore Job. Once the journal has it, there is no more progress to read.
+  if (operation?.type !== "Restore" || operation.restored !== null) return { ...noJobs, jobs };
   const { nonce, source, origin, stage, isRelayed = false } = operation;
-  const port = restores(kube);
-  const at = (job: string): ObjectRef => ({ namespace, name: job });
+  const backups = restores(kube);
+  const jobRef = (job: string): ObjectRef => ({ namespace, name: job });
   const relay = isRelayed
-    ? { relay: await port.relayed(at(relayJobName(name, nonce)), now()) }
+    ? { relay: await backups.relayed(jobRef(relayJobName(name, nonce)), now()) }
     : {};
-  const read = { ...none, jobs, ...relay };
-  // While members still run, a check Job verifies the snapshot. After they stop, or in a new cluster, the restore Job runs.
+  const observed = { ...noJobs, jobs, ...relay };
   if (!isBeforeStop(journal.document, operation)) {
-    const job = at(restoreJobName(name, nonce, stage));
-    return { ...read, restore: await port.progress(job, source, origin, now()) };
+    const job = jobRef(restoreJobName(name, nonce, stage));
+    return { ...observed, restore: await backups.progress(job, source, origin, now()) };
   }
-  // A member that is down, or of an older version, does not report its free space. The Job that builds the data then finds out.
+  // The check also asks for the free space on the first member's volume. A member that is down, or of an older version, does not
+  // report it. A lack of space then shows only in the restore Job.
   const freeBytes = (): Promise<number | null> =>
     admin.freeBytes(podName(name, 0)).catch(() => null);
-  const job = at(checkJobName(name, nonce));
-  return { ...read, check: await port.checked(job, source, origin, now(), freeBytes) };
+  const job = jobRef(checkJobName(name, nonce));
+  return { ...observed, check: await backups.checked(job, source, origin, now(), freeBytes) };
 }

@@ -3,8 +3,11 @@
  * operation, which ends when all members report the change. Between the phases, the cluster works as usual, and clients have
  * `tls.authorityOverlap` to load the new certificates.
  *
- * The CA's Secret shows how far a rotation has come. `tls.crt` is the CA that signs. `next.crt` is the new CA before it signs,
- * and `previous.crt` is the old CA while it is still trusted.
+ * The CA's Secret shows how far a rotation has come. Its `tls.crt` is always the CA that signs. Each phase changes it once:
+ *
+ * 1. `TrustBoth` adds the new CA as `next.crt` (the stage "introduce").
+ * 2. `SignWithNew` moves the new CA to `tls.crt`, and the old one to `previous.crt` ("promote").
+ * 3. `TrustNewAlone` deletes `previous.crt` ("retire").
  */
 import type { BootReport } from "../../../src/api/boot.ts";
 import { unreachable } from "../../../src/base/assert.ts";
@@ -39,7 +42,8 @@ export function planCaRotationStart(view: ClusterView): Action | null {
   const isAsked = asked !== null && asked !== journal.rotated;
   // Without TLS there is no CA, so a request is only marked as handled.
   if (!isWithTls(view)) return isAsked ? write(view, { rotated: asked }) : null;
-  // A member without certificates would never report the new CA.
+  // A member without certificates would never report the new CA. So every pod must have them, and so must the pod template
+  // (`journal.pinned`), from which a pod restarts.
   if (!view.slots.every(({ transport }) => transport === null || hasCertificates(transport)))
     return null;
   if (!hasCertificates(journal.pinned.transport)) return null;
@@ -54,11 +58,15 @@ export function planCaRotationStart(view: ClusterView): Action | null {
   return begin(view, { type: "RotateAuthority", step: "TrustBoth" }, { rotated: asked });
 }
 
-/** Returns how a rotation is interrupted. If the rotation has not created a new CA yet, its request becomes pending again. */
+/**
+ * Returns how a phase is interrupted: it gives way to any other work that is waiting. Once the new CA exists, the Secret shows
+ * that the rotation has to continue. Before that, the journal must forget that it has handled the annotation, so that a requested
+ * rotation starts again.
+ */
 export function exitOfCaRotation(view: ClusterView): Exit {
   const hasNewCa = nextRotationPhase(view) !== null;
-  const beside = hasNewCa ? {} : { rotated: null };
-  return { yieldsTo: "otherWork", beside };
+  const journalChanges = hasNewCa ? {} : { rotated: null };
+  return { yieldsTo: "otherWork", beside: journalChanges };
 }
 
 /** Returns the next phase of a rotation and the time at which that phase may start, or null if no rotation is in progress. */
@@ -75,7 +83,7 @@ export function nextRotationPhase(
   const next = textOf(secret, "next.crt");
   if (next !== null) return { step: "SignWithNew", at: overlapEndOf(next) };
   if (textOf(secret, "previous.crt") === null) return null;
-  // The client certificate was signed when the new CA started to sign.
+  // The second overlap begins when the new CA starts to sign. The client certificate was reissued then, so it tells that time.
   const { clientTls } = clusterNames(observed.cluster.metadata.name);
   return {
     step: "TrustNewAlone",
@@ -115,10 +123,12 @@ export function planCaRotationStep(
   }
 }
 
+/** Checks a member's listener. `trusted` has the fingerprints of the CAs that it trusts, and `leaf` is its own certificate. */
 type TrustCheck = (trusted: readonly string[], leaf: ManagedCertificate) => boolean;
 
 /**
- * The old CA has already left the trust bundle. So a listener has dropped that CA if it trusts no more CAs than the bundle has.
+ * Returns a check that a listener no longer trusts the old CA. That CA is already gone from the Secret, so the check counts:
+ * the listener must not trust more CAs than the bundle that it should have loaded contains.
  */
 function hasNoOlderCa(view: ClusterView): TrustCheck {
   return (trusted, leaf) =>
@@ -150,13 +160,17 @@ function awaitTrust(view: ClusterView, what: string, passes: TrustCheck): Action
   const [server, peer] = managedCertificatesOf(view);
   for (const { name, boot } of reportsOf(view)) {
     // A listener that does not verify client certificates needs to trust no CA.
-    const sides = [
-      { leaf: server, used: boot?.tls.client, verifies: view.spec.tls?.client.mode !== "Server" },
-      { leaf: peer, used: boot?.tls.peer, verifies: true },
+    const listeners = [
+      {
+        leaf: server,
+        reported: boot?.tls.client,
+        verifies: view.spec.tls?.client.mode !== "Server",
+      },
+      { leaf: peer, reported: boot?.tls.peer, verifies: true },
     ];
-    const isDone = sides.every(
-      ({ leaf, used, verifies }) =>
-        !verifies || (used != null && leaf !== undefined && passes(used.authorities, leaf)),
+    const isDone = listeners.every(
+      ({ leaf, reported, verifies }) =>
+        !verifies || (reported != null && leaf !== undefined && passes(reported.authorities, leaf)),
     );
     if (!isDone) return wait("AwaitTrust", `${name} ${what}`, 5_000);
   }

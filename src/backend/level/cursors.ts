@@ -5,6 +5,9 @@
  * Each bucket (a range of keys with the same first byte) has its own iterator, called a cursor. Only an iterator's first seek
  * runs in the thread pool, and the seek to the start of a bucket may have to skip millions of deleted records. If the buckets
  * shared one iterator, that seek could block the event loop.
+ *
+ * LevelDB skips a block that it cannot read, and classic-level reports that only when a read leaves the iterator's range. A read
+ * that ends inside a cursor's range must therefore ask for the error, with `throwIfBlockSkipped`.
  */
 import { assert, assertDefined } from "../../base/assert.ts";
 import { compareBytes, EMPTY, equalBytes } from "../../base/bytes.ts";
@@ -31,26 +34,26 @@ export class Cursors {
   iterator(from: Uint8Array, end: Uint8Array | null, options: IterateOptions): RowSource {
     assert(options.reverse !== true, "a reverse iterator is opened as soon as its view is taken");
     // The key at which the next read begins; null after the last cursor, or after `close`.
-    let rest: Uint8Array | null = from;
+    let nextKey: Uint8Array | null = from;
     const next = async (size: number): Promise<readonly BackendRow[]> => {
-      while (rest !== null && isBelow(rest, end)) {
-        const cursor = this.#cursorOf(rest);
-        const read = await cursor.read(rest, size);
-        const last = read.at(-1);
-        rest = last === undefined ? cursor.end : keyAfter(last);
+      while (nextKey !== null && isBelow(nextKey, end)) {
+        const cursor = this.#cursorOf(nextKey);
+        const rows = await cursor.read(nextKey, size);
+        const last = rows.at(-1);
+        nextKey = last === undefined ? cursor.end : keyAfter(last);
         // This cursor has no more rows, so the next cursor takes over.
         if (last === undefined) continue;
-        if (isBelow(keyAfter(last), end)) return read;
+        if (isBelow(keyAfter(last), end)) return rows;
         // The read has reached `end`, so this is the last chance to report an unreadable block.
-        await cursor.check();
-        return read.filter(([key]) => isBelow(key, end));
+        await cursor.throwIfBlockSkipped();
+        return rows.filter(([key]) => isBelow(key, end));
       }
       return [];
     };
     return {
       nextv: async (size) => this.#queue.run(async () => next(size)),
       close: async () => {
-        rest = null;
+        nextKey = null;
       },
     };
   }
@@ -65,7 +68,7 @@ export class Cursors {
         const [row] = await cursor.read(key, LOOKUP_ROWS);
         values.push(row !== undefined && equalBytes(row[0], key) ? row[1] : undefined);
       }
-      for (const cursor of used) await cursor.check();
+      for (const cursor of used) await cursor.throwIfBlockSkipped();
       return values;
     });
   }
@@ -80,7 +83,7 @@ export class Cursors {
   }
 }
 
-/** The result of one read: the first rows at or above `from`. Without rows, there are none up to the cursor's end. */
+/** The result of one read: the first rows at or above `from`. `rows` is empty if the cursor's range has no such row. */
 interface Page {
   readonly from: Uint8Array;
   readonly rows: readonly BackendRow[];
@@ -106,8 +109,8 @@ class Cursor {
   /** Returns up to `size` rows at or above `from`. Returns none only at the end of the range. */
   async read(from: Uint8Array, size: number): Promise<readonly BackendRow[]> {
     this.#firstPage ??= await this.#load(this.#from, size);
-    const kept = [this.#firstPage, this.#lastPage];
-    let page = kept.find((each) => each !== null && covers(each, from)) ?? null;
+    const cachedPages = [this.#firstPage, this.#lastPage];
+    let page = cachedPages.find((each) => each !== null && covers(each, from)) ?? null;
     if (page === null) {
       page = await this.#load(from, size);
       this.#lastPage = page;
@@ -117,12 +120,10 @@ class Cursor {
     return rows.slice(at, at + size);
   }
 
-  /**
-   * Throws if LevelDB has skipped a block that it could not read. classic-level reports that only when a read leaves the
-   * iterator's range, so this method seeks outside the range.
-   */
-  async check(): Promise<void> {
-    // An empty range was already read to its end. It is skipped, since in an empty store the seek fails an assertion of LevelDB.
+  /** Throws if LevelDB has skipped a block that it could not read. Seeks outside the range to make classic-level report that. */
+  async throwIfBlockSkipped(): Promise<void> {
+    // If the range is empty, the first read has already left it, and would have thrown. The seek is also unsafe then: in an
+    // empty store, it fails an assertion of LevelDB.
     if (this.#firstPage?.rows.length === 0) return;
     // The last cursor has no end, so it seeks below its range.
     const keyOutside = this.end ?? EMPTY;

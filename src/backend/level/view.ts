@@ -13,7 +13,10 @@ import type { WriteGate } from "./write-gate.ts";
 export class LevelView implements RecordsView {
   readonly #level: Level;
   readonly #gate: WriteGate;
-  /** The directory of the table files. Null if they must not be read directly, because they may still have deleted revisions. */
+  /**
+   * The directory of LevelDB's table files. Null if some deletions of revisions are not flushed to the tables yet: reading the
+   * files directly would then return records that are deleted.
+   */
   readonly #tableDirectory: string | null;
   readonly #snapshot: Snapshot;
   #cursors: Cursors | null = null;
@@ -34,13 +37,15 @@ export class LevelView implements RecordsView {
   iterate(from: Uint8Array, end: Uint8Array | null, options: IterateOptions = {}): BackendIterator {
     if (options.fromTables !== true)
       return new LevelIterator((this.#cursors ?? this.#snapshot).iterator(from, end, options));
-    // With `fromTables`, the caller gives up consistency, and deletes records while it reads. So the view does without cursors,
-    // which would keep every table on disk that LevelDB replaces meanwhile.
+    // A compaction sets `fromTables` to read the table files directly, which is faster. It gives up isolation, and deletes
+    // records while it reads. So the view opens no cursors, which would keep on disk every table that LevelDB replaces.
     this.#isIsolated = false;
+    // `isShort` means that the range has too few records to be worth opening the tables.
     if (this.#tableDirectory === null || end === null || options.isShort === true)
       return this.#iterateCurrent(from, end, options);
-    return new TableRows(this.#tableDirectory, from, end, (rest) =>
-      this.#iterateCurrent(rest, end, options),
+    // The newest records are not in a table yet, so `TableRows` reads the rest of the range through LevelDB.
+    return new TableRows(this.#tableDirectory, from, end, (restFrom) =>
+      this.#iterateCurrent(restFrom, end, options),
     );
   }
 
@@ -52,7 +57,8 @@ export class LevelView implements RecordsView {
   ): BackendIterator {
     const snapshot = new Snapshot(this.#level, this.#gate);
     const rows = new LevelIterator(snapshot.iterator(from, end, options));
-    void snapshot.close(); // It cannot fail, and has no read to wait for.
+    // The iterator outlives its snapshot. Closing the snapshot cannot fail, and has no read to wait for.
+    void snapshot.close();
     return rows;
   }
 

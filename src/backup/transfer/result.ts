@@ -80,6 +80,7 @@ export interface ExistsResult {
 export interface ArchiveVerifyResult {
   readonly kind: "archiveVerify";
   readonly segments: number;
+  /** Number of bases, which are the snapshots on top of which a restore applies the archived log. */
   readonly bases: number;
   /** Size of the archived log. */
   readonly bytes: number;
@@ -126,12 +127,12 @@ const MESSAGE_BYTES_MAX = 3_000;
 
 export function encodeResult(result: TransferResult): string {
   if (result.kind !== "failure") return JSON.stringify(result);
-  const message = cut(result.message, MESSAGE_BYTES_MAX);
+  const message = truncateForJson(result.message, MESSAGE_BYTES_MAX);
   return JSON.stringify({ ...result, message });
 }
 
-function cut(text: string, bytesMax: number): string {
-  // In JSON a character takes up to six bytes.
+/** Shortens a text whose JSON exceeds `bytesMax`. Assumes the worst case, in which each character takes six bytes (`\u0000`). */
+function truncateForJson(text: string, bytesMax: number): string {
   return Buffer.byteLength(JSON.stringify(text)) <= bytesMax
     ? text
     : `${text.slice(0, bytesMax / 6)}…`;
@@ -170,7 +171,7 @@ export class TransferError extends Error {
   }
 }
 
-const REASONS: Readonly<Record<StoreErrorKind, FailureReason>> = {
+const REASON_BY_STORE_ERROR: Readonly<Record<StoreErrorKind, FailureReason>> = {
   unreachable: "StoreUnreachable",
   credentials: "StoreCredentials",
   denied: "StoreDenied",
@@ -188,7 +189,7 @@ export function toFailure(thrown: unknown): TransferFailure {
   const message = thrown instanceof Error ? thrown.message : String(thrown);
   if (thrown instanceof TransferError) return { kind: "failure", reason: thrown.reason, message };
   if (thrown instanceof StoreError)
-    return { kind: "failure", reason: REASONS[thrown.kind], message };
+    return { kind: "failure", reason: REASON_BY_STORE_ERROR[thrown.kind], message };
   return { kind: "failure", reason: "Failed", message };
 }
 
@@ -199,8 +200,8 @@ const PERMANENT: ReadonlySet<FailureReason> = new Set([
   "VolumeInUse",
 ]);
 /**
- * Reasons that are permanent only for commands that read a backup. Those have already fetched a damaged file twice, and a retry
- * would only keep a stopped cluster waiting.
+ * Reasons that are permanent only for commands that read a backup. Such a command reports damage only after it has fetched the
+ * file a second time (`verify.ts`), so a retry of the Job would only keep a stopped cluster waiting.
  */
 const PERMANENT_FOR_READERS: ReadonlySet<FailureReason> = new Set(["NotFound", "SnapshotDamaged"]);
 const READERS: ReadonlySet<string> = new Set(["restore", "restore-copy", "replace", "verify"]);

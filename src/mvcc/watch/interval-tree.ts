@@ -1,4 +1,8 @@
-/** Finds the intervals that contain a key: a treap ordered by start, in which each node has the greatest end of its subtree. */
+/**
+ * Finds the intervals that contain a key, which `watcher-group.ts` needs to find the watched ranges that a write falls into. The
+ * tree is a treap: a search tree, here ordered by start and then by end, that stays balanced because it is also a heap of random
+ * priorities. Each node has the greatest end of its subtree, so that a lookup can skip subtrees.
+ */
 import type { Key } from "../../base/bytes.ts";
 
 interface Node<T> {
@@ -48,7 +52,7 @@ export class IntervalTree<T> {
     collectFrom(this.#root, key, into);
   }
 
-  /** A fixed seed is enough to balance the tree, and makes it reproducible. */
+  /** Returns the next priority (xorshift). A fixed seed is enough to balance the tree, and makes it reproducible. */
   #random(): number {
     this.#seed ^= this.#seed << 13;
     this.#seed ^= this.#seed >>> 17;
@@ -59,8 +63,10 @@ export class IntervalTree<T> {
 
 function collectFrom<T>(node: Node<T> | null, key: Key, into: T[]): void {
   for (let at = node; at !== null; at = at.right) {
+    // All intervals of this subtree end at or before the key.
     if (at.endMax !== null && key >= at.endMax) return;
     collectFrom(at.left, key, into);
+    // This interval and all to its right start after the key.
     if (key < at.from) return;
     if (at.end === null || key < at.end) into.push(at.item);
   }
@@ -74,7 +80,8 @@ function compare<T>(from: Key, end: Key | null, node: Node<T>): number {
 }
 
 function maxEnd(a: Key | null, b: Key | null): Key | null {
-  return a === null || b === null ? null : a > b ? a : b;
+  if (a === null || b === null) return null;
+  return a > b ? a : b;
 }
 
 /** Sets `endMax` after a change of the node's children. Returns the node. */

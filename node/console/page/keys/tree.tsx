@@ -8,20 +8,23 @@ import { linkWith } from "../base/route.ts";
 import { type Answer, useAnswer } from "../base/server.ts";
 import { Empty, Loaded } from "../base/states.tsx";
 
-const EVERY_MS = 3_000;
+const TREE_REFRESH_MS = 3_000;
 /** Open folders are refreshed less often, because there may be many of them. */
-const FOLDER_EVERY_MS = 10_000;
+const FOLDER_REFRESH_MS = 10_000;
 /**
  * A folder that is the only entry of its parent opens by itself, down to this depth. The limit is needed because a key may have
  * any number of slashes, and each level takes a request.
  */
 const OPENED_LEVEL_MAX = 8;
 
+/** One page of the keys and folders directly below a prefix. `next` is where the next page starts, if there is one. */
 type Level = Answer<"keys">;
 type Entry = Level["entries"][number];
 
+/** Where in the tree a list of entries is shown. */
 interface Place {
   readonly prefix: string;
+  /** The key whose details are open. */
   readonly selected: string | undefined;
   readonly depth: number;
 }
@@ -37,7 +40,7 @@ export function Tree(props: {
   readonly linkOf: (prefix: string) => string;
 }): VNode {
   const { prefix, from, selected, linkOf } = props;
-  const level = useAnswer("keys", { prefix, from }, { everyMs: EVERY_MS });
+  const level = useAnswer("keys", { prefix, from }, { everyMs: TREE_REFRESH_MS });
   const mayBeKeyName = /[^/]$/.test(prefix);
   return (
     <section class="card tree" aria-label="Tree">
@@ -90,9 +93,12 @@ function NoKeys({ prefix }: { readonly prefix: string }): VNode {
  * the history of all keys for that, which is too costly for each typed letter.
  */
 function DeletedLink({ name }: { readonly name: string }): VNode {
-  return (
-    <a href={linkWith({ key: name, before: undefined })}>Look for a deleted key with this name</a>
-  );
+  return <a href={linkToKey(name)}>Look for a deleted key with this name</a>;
+}
+
+/** Returns the link to a key's details. Clearing the parameter `before` makes them list the newest versions. */
+function linkToKey(key: string): string {
+  return linkWith({ key, before: undefined });
 }
 
 function Entries({ level, ...place }: Place & { readonly level: Level }): VNode {
@@ -114,7 +120,7 @@ function Entries({ level, ...place }: Place & { readonly level: Level }): VNode 
             tabIndex={-1}
             aria-level={place.depth}
             aria-selected={entry.text === place.selected}
-            href={linkWith({ key: entry.text, before: undefined })}
+            href={linkToKey(entry.text)}
           >
             <Icon name="key" />
             <Name entry={entry} prefix={place.prefix} />
@@ -169,7 +175,7 @@ function Folder(
 }
 
 function Contents(place: Place): VNode {
-  const level = useAnswer("keys", { prefix: place.prefix }, { everyMs: FOLDER_EVERY_MS });
+  const level = useAnswer("keys", { prefix: place.prefix }, { everyMs: FOLDER_REFRESH_MS });
   return (
     <div role="group">
       <Loaded from={level}>{(data) => <Entries level={data} {...place} />}</Loaded>
