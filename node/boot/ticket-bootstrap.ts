@@ -1,4 +1,8 @@
-/** Creates a member on an empty disk. The operator's boot ticket says whether the member creates a cluster or joins one. */
+/**
+ * Creates a member on an empty disk, in a cluster that the operator runs. The operator's boot ticket says whether the member
+ * creates a cluster or joins one, and lists the peer URLs of the members in its `initialCluster`. The ticket's nonce is a unique
+ * text, which the member stores so that it never uses a ticket twice.
+ */
 import type { BootTicket } from "../../src/api/boot.ts";
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Bootstrap, bootstrapNew, checkAdvertised, findMembership } from "./bootstrap.ts";
@@ -22,15 +26,19 @@ export async function bootstrapByTicket(
   dial: PeerDialer,
 ): Promise<TicketBootstrap> {
   const { ticket } = decision;
-  const named = parseInitialCluster("the ticket's initialCluster", ticket.initialCluster);
-  const own = named.get(config.name) ?? config.advertisePeerUrls;
-  const others = [...named.values()].flat().filter((url) => !own.includes(url));
+  const urlsByName = parseInitialCluster("the ticket's initialCluster", ticket.initialCluster);
+  const ownUrlsInTicket = urlsByName.get(config.name) ?? null;
+  const ownUrls = ownUrlsInTicket ?? config.advertisePeerUrls;
+  const otherUrls = [...urlsByName.values()].flat().filter((url) => !ownUrls.includes(url));
   return decision.kind === "bootstrap"
-    ? await createCluster(ticket, config, dial, { own: named.get(config.name) ?? null, others })
-    : await join(ticket, dial, { own, others, memberId: decision.memberId });
+    ? await createCluster(ticket, config, dial, { own: ownUrlsInTicket, others: otherUrls })
+    : await join(ticket, dial, { own: ownUrls, others: otherUrls }, decision.memberId);
 }
 
-/** Creates a cluster with one member. Its ids depend on the nonce, so that no two tickets create the same cluster. */
+/**
+ * Creates a cluster with one member. Its ids depend on the nonce, so that no two tickets create the same cluster. `urls.own` is
+ * null if the ticket does not list this member.
+ */
 async function createCluster(
   ticket: BootTicket,
   config: Config,
@@ -52,37 +60,33 @@ async function createCluster(
     );
   }
   try {
-    const alone = {
+    const singleMemberConfig = {
       ...config,
       initialCluster: new Map([[config.name, urls.own]]),
       initialClusterToken: `${config.initialClusterToken}#${ticket.nonce}`,
     };
     // Without a logger, this does not wait for names to resolve. The caller repeats the whole attempt instead.
-    await checkAdvertised(alone, null);
-    return created(ticket, bootstrapNew(alone));
+    await checkAdvertised(singleMemberConfig, null);
+    return created(ticket, bootstrapNew(singleMemberConfig));
   } catch (error) {
     return refused(QuorateError.from(error).message);
   }
 }
 
 /**
- * Joins the running cluster as the member that was added for it. If that member has started before and lost its disk,
- * it must not start again, because it may have voted.
+ * Joins the running cluster as the member that was added for it. If that member has started before and lost its disk, it must not
+ * start again, because it may have voted. `requiredIdHex` is the only member ID that the operator allows; null allows any.
  */
 async function join(
   ticket: BootTicket,
   dial: PeerDialer,
-  urls: {
-    readonly own: readonly string[];
-    readonly others: readonly string[];
-    /** The only member ID that the boot file allows, in hexadecimal; null allows any. */
-    readonly memberId: string | null;
-  },
+  urls: { readonly own: readonly string[]; readonly others: readonly string[] },
+  requiredIdHex: string | null,
 ): Promise<TicketBootstrap> {
   if (urls.others.length === 0) return refused("the ticket's initialCluster names no other member");
-  const wanted = ticket.clusterId === null ? null : BigInt(`0x${ticket.clusterId}`);
+  const wantedClusterId = ticket.clusterId === null ? null : BigInt(`0x${ticket.clusterId}`);
   const lookup = await findMembership(
-    { urls: urls.others, own: new Set(urls.own), clusterId: wanted },
+    { urls: urls.others, own: new Set(urls.own), clusterId: wantedClusterId },
     dial,
   );
   if (lookup.kind === "missing") return { kind: "waiting", refused: false, reason: lookup.reason };
@@ -93,17 +97,19 @@ async function join(
     );
   }
   const { memberId } = lookup.bootstrap.identity;
-  if (urls.memberId !== null && BigInt(`0x${urls.memberId}`) !== memberId) {
-    const reason = `these URLs belong to member ${memberId.toString(16)}, not ${urls.memberId}`;
+  if (requiredIdHex !== null && BigInt(`0x${requiredIdHex}`) !== memberId) {
+    const reason = `these URLs belong to member ${memberId.toString(16)}, not ${requiredIdHex}`;
     return { kind: "waiting", refused: false, reason };
   }
   return created(ticket, lookup.bootstrap);
 }
 
 /**
- * Adds the ticket's nonce and incarnation to the member's identity. The incarnation increases with each recovery, and a member
- * with an older one is fenced: it serves nothing. It is stored as `fenceIncarnation`, because the identity's `incarnation` is
- * something else: an id that distinguishes clusters that were created with the same flags.
+ * Returns the result of a successful attempt, and adds the ticket's nonce and incarnation to the member's identity. The identity
+ * has two fields with similar names:
+ * - `fenceIncarnation` gets the ticket's incarnation, which increases with each recovery. A member with a lower one serves
+ *   nothing.
+ * - `incarnation` is unrelated, and stays as it is. It distinguishes clusters that were created with the same flags.
  */
 function created(ticket: BootTicket, bootstrap: Bootstrap): TicketBootstrap {
   const { nonce: usedNonce, incarnation: fenceIncarnation } = ticket;
@@ -111,6 +117,7 @@ function created(ticket: BootTicket, bootstrap: Bootstrap): TicketBootstrap {
   return { kind: "created", bootstrap: { ...bootstrap, identity } };
 }
 
+/** Returns the result for a ticket that cannot be used as things stand. The member still tries again later. */
 function refused(reason: string): TicketBootstrap {
   return { kind: "waiting", refused: true, reason };
 }

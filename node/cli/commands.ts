@@ -1,5 +1,6 @@
 /**
- * The commands: `quorate NAME ARGUMENTS`. Their modules are loaded on demand, which keeps the start of a member fast.
+ * Lists the commands of the `quorate` program, and runs the one that `quorate NAME ARGUMENTS` names. Their modules are loaded on
+ * demand, which keeps the start of a member fast.
  */
 import { QuorateError } from "../../src/base/errors.ts";
 import { type Command, commandLines, nextWords, within } from "../../src/process/command.ts";
@@ -14,8 +15,12 @@ import { asCalled, programOf } from "../runtime/program.ts";
 import { isCommand } from "./is-command.ts";
 import type { OfflineCommand } from "./offline/command.ts";
 
-interface Listed extends Command {
-  /** A module with `run` reads its arguments itself. It may list commands of its own. */
+interface ListedCommand extends Command {
+  /**
+   * Imports the command's module, which is of one of two kinds:
+   * - It exports `COMMAND`, which declares its flags. `runOffline` parses the arguments for it.
+   * - It exports `run`, which parses the arguments itself. It may also list its `SUBCOMMANDS`.
+   */
   readonly load: () => Promise<
     | { readonly COMMAND: OfflineCommand }
     | { readonly run: RunCommand; readonly SUBCOMMANDS?: readonly Command[] }
@@ -26,7 +31,7 @@ const EXIT_FAILURE = 1;
 const EXIT_USAGE = 2;
 
 /** In the order of --help. */
-export const COMMANDS: readonly Listed[] = [
+export const COMMANDS: readonly ListedCommand[] = [
   {
     words: "snapshot save",
     help: "takes a snapshot of a running member",
@@ -95,19 +100,22 @@ export const COMMANDS: readonly Listed[] = [
 ];
 
 /**
- * Loads the commands' modules, and returns all commands with their declarations. `about` is the description in a command's
- * --help, and is absent if the command reads its arguments itself. With `first`, only the commands that begin with that word are
- * loaded, and the others have only their words and help.
+ * Returns all commands and subcommands with their flags, for shell completion and the reference page. `about` is the description
+ * in a command's --help, and is absent if the command parses its arguments itself. With `firstWord`, only the modules of commands
+ * that begin with that word are loaded, and the other commands have only their `words` and `help`.
  */
 export async function loadCommands(
-  first?: string,
+  firstWord?: string,
 ): Promise<(Command & { readonly about?: string })[]> {
-  const load = async (listed: Listed): Promise<Command[]> => {
-    if (first !== undefined && listed.words.split(" ")[0] !== first) return [listed];
+  const load = async (listed: ListedCommand): Promise<Command[]> => {
+    if (firstWord !== undefined && listed.words.split(" ")[0] !== firstWord) return [listed];
     const module = await listed.load();
     if ("COMMAND" in module) return [{ ...listed, ...module.COMMAND }];
-    const own = module.SUBCOMMANDS ?? [];
-    return [listed, ...own.map((each) => ({ ...each, words: `${listed.words} ${each.words}` }))];
+    const subcommands = module.SUBCOMMANDS ?? [];
+    return [
+      listed,
+      ...subcommands.map((each) => ({ ...each, words: `${listed.words} ${each.words}` })),
+    ];
   };
   return (await Promise.all(COMMANDS.map(load))).flat();
 }
@@ -139,6 +147,7 @@ async function runNamed(words: string, args: readonly string[], io: CommandIo): 
   if (module !== undefined && "run" in module) return await module.run(args, io);
   const { runOffline, usageError } = await import("./offline/command.ts");
   if (module !== undefined) return await runOffline(words, module.COMMAND, args, io);
+  // No command has this name, so it names a group.
   const subcommands = nextWords(COMMANDS, words);
   const [first = "help"] = args;
   // Flags may precede the subcommand, as in `wal --data-dir DIR verify`.
@@ -170,9 +179,12 @@ async function runHelp(words: readonly string[], io: CommandIo): Promise<number>
 /** Returns advice for an unknown command. If the user probably means a command that only `ctl` has, suggests it with `ctl`. */
 async function hintFor(name: string): Promise<string> {
   const { absence, hint, meantBy, similar } = await import("./base/hints.ts");
-  const own = nextWords(COMMANDS, "");
-  const ofCtl = nextWords((await import("./ctl/commands.ts")).CTL_COMMANDS, "");
-  const guess = ofCtl.includes(name) ? name : (meantBy(name) ?? similar(name, [...own, ...ofCtl]));
-  const isOfCtl = guess !== null && ofCtl.includes(guess) && !own.includes(guess);
-  return absence(name) ?? hint(isOfCtl ? asCalled(`quorate ctl ${guess}`) : guess, programOf());
+  const topNames = nextWords(COMMANDS, "");
+  const ctlNames = nextWords((await import("./ctl/commands.ts")).CTL_COMMANDS, "");
+  const guess = ctlNames.includes(name)
+    ? name
+    : (meantBy(name) ?? similar(name, [...topNames, ...ctlNames]));
+  const isOnlyInCtl = guess !== null && ctlNames.includes(guess) && !topNames.includes(guess);
+  // A command of etcd that Quorate lacks has advice of its own, which takes precedence over the guess.
+  return absence(name) ?? hint(isOnlyInCtl ? asCalled(`quorate ctl ${guess}`) : guess, programOf());
 }

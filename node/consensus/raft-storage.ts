@@ -33,7 +33,7 @@ export class MemberRaftStorage implements RaftStorage {
    * before Raft asks again.
    */
   readonly #loaded = new Map<Index, PromiseSettledResult<readonly Entry[]>>();
-  /** Index of the last membership change. */
+  /** The index of the last membership change that was applied. The member sets it, and `snapshot` reads it. */
   membershipIndex = 0;
 
   /** `schedule` asks for a turn of the Raft loop. */
@@ -61,8 +61,9 @@ export class MemberRaftStorage implements RaftStorage {
   }
 
   /**
-   * Returns entries from `from` on, or null if the log no longer has that entry. An empty list means that the entries must be
-   * read from the disk first. `onLoaded` is called when that read has finished.
+   * Returns entries from `from` up to, but not including, `end`, or null if the log no longer has the entry `from`. An empty list
+   * means that the entries must be read from the disk first. This method begins that read, and calls `onLoaded` when it has
+   * finished. If `LOADS_MAX` reads are already in progress, it begins none.
    */
   entries(
     from: Index,
@@ -84,6 +85,7 @@ export class MemberRaftStorage implements RaftStorage {
     const [result] = await Promise.allSettled([this.#wal.load(from, end, bytesMax)]);
     this.#loading.delete(from);
     this.#loaded.set(from, result);
+    // Drops the oldest results until the limit holds again.
     for (const oldest of this.#loaded.keys())
       if (this.#loaded.size > LOADS_MAX) this.#loaded.delete(oldest);
     onLoaded();
@@ -113,7 +115,8 @@ export class MemberRaftStorage implements RaftStorage {
 
   /**
    * Describes the store as a snapshot. Applied entries reach the store later, through a write buffer. Returns null while the last
-   * membership change is still in that buffer.
+   * membership change is still in that buffer, because the current membership would then be newer than the snapshot's index. Also
+   * returns null if the log does not have the term of that index.
    */
   snapshot(): SnapshotMark | null {
     const machine = this.#machine();

@@ -7,7 +7,7 @@ export interface Asset {
   readonly body: string;
 }
 
-const SHELL = `<!doctype html>
+const INDEX_HTML = `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
@@ -30,15 +30,16 @@ async function readBuilt(name: string): Promise<string> {
 
 /** Returns the files of the page by their URL paths. */
 export async function loadAssets(): Promise<ReadonlyMap<string, Asset>> {
-  const files = import.meta.url.endsWith(".ts")
+  const isCheckout = import.meta.url.endsWith(".ts");
+  const bundledFiles = isCheckout
     ? (await (await import("./bundle-page.ts")).bundlePage(import.meta.dirname)).files
     : null;
   const asset = async (name: string, type: string): Promise<[string, Asset]> => {
-    const body = files?.get(name) ?? (await readBuilt(name));
+    const body = bundledFiles?.get(name) ?? (await readBuilt(name));
     return [`/${name}`, { type, body }];
   };
   return new Map([
-    ["/", { type: "text/html", body: SHELL }],
+    ["/", { type: "text/html", body: INDEX_HTML }],
     await asset("console.js", "text/javascript"),
     await asset("console.css", "text/css"),
   ]);

@@ -1,4 +1,8 @@
-/** Watches the free space on the disk. A leader that can no longer write transfers its leadership to another member. */
+/**
+ * Watches the free space on a member's disks. A shortage has two stages:
+ * - The disk counts as full (`lacksDiskSpace`). The member rejects writes that need space, but can still delete and compact.
+ * - The log or the store has to wait for space (`isOutOfSpace`). A leader then transfers its leadership to another member.
+ */
 import type { Wal } from "../../src/wal/wal.ts";
 import { transferLeadershipAway } from "../consensus/leadership-transfer.ts";
 import type { Replica } from "../consensus/replica.ts";
@@ -31,14 +35,14 @@ export class DiskWatch {
   readonly #context: DiskContext;
   #wasFull = false;
   /** Since when this member has been a leader that is waiting for disk space. Each attempt to transfer leadership resets it. */
-  #leadsStuckSinceMs = 0;
+  #stuckAsLeaderSinceMs = 0;
 
   constructor(context: DiskContext) {
     this.#context = context;
   }
 
   start(): void {
-    this.#leadsStuckSinceMs = performance.now();
+    this.#stuckAsLeaderSinceMs = performance.now();
     this.#context.dataDir.space.start(() => this.#context.machine.buffer);
   }
 
@@ -47,20 +51,31 @@ export class DiskWatch {
   }
 
   tick(nowMs: number): void {
+    this.#context.dataDir.space.tick(nowMs);
+    this.#logIfFullnessChanged();
+    this.#maybeTransferLeadership(nowMs);
+  }
+
+  #logIfFullnessChanged(): void {
     const context = this.#context;
-    const { config, dataDir, logger } = context;
-    dataDir.space.tick(nowMs);
-    if (lacksDiskSpace(context) !== this.#wasFull) {
-      this.#wasFull = !this.#wasFull;
-      const fields = context.wal.full
-        ? { walDir: dataDir.wal }
-        : { dataDir: dataDir.root, freeBytes: dataDir.space.size.free };
-      if (!this.#wasFull) logger.info({}, "disk has space again");
-      else logger.error(fields, "disk is full: writes are rejected until there is space again");
-    }
-    if (!context.isLeader() || !isOutOfSpace(context)) this.#leadsStuckSinceMs = nowMs;
-    if (nowMs - this.#leadsStuckSinceMs < TRANSFER_PAUSE_ELECTIONS * config.electionMs) return;
-    this.#leadsStuckSinceMs = nowMs;
+    const { dataDir, logger } = context;
+    const isFull = lacksDiskSpace(context);
+    if (isFull === this.#wasFull) return;
+    this.#wasFull = isFull;
+    const fields = context.wal.full
+      ? { walDir: dataDir.wal }
+      : { dataDir: dataDir.root, freeBytes: dataDir.space.size.free };
+    if (isFull)
+      logger.error(fields, "disk is full: writes are rejected until there is space again");
+    else logger.info({}, "disk has space again");
+  }
+
+  #maybeTransferLeadership(nowMs: number): void {
+    const context = this.#context;
+    const { config } = context;
+    if (!context.isLeader() || !isOutOfSpace(context)) this.#stuckAsLeaderSinceMs = nowMs;
+    if (nowMs - this.#stuckAsLeaderSinceMs < TRANSFER_PAUSE_ELECTIONS * config.electionMs) return;
+    this.#stuckAsLeaderSinceMs = nowMs;
     void transferLeadershipAway(context);
   }
 }

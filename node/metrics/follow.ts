@@ -1,4 +1,7 @@
-/** Metrics `quorate_follow_…` of a cluster that follows another one. */
+/**
+ * Exports the metrics `quorate_follow_…`, which describe how a standby or read replica follows another cluster, and the state
+ * after a takeover.
+ */
 import type { Registry } from "prom-client";
 import { FollowState } from "../../src/api/gen/command.ts";
 import type { SourceReader } from "../follow/source-reader.ts";
@@ -25,23 +28,27 @@ export function exposeFollow(registry: Registry, member: Member): void {
     },
   );
   exposeTakeover(registry, member);
-  const known = (name: string, help: string, read: (from: SourceReader) => number | null): void =>
-    expose(registry, "gauge", `quorate_follow_${name}`, help, () => read(sourceReader));
-  known(
+  // Such a gauge has no sample while `read` returns null.
+  const exposeReaderGauge = (
+    name: string,
+    help: string,
+    read: (from: SourceReader) => number | null,
+  ): void => expose(registry, "gauge", `quorate_follow_${name}`, help, () => read(sourceReader));
+  exposeReaderGauge(
     "lag_seconds",
     "On the leader: how many seconds this cluster is behind the followed cluster, at most.",
     ({ lagMs }) => (lagMs === null ? null : lagMs / 1000),
   );
-  known(
+  exposeReaderGauge(
     "lag_revisions",
     "On the leader: revisions of the followed cluster that are not applied here yet.",
     ({ lagMs, sourceRevision }) =>
       lagMs === null ? null : Math.max(0, sourceRevision - member.machine.store.revision),
   );
-  known(
+  exposeReaderGauge(
     "hash_equal_timestamp_seconds",
     "On the leader: when the data of both clusters were last found equal.",
-    ({ equal }) => (equal === null ? null : equal.unixMs / 1000),
+    ({ equal: lastMatch }) => (lastMatch === null ? null : lastMatch.unixMs / 1000),
   );
   expose(
     registry,
@@ -62,6 +69,7 @@ export function exposeFollow(registry: Registry, member: Member): void {
   );
 }
 
+/** Exports the two signs of trouble after a takeover: both clusters may take writes, or this one no longer gets any changes. */
 function exposeTakeover(registry: Registry, member: Member): void {
   exposeLabeled(
     registry,

@@ -1,4 +1,7 @@
-/** The Auth service. Changes go through the Raft log, with hashes instead of passwords; reads are linearizable. */
+/**
+ * Handlers of etcd's Auth service. Changes go through the Raft log, with hashes instead of passwords. Reads are linearizable. A
+ * handler's `principal` is the authenticated caller.
+ */
 import { API_ERRORS, toError, type ApiError } from "../../src/api/api-errors.ts";
 import {
   authUserAddRequest,
@@ -59,22 +62,24 @@ export const roleAdd: Unary = (context, call, message, principal) => {
 
 export const userAdd: Unary = (context, call, message, principal) => {
   const { name, password, options, hashedPassword } = decodeAuthUserAddRequest(message);
-  const given = { name, options };
   const propose = (hash: string): void => {
-    const body = encodeAuthUserAddRequest(authUserAddRequest({ ...given, hashedPassword: hash }));
+    const body = encodeAuthUserAddRequest(
+      authUserAddRequest({ name, options, hashedPassword: hash }),
+    );
     proposeCall(context, call, CommandField.authUserAdd, body, answerUserAdd, principal);
   };
   if (isTooLong(name)) fail(call, NAME_TOO_LONG);
   else if (options?.noPassword === true) propose("");
-  else hashThen(context, call, { password, hashedPassword, hashEmpty: true }, propose);
+  else hashAndPropose(context, call, { password, hashedPassword, isEmptyAPassword: true }, propose);
 };
 
 /** With an empty password and no hash, no password works for the user from then on. */
 export const userChangePassword: Unary = (context, call, message, principal) => {
   const { name, password, hashedPassword } = decodeAuthUserChangePasswordRequest(message);
   const stored = context.machine.auth.users.get(name)?.password;
-  const current = stored === undefined ? null : Buffer.from(stored).toString("latin1");
-  hashThen(context, call, { password, hashedPassword, hashEmpty: false, current }, (hash) => {
+  const currentHash = stored === undefined ? null : Buffer.from(stored).toString("latin1");
+  const given = { password, hashedPassword, isEmptyAPassword: false, currentHash };
+  hashAndPropose(context, call, given, (hash) => {
     const request = authUserChangePasswordRequest({ name, hashedPassword: hash });
     const body = encodeAuthUserChangePasswordRequest(request);
     proposeCall(
@@ -92,30 +97,33 @@ interface GivenPassword {
   readonly password: string;
   /** Base64 of a bcrypt hash. Ignored if there is a password. */
   readonly hashedPassword: string;
-  /** Whether an empty `password` counts as a password. */
-  readonly hashEmpty: boolean;
-  /** The hash that the user has now. */
-  readonly current?: string | null;
+  /** Whether an empty `password` without a hash is hashed like any other. If not, it means that no password works. */
+  readonly isEmptyAPassword: boolean;
+  /**
+   * The hash that the user has now. It is kept if it matches the password, because a new hash would count as a change and end the
+   * user's streams.
+   */
+  readonly currentHash?: string | null;
 }
 
 /**
  * Calls `propose` with the hash to store, in base64: the client's own hash, a new hash of the password, or an empty string for no
  * password. Fails the call instead if the client's hash is invalid, or if hashing fails.
  */
-function hashThen(
+function hashAndPropose(
   context: CallContext,
   call: UnaryCall,
   given: GivenPassword,
   propose: (hash: string) => void,
 ): void {
-  const { password, hashedPassword, hashEmpty, current } = given;
+  const { password, hashedPassword, isEmptyAPassword, currentHash } = given;
   if (password === "" && hashedPassword !== "") {
     if (isHashedPassword(hashedPassword)) propose(hashedPassword);
     else fail(call, API_ERRORS.noPasswordUser);
-  } else if (password === "" && !hashEmpty) propose("");
+  } else if (password === "" && !isEmptyAPassword) propose("");
   else {
     context.authenticator.passwords
-      .hash(password, current)
+      .hash(password, currentHash)
       .then((hash) => propose(Buffer.from(hash).toString("base64")))
       .catch((error: unknown) => failWith(call, error));
   }
@@ -199,15 +207,19 @@ interface Login {
   readonly reply: Reply | null;
 }
 
+/**
+ * Checks the password, and issues a token. The check takes a while, and the password may change meanwhile. So if the auth
+ * revision, which counts the changes of users and roles, has moved on, the login starts over.
+ */
 async function login(context: CallContext, name: string, password: string): Promise<Login> {
   await linearize(context);
   for (let attempt = 0; attempt < AUTHENTICATE_ATTEMPTS; attempt++) {
     const { auth } = context.machine;
     if (!auth.enabled) throw toError(API_ERRORS.authNotEnabled);
-    const { revision } = auth;
+    const { revision: authRevision } = auth;
     await checkPassword(context, name, password);
-    if (context.machine.auth.revision !== revision) continue;
-    const granted = await grantToken(context, name, revision);
+    if (context.machine.auth.revision !== authRevision) continue;
+    const granted = await grantToken(context, name, authRevision);
     if (granted !== null) return granted;
   }
   throw toError(API_ERRORS.authOldRevision);
@@ -225,25 +237,27 @@ async function checkPassword(context: CallContext, name: string, password: strin
   throw toError(API_ERRORS.authFailed);
 }
 
-/** Resolves with a new token for the user, or with null if users or roles have changed since `revision`. */
+/** Resolves with a new token for the user, or with null if users or roles have changed since `authRevision`. */
 async function grantToken(
   context: CallContext,
   user: string,
-  revision: number,
+  authRevision: number,
 ): Promise<Login | null> {
   const { scheme } = context.authenticator;
   if (scheme.kind === "none") throw toError(API_ERRORS.authFailed);
   if (scheme.kind === "jwt") {
     if (!scheme.jwt.canSign) throw toError(API_ERRORS.verifyOnlyKey);
-    return { token: scheme.jwt.sign({ user, revision }, Date.now()), reply: null };
+    return { token: scheme.jwt.sign({ user, revision: authRevision }, Date.now()), reply: null };
   }
+  // A simple token is a random prefix and the index of the log entry that grants it. The log gets only a digest of the prefix.
   const prefix = newTokenPrefix();
   const body = Buffer.from(encodeTokenGrant({ name: user, digest: digestOf(prefix) }));
-  // The member proposes the entry as its own. The entry fails if users or roles have changed since `revision`.
-  const origin = { user: "", authRevision: revision, own: true };
+  // With `own`, the entry needs no permission. It still fails if users or roles have changed since `authRevision`.
+  const origin = { user: "", authRevision, own: true };
   const { authenticate: field } = CommandField;
   const reply = await proposeInternal(context, field, body, EntryKind.normal, origin);
   if (reply.kind === "authenticated") return { token: `${prefix}.${reply.index}`, reply };
-  if (reply.kind !== "error" || reply.error === API_ERRORS.authOldRevision) return null;
-  throw toError(reply.error);
+  if (reply.kind === "error" && reply.error !== API_ERRORS.authOldRevision)
+    throw toError(reply.error);
+  return null;
 }

@@ -1,10 +1,17 @@
 /**
  * Returns memory to the system after a burst of load. V8 keeps the pages of collected garbage in a pool, and does not collect all
  * garbage by itself. After a burst, the pool and the garbage together can exceed the live data. Only a collection of the type
- * `last-resort` empties the pool, and V8 starts one 15 seconds after the last request, or never. So this file starts one.
+ * `last-resort` empties the pool. V8 may start one 15 seconds after the last request, or may never do so. So this file starts
+ * one.
  *
- * A collection blocks the event loop. It therefore runs only while the member is idle, and only if it will take a small part of
- * an election timeout. After recent writes or load, it also needs more memory to be at stake, for two reasons:
+ * A collection blocks the event loop. It therefore runs only while the member is idle, only if it will take a small part of an
+ * election timeout, and only if resident memory has grown enough since the last collection. How much is enough depends on the
+ * load:
+ * - 5 MiB if the member is quiet, which means that it has no requests at all.
+ * - 24 MiB if it has a few requests.
+ * - 96 MiB if it was busy or has applied a write in the last 30 seconds.
+ *
+ * The last amount is so high for two reasons:
  * - With a few writes per second, the event loop looks idle, but the collection would delay those writes.
  * - In a short pause between two bursts, the collection would discard optimized code. V8 does that for every function that refers
  *   to a kind of object of which none is alive, as is the case between requests.
@@ -37,7 +44,7 @@ export interface ProcessMemory {
 export const RECLAIMER_TICK_MS = 500;
 const MIB = 1024 * 1024;
 /** Above this share of busy time, the member is serving requests. */
-const IDLE_MAX = 0.1;
+const IDLE_BUSY_SHARE_MAX = 0.1;
 /**
  * Above this many writes in a tick, the member also counts as serving. Hundreds of writes a second hardly keep a fast processor
  * busy, but a collection would delay all of them.
@@ -46,9 +53,9 @@ const IDLE_WRITES_MAX = 16;
 /** A collection needs this many ticks in a row in which the member was not serving. */
 const IDLE_TICKS = 2;
 /** No collection runs for this long after the start. A member that waits for an election is idle, but should not be blocked. */
-const START_MS = 10_000;
+const START_DELAY_MS = 10_000;
 /** Up to this share of busy time, there are no requests at all. */
-const QUIET_MAX = 0.02;
+const QUIET_BUSY_SHARE_MAX = 0.02;
 /**
  * Memory growth that is worth a collection while there are a few requests. It is higher than the next threshold, because with
  * requests the young generation alone soon takes back two thirds of this amount.
@@ -60,19 +67,19 @@ const GROWTH_BYTES_MIN_QUIET = 5 * MIB;
 const GROWTH_BYTES_MIN_IN_USE = 96 * MIB;
 /** Load and writes are recent for this long. */
 const RECENT_MS = 30_000;
-/** Collections take at most `1 / TIME_PARTS` of the time. */
-const TIME_PARTS = 20;
-/** A collection takes at most `1 / ELECTION_PARTS` of an election timeout, unless other processes need the processors. */
-const ELECTION_PARTS = 4;
+/** After a collection, the next one waits this many times as long as that collection took. */
+const WAIT_FACTOR = 20;
+/** A collection runs only if its expected pause is at most the election timeout divided by this. */
+const ELECTION_TIMEOUT_PARTS = 4;
 /** Initial estimate for a collection: a fixed time, and a time for each MiB of the heap. */
-const FIXED_MS = 30;
-const MS_PER_MIB = 1.5;
+const COLLECTION_FIXED_MS = 30;
+const COLLECTION_MS_PER_MIB = 1.5;
 /**
  * The factor by which the measured cost of a collection shrinks in each tick in which that cost prevents one. It halves in twenty
  * seconds, so that one slow collection does not prevent all later ones.
  */
 const COST_DECAY = 0.983;
-/** The same kind of factor for the slowdown that other processes caused. It halves in four seconds. */
+/** The factor by which `#slowdown` shrinks in each tick in which a collection is due. It halves in four seconds. */
 const SLOWDOWN_DECAY = 0.92;
 
 export class MemoryReclaimer {
@@ -83,37 +90,38 @@ export class MemoryReclaimer {
   #usedAtMs = Number.NEGATIVE_INFINITY;
   /** Resident bytes after the last collection; 0 before the first. */
   #afterCollectionBytes = 0;
-  readonly #startBytes: number;
-  #notBefore: number;
-  /** Processor time per MiB of the heap. */
-  #msPerMiB = MS_PER_MIB;
+  readonly #residentBytesAtStart: number;
+  #notBeforeMs: number;
+  /** The estimated processor time that a collection takes for each MiB of the heap. */
+  #msPerMiB = COLLECTION_MS_PER_MIB;
   /** Ratio of elapsed time to processor time in the last collection. It exceeds 1 if other processes took the processor. */
   #slowdown = 1;
 
   constructor(memory: ProcessMemory, electionMs: number) {
     this.#memory = memory;
-    this.#pauseMsMax = electionMs / ELECTION_PARTS;
-    this.#notBefore = memory.now() + START_MS;
-    this.#startBytes = memory.residentBytes();
+    this.#pauseMsMax = electionMs / ELECTION_TIMEOUT_PARTS;
+    this.#notBeforeMs = memory.now() + START_DELAY_MS;
+    this.#residentBytesAtStart = memory.residentBytes();
   }
 
   /** Called every `RECLAIMER_TICK_MS`. Returns true if it collected. */
   tick(): boolean {
     const memory = this.#memory;
-    const busy = memory.busy();
+    const busyShare = memory.busy();
     const writes = memory.writes();
-    const isServing = busy > IDLE_MAX || writes > IDLE_WRITES_MAX || memory.isWaiting();
+    const isServing =
+      busyShare > IDLE_BUSY_SHARE_MAX || writes > IDLE_WRITES_MAX || memory.isWaiting();
     this.#idleTicks = isServing ? 0 : this.#idleTicks + 1;
     const nowMs = memory.now();
-    if (writes > 0 || busy > IDLE_MAX) this.#usedAtMs = nowMs;
-    if (this.#idleTicks < IDLE_TICKS || nowMs < this.#notBefore) return false;
-    if (memory.residentBytes() < this.#residentMin(busy, nowMs)) return false;
+    if (writes > 0 || busyShare > IDLE_BUSY_SHARE_MAX) this.#usedAtMs = nowMs;
+    if (this.#idleTicks < IDLE_TICKS || nowMs < this.#notBeforeMs) return false;
+    if (memory.residentBytes() < this.#residentBytesMin(busyShare, nowMs)) return false;
     const heapMiB = memory.heapBytes() / MIB;
     this.#slowdown = Math.max(1, this.#slowdown * SLOWDOWN_DECAY);
-    const expectedPauseMs = (FIXED_MS + heapMiB * this.#msPerMiB) * this.#slowdown;
+    const expectedPauseMs = (COLLECTION_FIXED_MS + heapMiB * this.#msPerMiB) * this.#slowdown;
     if (expectedPauseMs > this.#pauseMsMax) {
       // The estimate decays, so that a later tick can try again.
-      this.#msPerMiB = Math.max(MS_PER_MIB, this.#msPerMiB * COST_DECAY);
+      this.#msPerMiB = Math.max(COLLECTION_MS_PER_MIB, this.#msPerMiB * COST_DECAY);
       return false;
     }
     this.#collect(heapMiB, nowMs);
@@ -128,9 +136,9 @@ export class MemoryReclaimer {
     const processorMs = memory.processorMs() - processorMsBefore;
     const endedMs = memory.now();
     const elapsedMs = endedMs - beganMs;
-    this.#msPerMiB = Math.max(MS_PER_MIB, (processorMs - FIXED_MS) / heapMiB);
+    this.#msPerMiB = Math.max(COLLECTION_MS_PER_MIB, (processorMs - COLLECTION_FIXED_MS) / heapMiB);
     this.#slowdown = Math.max(1, elapsedMs / Math.max(1, processorMs));
-    this.#notBefore = endedMs + elapsedMs * TIME_PARTS;
+    this.#notBeforeMs = endedMs + elapsedMs * WAIT_FACTOR;
     this.#afterCollectionBytes = memory.residentBytes();
     // Resets the measurement, so that the collection itself does not count as load.
     memory.busy();
@@ -140,26 +148,26 @@ export class MemoryReclaimer {
    * Returns the resident bytes from which a collection is worth its cost. Growth is measured from the last collection. Before the
    * first collection, it is measured from 0, or from the start of the member if there was recent load.
    */
-  #residentMin(busy: number, nowMs: number): number {
-    if (nowMs - this.#usedAtMs < RECENT_MS)
-      return (this.#afterCollectionBytes || this.#startBytes) + GROWTH_BYTES_MIN_IN_USE;
-    return (
-      this.#afterCollectionBytes + (busy > QUIET_MAX ? GROWTH_BYTES_MIN : GROWTH_BYTES_MIN_QUIET)
-    );
+  #residentBytesMin(busyShare: number, nowMs: number): number {
+    const wasUsedRecently = nowMs - this.#usedAtMs < RECENT_MS;
+    if (wasUsedRecently)
+      return (this.#afterCollectionBytes || this.#residentBytesAtStart) + GROWTH_BYTES_MIN_IN_USE;
+    const hasRequests = busyShare > QUIET_BUSY_SHARE_MAX;
+    return this.#afterCollectionBytes + (hasRequests ? GROWTH_BYTES_MIN : GROWTH_BYTES_MIN_QUIET);
   }
 }
 
 /**
- * Measures this process. `trimCaches` releases caches before each collection, and `writes` returns how many writes were
+ * Measures this process. `trimCaches` releases caches before each collection, and `totalWrites` returns how many writes were
  * applied so far.
  */
 export function processMemory(
   trimCaches: () => void = () => {},
-  writes: () => number = () => 0,
+  totalWrites: () => number = () => 0,
   isWaiting: () => boolean = () => false,
 ): ProcessMemory {
   let last = performance.eventLoopUtilization();
-  let lastWrites = writes();
+  let lastTotal = totalWrites();
   return {
     now: () => performance.now(),
     processorMs: threadCpuMs,
@@ -179,9 +187,9 @@ export function processMemory(
       return utilization;
     },
     writes: () => {
-      const before = lastWrites;
-      lastWrites = writes();
-      return lastWrites - before;
+      const previousTotal = lastTotal;
+      lastTotal = totalWrites();
+      return lastTotal - previousTotal;
     },
     isWaiting,
     collect: () => {

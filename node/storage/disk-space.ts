@@ -1,15 +1,21 @@
 /**
  * Keeps the store from running into a full disk. LevelDB cannot continue after a write to a full disk, and it needs room even to
- * delete data and to open. The work space (`work`) is the free space that the store's largest step needs. The reserve is a file
- * that sets such space aside, and gives it back by shrinking. A commit is a write of one batch to the store, not a commit in
- * Raft. Each line of this table applies once the free space falls below its amount:
+ * delete data and to open.
+ *
+ * - The work space (`work`) is the free space that the store's largest step needs. It grows with the store, up to 128 MiB.
+ * - The reserve is the file RESERVE. It only occupies space, which the member gets back by shrinking the file.
+ * - A commit writes one batch to the store, and has nothing to do with Raft. A flush makes the commits so far durable.
+ *
+ * As the disk fills up, these measures take effect one after another. The examples are for a work space of 128 MiB.
  *
  * ```
- * 4 GiB      the file RESERVE takes `work` bytes, in case another program fills the disk
- * 3/2 work   the disk counts as full: writes that need space are rejected
- * 7/8 work   the reserve is given back, once the free space has stopped changing
- * 5/8 work   the log creates no further file on this disk
- * 1/2 work   commits wait; the log and memory keep their data
+ * free space below   (example)
+ * 4 GiB                          the reserve grows to about `work` bytes, in case another program fills the disk
+ * 3/2 of work        192 MiB     the disk counts as full: writes that need space are rejected
+ * 7/8 of work        112 MiB     the reserve is given back, once the free space has stopped changing
+ * 5/8 of work        80 MiB      the log creates no further file on this disk
+ * 1/2 of work        64 MiB      commits wait; the log and memory keep their data
+ * 1/4 of work        32 MiB      flushes wait too
  * ```
  *
  * A running member measures in the thread pool, since even `statfs` can hang on a failing disk.
@@ -29,9 +35,9 @@ const FULL_UNTIL = 1.625;
 /** The reserve is given back when less than this many times the work space is free. */
 const RELEASE_RESERVE_BELOW = 0.875;
 /** A new log file must leave this many times the work space free. */
-const LOG_LEAVES = 0.625;
-/** A commit or a flush of the store waits until this many times the work space is free. */
-const STEP_NEEDS = { commit: 0.5, flush: 0.25 } as const;
+const LOG_LEAVES_FREE = 0.625;
+/** A commit or a flush of the store waits while less than this many times the work space is free. */
+const STEP_WAITS_BELOW = { commit: 0.5, flush: 0.25 } as const;
 /** If a smaller share of the log's disk is free, the log no longer keeps old entries for readers that are behind. */
 const LOG_FREE_SHARE_MIN = 0.1;
 /**
@@ -40,7 +46,7 @@ const LOG_FREE_SHARE_MIN = 0.1;
  */
 const STEADY_MS = 1_000;
 /** The part of the reserve that a running member never gives back, so that its next start has room. */
-const START_BYTES = 2 * MIB;
+const NEXT_START_BYTES = 2 * MIB;
 const POLL_MS = 100;
 /** The pause between measurements while space is plenty. Each commit still measures first. */
 const PLENTY_PAUSE_MS = 1_000;
@@ -56,10 +62,11 @@ export interface StoreBytes {
 export class DiskSpace {
   readonly #directory: string;
   readonly #logDirectory: string;
-  readonly #reserve: string;
+  readonly #reservePath: string;
   /** Returns the sizes of the store. Null before `start` and after `stop`. */
   #storeBytes: (() => StoreBytes) | null = null;
   #hasStarted = false;
+  /** The last measurements of the store's disk and of the log's disk, which may be the same disk. */
   #size: DiskSize = UNLIMITED;
   #logSize: DiskSize = UNLIMITED;
   /** Whether log and store are on one file system. Null until both directories exist. */
@@ -71,14 +78,14 @@ export class DiskSpace {
   #isFull = false;
   #isGrowing = false;
   /** How many steps of the store are waiting in `roomFor`. */
-  #waiting = 0;
+  #waitingSteps = 0;
   /** The free space has stayed close to `bytes` since `sinceMs`. */
   #steady = { bytes: Number.POSITIVE_INFINITY, sinceMs: 0 };
 
   constructor(directory: string, logDirectory: string) {
     this.#directory = directory;
     this.#logDirectory = logDirectory;
-    this.#reserve = join(directory, "RESERVE");
+    this.#reservePath = join(directory, "RESERVE");
   }
 
   /** Whether the disk counts as full. The remaining space is needed for deletes and compactions. */
@@ -88,18 +95,18 @@ export class DiskSpace {
 
   /** The size of the data directory's file system, or Infinity if it is unknown. After `start`, this is the last measurement. */
   get size(): DiskSize {
-    return this.#hasStarted ? this.#size : sizeNow(this.#directory);
+    return this.#hasStarted ? this.#size : measureDiskSync(this.#directory);
   }
 
   /** Whether the store is waiting for space, and so cannot write at all. */
   get isExhausted(): boolean {
-    return this.#waiting > 0;
+    return this.#waitingSteps > 0;
   }
 
   start(store: () => StoreBytes): void {
     this.#storeBytes = store;
     this.#hasStarted = true;
-    this.#onSize(sizeNow(this.#directory));
+    this.#onSize(measureDiskSync(this.#directory));
   }
 
   stop(): void {
@@ -109,7 +116,7 @@ export class DiskSpace {
   /** Called at each heartbeat. Begins a measurement, unless one is in progress or a recent one has found plenty of space. */
   tick(nowMs: number): void {
     if (this.#measuring !== null) return;
-    if (this.#isPlenty && nowMs - this.#tickedAtMs < PLENTY_PAUSE_MS) return;
+    if (this.#hasPlentyOfSpace && nowMs - this.#tickedAtMs < PLENTY_PAUSE_MS) return;
     this.#tickedAtMs = nowMs;
     void this.measure();
   }
@@ -122,36 +129,35 @@ export class DiskSpace {
   async measure(): Promise<number> {
     const wasRunning = this.#isRunning;
     const begin = (): Promise<number> => this.#measureAlone(wasRunning);
-    const own = this.#measuring?.then(begin) ?? begin();
-    this.#measuring = own;
-    const free = await own;
-    if (this.#measuring === own) this.#measuring = null;
+    const measurement = this.#measuring?.then(begin) ?? begin();
+    this.#measuring = measurement;
+    const free = await measurement;
+    if (this.#measuring === measurement) this.#measuring = null;
     return free;
   }
 
-  /** Whether the store can grow by this much before the disk counts as full. */
+  /** Whether `bytes` more can be written, and still leave `FULL_UNTIL` times the work space free. */
   fits(bytes: number): boolean {
     return this.size.free - bytes >= this.#workBytes() * FULL_UNTIL;
   }
 
   /** Waits until there is room for this step of the store. Resolves with whether it had to wait. */
-  async roomFor(step: keyof typeof STEP_NEEDS): Promise<boolean> {
+  async roomFor(step: keyof typeof STEP_WAITS_BELOW): Promise<boolean> {
     const lacksRoom = async (): Promise<boolean> =>
-      this.#isRunning && (await this.measure()) < this.#workBytes() * STEP_NEEDS[step];
+      this.#isRunning && (await this.measure()) < this.#workBytes() * STEP_WAITS_BELOW[step];
     if (!(await lacksRoom())) return false;
-    this.#waiting++;
+    this.#waitingSteps++;
     do await sleep(POLL_MS);
     while (await lacksRoom());
-    this.#waiting--;
+    this.#waitingSteps--;
     return true;
   }
 
   /** Returns the largest size that a new log file may have. On the store's disk, the file must leave room for the store. */
   async logBytesMax(): Promise<number> {
-    if (!this.#isRunning || !this.#isPlenty) await this.measure();
-    return (
-      this.#logSize.free - (this.#isLogOnSameDisk === false ? 0 : this.#workBytes() * LOG_LEAVES)
-    );
+    if (!this.#isRunning || !this.#hasPlentyOfSpace) await this.measure();
+    if (this.#isLogOnSameDisk === false) return this.#logSize.free;
+    return this.#logSize.free - this.#workBytes() * LOG_LEAVES_FREE;
   }
 
   /** Whether the log should keep no entries for readers that are behind. */
@@ -168,7 +174,7 @@ export class DiskSpace {
     return this.#storeBytes !== null;
   }
 
-  get #isPlenty(): boolean {
+  get #hasPlentyOfSpace(): boolean {
     return Math.min(this.#size.free, this.#logSize.free) > PLENTY_BYTES;
   }
 
@@ -177,26 +183,27 @@ export class DiskSpace {
    * called.
    */
   async #measureAlone(wasRunning: boolean): Promise<number> {
-    const size = await sizeOf(this.#directory);
+    const size = await measureDisk(this.#directory);
     this.#isLogOnSameDisk ??= await areOnOneDisk(this.#directory, this.#logDirectory);
-    if (this.#isLogOnSameDisk === false) this.#logSize = await sizeOf(this.#logDirectory);
+    if (this.#isLogOnSameDisk === false) this.#logSize = await measureDisk(this.#logDirectory);
     const freeAfterPending = this.#onSize(size);
     const { free } = size;
-    // Reads the size of the reserve. A running member without a reserve skips that while space is plenty, because only this class
-    // creates the reserve, and never does so then.
-    if (!this.#isRunning || this.#reserveBytes > 0 || free <= PLENTY_BYTES)
-      this.#reserveBytes = await bytesOf(this.#reserve);
-    // The member stopped during the measurement. `#reserveFor` would take the stop for a start, and could give back the whole
-    // reserve.
+    // Only this class creates the reserve, and never while space is plenty. A start may find the reserve of an earlier run.
+    const mayHaveReserve = !this.#isRunning || this.#reserveBytes > 0 || free <= PLENTY_BYTES;
+    if (mayHaveReserve) this.#reserveBytes = await fileBytes(this.#reservePath);
+    // If the member has stopped meanwhile, leave the reserve alone. `#wantedReserveBytes` treats a member that is not running as
+    // one that is starting, and could give back the whole reserve.
     if (wasRunning && !this.#isRunning) return free;
-    const [held, work] = [this.#reserveBytes, this.#workBytes()];
-    const wanted = this.#reserveFor(free, held, work);
+    const heldBytes = this.#reserveBytes;
+    const work = this.#workBytes();
+    const wantedBytes = this.#wantedReserveBytes(free, heldBytes, work);
     // The reserve changes only by 1 MiB or more, and grows only if the disk does not count as full afterward.
     const hasRoomToGrow = freeAfterPending > work * FULL_UNTIL + MIB;
-    if (wanted >= held + MIB && hasRoomToGrow) void this.#grow();
-    if (wanted > held - MIB) return free;
-    await this.#shrink(wanted);
-    this.#onSize(await sizeOf(this.#directory));
+    if (wantedBytes >= heldBytes + MIB && hasRoomToGrow) void this.#growReserve();
+    const isSmallEnough = wantedBytes > heldBytes - MIB;
+    if (isSmallEnough) return free;
+    await this.#shrinkReserve(wantedBytes);
+    this.#onSize(await measureDisk(this.#directory));
     return this.#size.free;
   }
 
@@ -204,22 +211,23 @@ export class DiskSpace {
   #onSize(size: DiskSize): number {
     this.#size = size;
     if (this.#isLogOnSameDisk !== false) this.#logSize = size;
-    const left = size.free - (this.#storeBytes?.().pendingBytes ?? 0);
-    this.#isFull = left < this.#workBytes() * (this.#isFull ? FULL_UNTIL : FULL_BELOW);
-    return left;
+    const freeAfterPending = size.free - (this.#storeBytes?.().pendingBytes ?? 0);
+    this.#isFull = freeAfterPending < this.#workBytes() * (this.#isFull ? FULL_UNTIL : FULL_BELOW);
+    return freeAfterPending;
   }
 
-  /** Returns the size that the reserve should have. `held` is its current size. */
-  #reserveFor(free: number, held: number, work: number): number {
-    if (free + held > PLENTY_BYTES) return 0;
+  /** Returns the size that the reserve should have. `heldBytes` is its current size. */
+  #wantedReserveBytes(free: number, heldBytes: number, work: number): number {
+    if (free + heldBytes > PLENTY_BYTES) return 0;
     const nowMs = performance.now();
     if (Math.abs(free - this.#steady.bytes) > MIB) this.#steady = { bytes: free, sinceMs: nowMs };
     // While there is enough room, a running member builds up the whole reserve, and a starting member leaves it as it is.
-    if (free >= work * RELEASE_RESERVE_BELOW) return this.#isRunning ? work + START_BYTES : held;
+    if (free >= work * RELEASE_RESERVE_BELOW)
+      return this.#isRunning ? work + NEXT_START_BYTES : heldBytes;
     // Space is short. A starting member gives back the whole reserve at once. A running member waits until the free space is
-    // steady, and keeps `START_BYTES`.
+    // steady, and keeps `NEXT_START_BYTES`.
     if (!this.#isRunning) return 0;
-    return nowMs - this.#steady.sinceMs < STEADY_MS ? held : START_BYTES;
+    return nowMs - this.#steady.sinceMs < STEADY_MS ? heldBytes : NEXT_START_BYTES;
   }
 
   #workBytes(): number {
@@ -227,11 +235,11 @@ export class DiskSpace {
   }
 
   /** Adds 1 MiB to the reserve. The bytes are random, since a file system that compresses would set no space aside for zeros. */
-  async #grow(): Promise<void> {
+  async #growReserve(): Promise<void> {
     if (this.#isGrowing || !this.#isRunning) return;
     this.#isGrowing = true;
     try {
-      await appendFile(this.#reserve, randomBytes(MIB), { mode: 0o600 });
+      await appendFile(this.#reservePath, randomBytes(MIB), { mode: 0o600 });
     } catch {
       return; // The next measurement tries again.
     } finally {
@@ -240,21 +248,21 @@ export class DiskSpace {
     await this.measure();
   }
 
-  async #shrink(bytes: number): Promise<void> {
+  async #shrinkReserve(bytes: number): Promise<void> {
     try {
-      await (bytes === 0 ? rm(this.#reserve) : truncate(this.#reserve, bytes));
+      await (bytes === 0 ? rm(this.#reservePath) : truncate(this.#reservePath, bytes));
     } catch {
       // The next measurement tries again.
     }
   }
 }
 
-async function sizeOf(directory: string): Promise<DiskSize> {
+async function measureDisk(directory: string): Promise<DiskSize> {
   const found = await diskSizeOf(directory).catch(() => UNLIMITED);
   return found.total > 0 ? found : UNLIMITED;
 }
 
-function sizeNow(directory: string): DiskSize {
+function measureDiskSync(directory: string): DiskSize {
   try {
     const found = diskSizeNow(directory);
     return found.total > 0 ? found : UNLIMITED;
@@ -264,7 +272,7 @@ function sizeNow(directory: string): DiskSize {
 }
 
 /** Returns the size of a file, or 0 if there is no such file. */
-async function bytesOf(path: string): Promise<number> {
+async function fileBytes(path: string): Promise<number> {
   return (await stat(path).catch(() => null))?.size ?? 0;
 }
 

@@ -1,4 +1,4 @@
-/** Implements `KubeApi` over HTTPS. */
+/** The client for the Kubernetes API server, which the operator and the kubectl plugin use. `api.ts` documents its methods. */
 import type { Duplex } from "node:stream";
 import { FIELD_MANAGER, POD, apiVersion } from "./resources.ts";
 import type { Time } from "../../src/process/time.ts";
@@ -29,9 +29,9 @@ const PAGE_ITEMS = 500;
 /**
  * A watch ends after this time without a byte, since its connection may be dead. Most API servers send a bookmark each minute.
  */
-const SILENCE_MS = 150_000;
-const APPLY = "application/apply-patch+yaml";
-const MERGE = "application/merge-patch+json";
+const WATCH_SILENCE_MS = 150_000;
+const APPLY_PATCH_TYPE = "application/apply-patch+yaml";
+const MERGE_PATCH_TYPE = "application/merge-patch+json";
 
 export interface ClientOptions {
   readonly credentials: Credentials;
@@ -60,7 +60,7 @@ export class KubeClient implements KubeApi, KubeExtras {
   constructor(options: ClientOptions) {
     const { credentials, time, userAgent, timeoutMs = TIMEOUT_MS } = options;
     const { onCall = (): void => {} } = options;
-    this.#silenceMs = options.silenceMs ?? SILENCE_MS;
+    this.#silenceMs = options.silenceMs ?? WATCH_SILENCE_MS;
     this.#fieldManager = options.fieldManager ?? FIELD_MANAGER;
     this.#transport = new Transport({ credentials, time, timeoutMs, userAgent, onCall });
   }
@@ -76,15 +76,15 @@ export class KubeClient implements KubeApi, KubeExtras {
     options: ListOptions,
   ): Promise<ObjectList<T>> {
     try {
-      return await this.#pages<T>(resource, options, PAGE_ITEMS);
+      return await this.#listAllPages<T>(resource, options, PAGE_ITEMS);
     } catch (thrown) {
       if (!(thrown instanceof KubeError) || thrown.code !== "expired") throw thrown;
       // The revision of the first page was compacted: read everything in one page.
-      return await this.#pages<T>(resource, options, null);
+      return await this.#listAllPages<T>(resource, options, null);
     }
   }
 
-  async #pages<T extends KubeObject>(
+  async #listAllPages<T extends KubeObject>(
     resource: Resource,
     options: ListOptions,
     pageItems: number | null,
@@ -151,7 +151,7 @@ export class KubeClient implements KubeApi, KubeExtras {
       path: objectPath(resource, refOf(resource, object), subresource),
       query: { fieldManager: this.#fieldManager, force: "true" },
       body: object,
-      contentType: APPLY,
+      contentType: APPLY_PATCH_TYPE,
       ...metricLabels(subresource === undefined ? "apply" : "applyStatus", resource),
     });
   }
@@ -168,7 +168,7 @@ export class KubeClient implements KubeApi, KubeExtras {
         path: objectPath(resource, ref, subresource),
         query: { fieldManager: this.#fieldManager, ...(dryRun ? { dryRun: "All" } : {}) },
         body: patch,
-        contentType: MERGE,
+        contentType: MERGE_PATCH_TYPE,
         ...metricLabels("patch", resource),
       }),
     );
@@ -266,7 +266,7 @@ export class KubeClient implements KubeApi, KubeExtras {
       path: objectPath(resource, ref, "scale"),
       query: { fieldManager: this.#fieldManager },
       body: { spec: { replicas } },
-      contentType: MERGE,
+      contentType: MERGE_PATCH_TYPE,
       ...metricLabels("patch", resource),
     });
   }
@@ -344,12 +344,15 @@ function withKind<T extends KubeObject>(resource: Resource, item: T): T {
   return item;
 }
 
-/** Turns "not found" into `answer`, but only for this object: an unknown kind or path stays an error. */
-function ifNotFound<T>(ref: ObjectRef, answer: T): (thrown: unknown) => T {
+/**
+ * Returns an error handler that yields `fallback` if the object `ref` does not exist. It rethrows all other errors, including a
+ * "not found" for an unknown kind or path.
+ */
+function ifNotFound<T>(ref: ObjectRef, fallback: T): (thrown: unknown) => T {
   return (thrown) => {
     const isAbsent =
       thrown instanceof KubeError && thrown.code === "notFound" && thrown.object === ref.name;
-    if (isAbsent) return answer;
+    if (isAbsent) return fallback;
     throw thrown;
   };
 }

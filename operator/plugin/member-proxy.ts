@@ -1,6 +1,7 @@
 /**
- * An HTTP proxy on loopback that leads to the members of a cluster through the API server. Clients send CONNECT with the same
- * host names as inside Kubernetes, so that certificates match and members are found by the URLs that they advertise.
+ * An HTTP proxy on loopback, through which the kubectl plugin lets `quorate ctl` reach the members of a cluster. Each connection
+ * is forwarded to a pod's port by the API server. Clients send CONNECT with the same host names as inside Kubernetes, so that
+ * certificates match and members are found by the URLs that they advertise.
  */
 import { randomBytes } from "node:crypto";
 import { type IncomingMessage, type Server, createServer } from "node:http";
@@ -33,7 +34,7 @@ export class MemberProxy {
   readonly #password: string = randomBytes(16).toString("hex");
   readonly #server: Server = createServer((_request, response) => response.writeHead(405).end());
   /** Members that have sent nothing on their latest connection. They are tried after other members that are equally ready. */
-  readonly #silent = new Set<string>();
+  readonly #silentPods = new Set<string>();
   readonly #streams = new Set<Duplex>();
   /** The connection that `start` has opened, kept for the first client. */
   #spare: Connection | null = null;
@@ -79,12 +80,13 @@ export class MemberProxy {
       const { pod, stream } = await this.#connect(request.url ?? "");
       client.write("HTTP/1.1 200 Connection established\r\n\r\n");
       if (head.length > 0) stream.write(head);
-      this.#silent.add(pod);
-      stream.once("data", () => this.#silent.delete(pod));
+      // A pod counts as silent until its first bytes arrive.
+      this.#silentPods.add(pod);
+      stream.once("data", () => this.#silentPods.delete(pod));
       // Copies in both directions: from the member to the client, and back.
-      pipeline(stream, client, stream, (error) => this.#record(error));
+      pipeline(stream, client, stream, (error) => this.#recordProblem(error));
     } catch (thrown) {
-      this.#record(thrown);
+      this.#recordProblem(thrown);
       client.end("HTTP/1.1 502 Bad Gateway\r\n\r\n");
     }
   }
@@ -98,9 +100,11 @@ export class MemberProxy {
    * Connects to `target`, a host and port. The host names one member, or the Service for clients, which stands for any member.
    */
   async #connect(target: string): Promise<Connection> {
+    // For example, "kv-0.kv-peers.data.svc:2379" gives "kv-0" and "2379".
     const [, host = "", port = ""] = /^([^.:]+)[^:]*:(\d+)$/.exec(target) ?? [];
     if (Number(port) === CLIENT_PORT) {
-      if (ordinalOf(this.#cluster, host) !== null) return await this.#open(host);
+      const isMemberPod = ordinalOf(this.#cluster, host) !== null;
+      if (isMemberPod) return await this.#open(host);
       if (host === clusterNames(this.#cluster).clientService) return await this.#takeAny();
     }
     throw usageError(`${target} is not a member of ${this.#cluster}`);
@@ -120,7 +124,7 @@ export class MemberProxy {
   async #openAny(): Promise<Connection> {
     const { time, signal } = this.#session;
     const attempts: Promise<Connection>[] = [];
-    for (const pod of await this.#candidates()) {
+    for (const pod of await this.#podsByPreference()) {
       attempts.push(this.#open(pod));
       const opened = Promise.any(attempts).then(
         () => true,
@@ -147,27 +151,27 @@ export class MemberProxy {
   }
 
   /** Returns the names of the pods in the order in which to try them: ready pods first, and among equals the silent ones last. */
-  async #candidates(): Promise<string[]> {
+  async #podsByPreference(): Promise<string[]> {
     const { api, namespace } = this.#session;
     const labels = Object.entries(selectorOf(this.#cluster));
     const labelSelector = labels.map(([name, value]) => `${name}=${value}`).join(",");
     const { items } = await api.list<Pod>(POD, { namespace, labelSelector });
     if (items.length === 0) throw usageError(`${this.#cluster} has no pods`);
-    const cost = (pod: Pod): number =>
-      (isReady(pod) ? 0 : 2) + (this.#silent.has(pod.metadata.name) ? 1 : 0);
-    return items.toSorted((a, b) => cost(a) - cost(b)).map(({ metadata }) => metadata.name);
+    const rank = (pod: Pod): number =>
+      (isReady(pod) ? 0 : 2) + (this.#silentPods.has(pod.metadata.name) ? 1 : 0);
+    return items.toSorted((a, b) => rank(a) - rank(b)).map(({ metadata }) => metadata.name);
   }
 
   async #open(pod: string): Promise<Connection> {
     const stream = await this.#session.api.portForward(refOf(this.#session, pod), CLIENT_PORT);
     this.#streams.add(stream);
-    stream.on("error", (error) => this.#record(error));
+    stream.on("error", (error) => this.#recordProblem(error));
     stream.once("close", () => this.#streams.delete(stream));
     return { pod, stream };
   }
 
   /** Stores the error in `problem`, unless the error only means that a client has hung up. */
-  #record(thrown: unknown): void {
+  #recordProblem(thrown: unknown): void {
     // Errors of the connection to a pod are `KubeError`s. Any other error with a code, such as EPIPE, is from the client's
     // socket.
     const isClientGone =

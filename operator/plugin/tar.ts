@@ -1,6 +1,6 @@
-/** Builds a tar archive in memory, in the POSIX format ustar. */
+/** Builds a tar archive in memory, in the POSIX format ustar, for `kubectl quorate report` and for the release's tarballs. */
 
-const BLOCK = 512;
+const BLOCK_BYTES = 512;
 
 export interface TarEntry {
   /** At most 100 bytes, with `/` as separator. The path of a folder ends with `/`. */
@@ -9,21 +9,21 @@ export interface TarEntry {
   readonly mode?: number;
 }
 
-/** Returns an archive in which all entries belong to root, and have the modification time `seconds` (since 1970). */
-export function tar(entries: readonly TarEntry[], seconds: number): Uint8Array {
-  return Buffer.concat(tarParts(entries, seconds));
+/** Returns an archive in which all entries belong to root, and have the modification time `unixSeconds`. */
+export function tar(entries: readonly TarEntry[], unixSeconds: number): Uint8Array {
+  return Buffer.concat(tarParts(entries, unixSeconds));
 }
 
 /** Returns the same archive as `tar`, in pieces. The contents of the entries are not copied. */
-export function tarParts(entries: readonly TarEntry[], seconds: number): Uint8Array[] {
+export function tarParts(entries: readonly TarEntry[], unixSeconds: number): Uint8Array[] {
   const parts: Uint8Array[] = [];
   for (const { path, bytes, mode = 0o644 } of entries) {
-    parts.push(header(path, bytes.length, mode, seconds), bytes);
-    // Pads the content to whole blocks.
-    parts.push(new Uint8Array((BLOCK - (bytes.length % BLOCK)) % BLOCK));
+    parts.push(header(path, bytes.length, mode, unixSeconds), bytes);
+    const paddingBytes = (BLOCK_BYTES - (bytes.length % BLOCK_BYTES)) % BLOCK_BYTES;
+    parts.push(new Uint8Array(paddingBytes));
   }
   // Two empty blocks end the archive.
-  parts.push(new Uint8Array(2 * BLOCK));
+  parts.push(new Uint8Array(2 * BLOCK_BYTES));
   return parts;
 }
 
@@ -31,18 +31,19 @@ export function tarParts(entries: readonly TarEntry[], seconds: number): Uint8Ar
  * Builds an entry's header. The fields are written in this order: path, mode, user ID, group ID, size, modification time,
  * checksum, type ("5" for a folder, "0" for a file), and the format's name and version.
  */
-function header(path: string, size: number, mode: number, seconds: number): Uint8Array {
-  const block = Buffer.alloc(BLOCK);
-  const octal = (value: number, at: number, length: number): void => {
+function header(path: string, size: number, mode: number, unixSeconds: number): Uint8Array {
+  const block = Buffer.alloc(BLOCK_BYTES);
+  // The last byte of a numeric field stays zero, and ends the number.
+  const writeOctal = (value: number, at: number, length: number): void => {
     block.write(value.toString(8).padStart(length - 1, "0"), at, "latin1");
   };
   if (Buffer.byteLength(path) > 100) throw new RangeError(`a path is too long for tar: ${path}`);
   block.write(path, 0, "utf8");
-  octal(mode, 100, 8);
-  octal(0, 108, 8);
-  octal(0, 116, 8);
-  octal(size, 124, 12);
-  octal(seconds, 136, 12);
+  writeOctal(mode, 100, 8);
+  writeOctal(0, 108, 8);
+  writeOctal(0, 116, 8);
+  writeOctal(size, 124, 12);
+  writeOctal(unixSeconds, 136, 12);
   // The checksum is computed with spaces in its own field.
   block.write("        ", 148, "latin1");
   block.write(path.endsWith("/") ? "5" : "0", 156, "latin1");

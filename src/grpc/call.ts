@@ -38,22 +38,24 @@ export interface CallHost {
   /** Counts an abandoned call, or stops counting it. */
   onAbandoned(delta: 1 | -1): void;
   /** Asks the client to use a new connection: see `ServerCall.reconnect`. */
-  reconnect(ageMsLeast: number): boolean;
+  reconnect(ageMsMin: number): boolean;
 }
 
 const DEADLINE_EXCEEDED = "context deadline exceeded";
 /** A call with a timeout shorter than this fails at once. */
 const TIMEOUT_MS_MIN = 1e-3;
 
-const UNFINISHED = "grpc: too many unfinished messages";
+const TOO_MANY_UNFINISHED = "grpc: too many unfinished messages";
 
 export class Call
   implements UnaryCall, StreamCall, StreamConsumer, MessageSink, DeadlineEntry, TurnEndListener
 {
+  // `ServerCall` documents these four fields.
   context: unknown = null;
   trace: unknown = null;
   messages: MessageCounts | null = null;
   ended = false;
+  // These three link the call into the server's list of deadlines (deadlines.ts). The slot is -1 while it is not in that list.
   deadlineSlot = -1;
   deadlineNext: DeadlineEntry | null = null;
   deadlinePrevious: DeadlineEntry | null = null;
@@ -61,22 +63,24 @@ export class Call
   readonly #stream: Stream;
   readonly #head: RequestHead;
   readonly #method: Method;
-  readonly #timeout: string | undefined;
+  readonly #timeoutHeader: string | undefined;
   readonly #startMs: number;
+  /** Assembles messages from frames. It is created on demand, so a request that takes the fast path of `onData` needs none. */
   #reader: MessageReader | null = null;
+  /** For a streaming call: the service's side, from `open` until its `onClose` is called. */
   #receiver: StreamReceiver | null = null;
-  /** Unary: the complete request, until the client closes its half of the stream. */
-  #request: Buffer | null = null;
-  /** Unary: whether the handler was called. */
-  #handled = false;
-  #abandoned = false;
-  /** `#onDrained` is called when the stream's queue has shrunk to this many bytes. */
-  #drainedBytes = 0;
-  #onDrained: (() => void) | null = null;
+  /** For a unary call: the complete request, kept until the client closes its half of the stream. */
+  #keptRequest: Buffer | null = null;
+  /** Always false for a streaming call. */
+  #wasHandlerCalled = false;
+  #isAbandoned = false;
+  /** `#drainedCallback` is called when the stream's queue has shrunk to this many bytes. */
+  #drainedAtBytes = 0;
+  #drainedCallback: (() => void) | null = null;
   /** What `expectReply` has added to the connection's backlog, which counts the bytes that are queued for the client. */
   #expectedBytes = 0;
   /** The callback of `onConnectionDrained` that waits for the connection's backlog to shrink; null if none waits. */
-  #onDrainedConnection: (() => void) | null = null;
+  #connectionDrainedCallback: (() => void) | null = null;
 
   constructor(
     host: CallHost,
@@ -89,7 +93,7 @@ export class Call
     this.#stream = stream;
     this.#head = head;
     this.#method = method;
-    this.#timeout = timeout;
+    this.#timeoutHeader = timeout;
     this.#startMs = host.engine.clock.now();
   }
 
@@ -124,11 +128,11 @@ export class Call
   }
 
   header(name: string): string | undefined {
-    if (name === "grpc-timeout") return this.#timeout;
+    if (name === "grpc-timeout") return this.#timeoutHeader;
     return valueIn(this.#head, name);
   }
 
-  /** Starts the deadline and, for streams, calls the service. The request's headers have arrived. */
+  /** Called when the request's headers have arrived. Starts the deadline and, for a streaming call, calls the service. */
   begin(): void {
     const { engine } = this.#host;
     engine.options.observer?.onStart(this.#method, this.#head.path, this);
@@ -136,7 +140,7 @@ export class Call
       this.#finish(this.#head.error.status, this.#head.error.text);
       return;
     }
-    if (this.#timeout !== undefined && !this.#startDeadline(this.#timeout)) return;
+    if (this.#timeoutHeader !== undefined && !this.#startDeadline(this.#timeoutHeader)) return;
     if (this.#method.kind === "unary") return;
     try {
       this.#receiver = this.#method.open(this);
@@ -200,24 +204,25 @@ export class Call
   /** Calls back once, when the queue has shrunk to half of `limitBytes`. The other half is room for the next writes. */
   onDrained(limitBytes: number, callback: () => void): void {
     if (this.ended) return;
-    this.#drainedBytes = limitBytes / 2;
-    if (this.queuedBytes <= this.#drainedBytes) callback();
-    else this.#onDrained = callback;
+    this.#drainedAtBytes = limitBytes / 2;
+    if (this.queuedBytes <= this.#drainedAtBytes) callback();
+    else this.#drainedCallback = callback;
   }
 
   onConnectionDrained(callback: () => void): void {
     if (this.ended) return;
     this.#stopWaitingForConnection();
-    this.#onDrainedConnection = () => {
-      this.#onDrainedConnection = null;
-      this.#callBack(callback);
+    this.#connectionDrainedCallback = () => {
+      this.#connectionDrainedCallback = null;
+      this.#runCallback(callback);
     };
-    this.#stream.backlog.onDrained(this.#onDrainedConnection);
+    this.#stream.backlog.onDrained(this.#connectionDrainedCallback);
   }
 
   #stopWaitingForConnection(): void {
-    if (this.#onDrainedConnection !== null) this.#stream.backlog.forget(this.#onDrainedConnection);
-    this.#onDrainedConnection = null;
+    if (this.#connectionDrainedCallback !== null)
+      this.#stream.backlog.forget(this.#connectionDrainedCallback);
+    this.#connectionDrainedCallback = null;
   }
 
   end(status: Status, text: string): void {
@@ -231,8 +236,8 @@ export class Call
     this.#stream.reset(ErrorCode.refusedStream);
   }
 
-  reconnect(ageMsLeast: number): boolean {
-    return this.#host.reconnect(ageMsLeast);
+  reconnect(ageMsMin: number): boolean {
+    return this.#host.reconnect(ageMsMin);
   }
 
   onData(bytes: Buffer, from: number, end: number): void {
@@ -285,34 +290,32 @@ export class Call
 
   onDeadline(): void {
     if (this.ended) return;
-    const block = statusBlock(
-      Status.deadlineExceeded,
-      DEADLINE_EXCEEDED,
-      !this.#stream.headersSent,
-    );
+    const trailersOnly = !this.#stream.headersSent;
+    const block = statusBlock(Status.deadlineExceeded, DEADLINE_EXCEEDED, trailersOnly);
     this.#abort(Status.deadlineExceeded);
-    // A status behind messages that the client does not read would never arrive.
+    // The status would wait behind the queued messages, which the client may never read. So the stream is reset in that case.
     if (this.#stream.queuedBytes > 0) this.#stream.reset(ErrorCode.cancel);
     else this.#stream.finish(block);
   }
 
+  /** How many bytes of a partly received message have yet to arrive. */
   get missingBytes(): number {
     return this.#reader?.missingBytes ?? 0;
   }
 
   /** Fails the call, because its request arrives too slowly while other requests wait for memory. */
   onOverdue(): void {
-    this.end(Status.resourceExhausted, UNFINISHED);
+    this.end(Status.resourceExhausted, TOO_MANY_UNFINISHED);
   }
 
   onQueueShrunk(): void {
-    const callback = this.#onDrained;
-    if (callback === null || this.ended || this.queuedBytes > this.#drainedBytes) return;
-    this.#onDrained = null;
-    this.#callBack(callback);
+    const callback = this.#drainedCallback;
+    if (callback === null || this.ended || this.queuedBytes > this.#drainedAtBytes) return;
+    this.#drainedCallback = null;
+    this.#runCallback(callback);
   }
 
-  #callBack(callback: () => void): void {
+  #runCallback(callback: () => void): void {
     try {
       callback();
     } catch (error) {
@@ -327,6 +330,7 @@ export class Call
     receiver?.onClose();
   }
 
+  /** Handles one complete message. Returns whether the call is still open, and so wants further messages. */
   onMessage(compressed: boolean, body: Buffer): boolean {
     if (!compressed) this.#deliver(body);
     else if (this.#head.encoding !== Encoding.gzip) {
@@ -356,7 +360,7 @@ export class Call
   /** Counts `bytes` more memory for the request, or fewer if negative. If that is too much, fails the call and returns false. */
   onHold(bytes: number): boolean {
     if (this.#host.hold(this.#stream, bytes)) return true;
-    this.#finish(Status.resourceExhausted, UNFINISHED);
+    this.#finish(Status.resourceExhausted, TOO_MANY_UNFINISHED);
     return false;
   }
 
@@ -374,24 +378,25 @@ export class Call
       }
     } else if (this.#stream.remoteEnded) {
       this.#runHandler(message);
-    } else if (this.#request !== null) {
+    } else if (this.#keptRequest !== null) {
       this.#finish(Status.internal, "grpc: more than one message in a unary request");
     } else if (this.onHold(message.length)) {
-      this.#request = Buffer.from(message);
+      this.#keptRequest = Buffer.from(message);
     }
   }
 
   #runKeptRequest(): void {
-    const request = this.#request;
-    this.#request = null;
+    const request = this.#keptRequest;
+    this.#keptRequest = null;
     if (request !== null) this.#runHandler(request);
-    else if (!this.#handled) this.#finish(Status.internal, "grpc: no message in a unary request");
+    else if (!this.#wasHandlerCalled)
+      this.#finish(Status.internal, "grpc: no message in a unary request");
   }
 
   #runHandler(message: Buffer): void {
     // Ignores a second message in the last frame.
-    if (this.#handled || this.#method.kind !== "unary") return;
-    this.#handled = true;
+    if (this.#wasHandlerCalled || this.#method.kind !== "unary") return;
+    this.#wasHandlerCalled = true;
     try {
       this.#method.handle(this, message);
     } catch (error) {
@@ -420,22 +425,27 @@ export class Call
   }
 
   #finish(status: Status, text: string): void {
-    const block = statusBlock(status, text, !this.#stream.headersSent);
+    const trailersOnly = !this.#stream.headersSent;
+    const block = statusBlock(status, text, trailersOnly);
     this.#close(status, text);
     this.#stream.finish(block);
   }
 
-  /** Ends a call that the client, the deadline or the network has cut short. */
+  /**
+   * Ends a call that the client, the deadline or the network has cut short. If a unary handler is still at work, either calls the
+   * method's `onCancel`, or counts the call as abandoned.
+   */
   #abort(status: Status): void {
-    const wasHandlerCalled = this.#handled;
-    const isWaitingForDrain = this.#onDrainedConnection !== null;
+    const wasHandlerCalled = this.#wasHandlerCalled;
+    const isWaitingForDrain = this.#connectionDrainedCallback !== null;
     this.#close(status);
     if (this.#method.kind !== "unary" || !wasHandlerCalled) return;
     const { onCancel } = this.#method;
     if (onCancel === null) {
-      // The handler waited in `onConnectionDrained`. `#close` has dropped that callback, so the handler will never answer.
+      // If the handler waited in `onConnectionDrained`, `#close` has dropped its callback. The handler will then never answer,
+      // so the connection would count the call forever.
       if (isWaitingForDrain) return;
-      this.#abandoned = true;
+      this.#isAbandoned = true;
       this.#host.onAbandoned(1);
       return;
     }
@@ -451,7 +461,7 @@ export class Call
     this.ended = true;
     const { engine } = this.#host;
     if (this.deadlineSlot >= 0) engine.deadlines.leave(this);
-    this.#onDrained = null;
+    this.#drainedCallback = null;
     this.#stopWaitingForConnection();
     if (this.#expectedBytes > 0) {
       this.#stream.backlog.expectedBytes -= this.#expectedBytes;
@@ -459,7 +469,7 @@ export class Call
       // No bytes were queued, but the backlog has shrunk, so the connection checks whether waiting calls can continue.
       this.#stream.host.onQueued(0);
     }
-    this.#request = null;
+    this.#keptRequest = null;
     this.#reader?.release(this);
     if (this.#receiver !== null) engine.defer(this);
     const { observer } = engine.options;
@@ -473,8 +483,8 @@ export class Call
    * Called when the handler answers a call that has already ended. If the call was abandoned, the connection stops counting it.
    */
   #onLateAnswer(): void {
-    if (!this.#abandoned) return;
-    this.#abandoned = false;
+    if (!this.#isAbandoned) return;
+    this.#isAbandoned = false;
     this.#host.onAbandoned(-1);
   }
 }

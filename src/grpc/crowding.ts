@@ -11,21 +11,23 @@ export interface CrowdingLimits {
 
 export class Crowding {
   readonly #limits: CrowdingLimits;
-  readonly #connections: () => number;
+  readonly #connectionCount: () => number;
 
-  constructor(limits: CrowdingLimits, connections: () => number) {
+  constructor(limits: CrowdingLimits, connectionCount: () => number) {
     this.#limits = limits;
-    this.#connections = connections;
+    this.#connectionCount = connectionCount;
   }
 
   /**
    * Every `crowdedIdleMs`, closes `socket` if the server is crowded and the socket is idle. `wasUnused` tells whether the socket
-   * was idle since the previous check. Returns a function that stops the checks.
+   * was idle since the previous check. Without it, the socket always counts as idle, which suits one that has yet to finish its
+   * handshake. Returns a function that stops the checks.
    */
   watch(socket: Duplex, wasUnused: () => boolean = () => true): () => void {
     const { connectionsMax, crowdedIdleMs } = this.#limits;
     const timer = setInterval(() => {
-      if (wasUnused() && this.#connections() >= connectionsMax * CROWDED_SHARE) socket.destroy();
+      if (wasUnused() && this.#connectionCount() >= connectionsMax * CROWDED_SHARE)
+        socket.destroy();
     }, crowdedIdleMs).unref();
     const stop = (): void => {
       clearInterval(timer);

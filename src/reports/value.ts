@@ -1,6 +1,9 @@
 /**
- * `showValue` formats any stored value as text for people. `applicable` turns a Kubernetes object into a manifest for `kubectl
- * apply`. Neither function rejects, whatever the bytes are.
+ * Decodes stored values for `quorate ctl` and the console. `showValue` formats any value as text for people. `applicable`
+ * prepares an old value for being written back, and turns a Kubernetes object into a manifest for `kubectl apply`. Neither
+ * function rejects, whatever the bytes are.
+ *
+ * A gap is a sentence that tells the user about a part of the value that was left out or could not be decoded.
  */
 import { isUtf8 } from "node:buffer";
 import { uncompressed } from "./kubernetes/compression.ts";
@@ -54,9 +57,14 @@ export async function applicable(
   if (isHidden) return { kind: "unavailable", reason: SECRET_HIDDEN };
   if (format === "encrypted") return { kind: "unavailable", reason: text };
   if (notes !== null) return { kind: "manifest", text: `${text}\n`, notes: [...gaps, ...notes] };
+  // There is no manifest. A gap then means that the value looks like one of Kubernetes, but could not be decoded in full.
   return gaps.length === 0 ? { kind: "raw" } : { kind: "unavailable", reason: gaps.join(" ") };
 }
 
+/**
+ * Tries these forms in turn, after decompressing the value: encrypted, a Kubernetes object, and plain JSON, text, or bytes. With
+ * `isManifest`, an object of a known kind is turned into a manifest.
+ */
 async function decode(
   key: Uint8Array,
   value: Uint8Array,
@@ -64,31 +72,33 @@ async function decode(
   isManifest: boolean,
 ): Promise<Decoded> {
   const bytes = uncompressed(value);
-  const plain = { isHidden: false, manager: null, gaps: [] as string[], notes: null };
+  const defaults = { isHidden: false, manager: null, gaps: [] as string[], notes: null };
   if (bytes === null) {
     // The bytes are hidden by default, because there is no way to tell whether they hold a Secret.
     const text = showsSecrets ? hexDump(Buffer.from(value), TEXT_BYTES_MAX) : UNPACKING_FAILED;
-    return { ...plain, format: "binary", text, gaps: [UNPACKING_FAILED] };
+    return { ...defaults, format: "binary", text, gaps: [UNPACKING_FAILED] };
   }
   const [, provider, version, name] = ENCRYPTED.exec(bytes.toString("latin1", 0, 300)) ?? [];
   if (provider !== undefined) {
-    const by = `${provider} ${version}${name === undefined ? "" : `, "${printable(name)}"`}`;
-    const text = `Encrypted by kube-apiserver (provider ${by}). Only it can read the value.`;
-    return { ...plain, format: "encrypted", text };
+    const providerText = `${provider} ${version}${name === undefined ? "" : `, "${printable(name)}"`}`;
+    const text = `Encrypted by kube-apiserver (provider ${providerText}). Only it can read the value.`;
+    return { ...defaults, format: "encrypted", text };
   }
   const encoding = encodingOf(bytes);
   try {
-    const decoded = encoding && (await decodeKubernetes(encoding, bytes, showsSecrets, isManifest));
-    if (decoded) return decoded;
+    if (encoding !== null) {
+      const decoded = await decodeKubernetes(encoding, bytes, showsSecrets, isManifest);
+      if (decoded !== null) return decoded;
+    }
   } catch {
     // The parser's message is not shown, because it may quote a Secret.
     if (encoding === "kubernetes-protobuf")
-      plain.gaps.push("The value begins like an object of Kubernetes, but cannot be decoded.");
+      defaults.gaps.push("The value begins like an object of Kubernetes, but cannot be decoded.");
   }
   const [format, toText] = plainFormOf(bytes);
   if (!showsSecrets && mayBeSecret(key, bytes, encoding))
-    return { ...plain, format, text: SECRET_HIDDEN, isHidden: true };
-  return { ...plain, format, text: toText() };
+    return { ...defaults, format, text: SECRET_HIDDEN, isHidden: true };
+  return { ...defaults, format, text: toText() };
 }
 
 /** Guesses from the bytes how kube-apiserver has encoded the value; null if the value does not look like a Kubernetes object. */
@@ -109,6 +119,7 @@ async function decodeKubernetes(
   const stored = await decodeObject(format, bytes);
   if (stored === null) return null;
   const { object, isKnownKind } = stored;
+  // The field manager that made the latest change, such as "kubectl-edit".
   const manager = lastManager(object);
   // `kubectl get` hides `managedFields` too. It is longer than the object, and changes with each version.
   delete fieldsAt(object, "metadata")["managedFields"];
@@ -118,10 +129,13 @@ async function decodeKubernetes(
   if (stored.gaps.length > GAPS_MAX)
     gaps.push(`${stored.gaps.length - GAPS_MAX} more fields are left out.`);
   const { yamlText } = await import("./kubernetes/yaml.ts");
-  const text = gaps.map((gap) => `# ${gap}\n`).join("") + yamlText(object).slice(0, -1);
+  const gapComments = gaps.map((gap) => `# ${gap}\n`).join("");
+  // Drops the final line break, which a shown value does not have.
+  const text = gapComments + yamlText(object).slice(0, -1);
   return { format, text, isHidden, manager: manager && printable(manager), gaps, notes };
 }
 
+/** Returns the format of a value that is not shown as a Kubernetes object, and a function that produces its text. */
 function plainFormOf(bytes: Buffer): readonly [ValueFormat, () => string] {
   if (!isUtf8(bytes) || bytes.includes(0)) return ["binary", () => hexDump(bytes, TEXT_BYTES_MAX)];
   const text = bytes.toString();
@@ -146,7 +160,9 @@ function isJson(text: string): boolean {
 function mayBeSecret(key: Uint8Array, bytes: Buffer, encoding: Encoding | null): boolean {
   const path = Buffer.from(key).toString("latin1");
   if (path.startsWith("/registry/secrets/")) return true;
+  // kube-apiserver can be configured with a prefix other than /registry.
   if (encoding !== null && path.includes("/secrets/")) return true;
+  // In protobuf, the kind is near the start. In the other encodings, a few bytes separate the field `kind` from its value.
   if (encoding === "kubernetes-protobuf") return bytes.subarray(0, 64).includes("Secret");
   return bytes.includes("apiVersion") && /kind.{1,8}Secret/s.test(bytes.toString("latin1"));
 }

@@ -14,7 +14,7 @@ import { checkCertificates } from "./follow-certificates.ts";
 import { tlsOf } from "./globals.ts";
 
 /** The oldest etcd version that can be followed. */
-const OLDEST = { major: 3, minor: 4 } as const;
+const OLDEST_VERSION = { major: 3, minor: 4 } as const;
 /** The database size up to which a member takes writes by default. */
 const QUOTA_DEFAULT_BYTES = 2 * 1024 ** 3;
 /** To estimate the duration of a snapshot, it is read until either this size or this time is reached. */
@@ -23,16 +23,17 @@ const SAMPLE_MS = 3_000;
 /**
  * Starting members from a snapshot passes over it this many times: to copy it, to verify it, and to write each member's store.
  */
-const SNAPSHOT_STEPS = 3;
+const SNAPSHOT_PASSES = 3;
 /** The estimated time for the user to run the commands of the restore, and for the members to start. */
-const START_MS = 30_000;
+const RESTORE_OVERHEAD_MS = 30_000;
 /** The cluster's rate of writes is measured for at least this long. */
-const RATE_MS = 2_000;
+const RATE_SAMPLE_MS = 2_000;
 /** A kube-apiserver records its compactions under this key. */
-const KUBERNETES_KEY = "compact_rev_key";
+const KUBERNETES_COMPACTION_KEY = "compact_rev_key";
 /** By default, a kube-apiserver compacts everything older than this. */
-const KUBERNETES_MS = 300_000;
+const KUBERNETES_HISTORY_MS = 300_000;
 
+/** One line of the output. */
 interface Finding {
   readonly name: string;
   readonly text: string;
@@ -47,13 +48,13 @@ export async function check(ctl: Context): Promise<number> {
     endpoints.map((endpoint) => client.maintenance.status({ endpoint })),
   );
   const findings = [
-    versionOf(statuses),
-    sizeOf(statuses),
-    await alarmsOf(client),
-    await contentOf(client),
-    await usersOf(client),
-    ...(await certificatesOf(ctl, client, endpoints)),
-    await historyOf(client, endpoints[0] ?? ""),
+    checkVersions(statuses),
+    checkSize(statuses),
+    await checkAlarms(client),
+    await describeContent(client),
+    await describeUsers(client),
+    ...(await checkTls(ctl, client, endpoints)),
+    await checkHistory(client, endpoints[0] ?? ""),
   ];
   const problems = findings.flatMap(({ problem }) => problem ?? []);
   ctl.show({
@@ -72,22 +73,25 @@ export async function check(ctl: Context): Promise<number> {
   return problems.length === 0 ? Exit.success : Exit.error;
 }
 
-function versionOf(statuses: readonly StatusResponse[]): Finding {
+function checkVersions(statuses: readonly StatusResponse[]): Finding {
   const versions = [...new Set(statuses.map(({ version }) => version))];
-  const old = versions.find((version) => {
+  const tooOld = versions.find((version) => {
     const [major = 0, minor = 0] = version.split(".").map(Number);
-    return major < OLDEST.major || (major === OLDEST.major && minor < OLDEST.minor);
+    return (
+      major < OLDEST_VERSION.major ||
+      (major === OLDEST_VERSION.major && minor < OLDEST_VERSION.minor)
+    );
   });
   const clusters = new Set(statuses.map(({ header }) => header?.clusterId));
   let problem: string | null = null;
   if (clusters.size > 1)
     problem = "the endpoints belong to different clusters: name the members of one";
-  else if (old !== undefined)
-    problem = `version ${old} is older than ${OLDEST.major}.${OLDEST.minor}: upgrade that cluster first`;
+  else if (tooOld !== undefined)
+    problem = `version ${tooOld} is older than ${OLDEST_VERSION.major}.${OLDEST_VERSION.minor}: upgrade that cluster first`;
   return { name: "version", text: versions.join(", "), problem };
 }
 
-function sizeOf(statuses: readonly StatusResponse[]): Finding {
+function checkSize(statuses: readonly StatusResponse[]): Finding {
   const bytes = Math.max(...statuses.map(({ dbSizeInUse, dbSize }) => dbSizeInUse || dbSize));
   return {
     name: "size",
@@ -99,7 +103,7 @@ function sizeOf(statuses: readonly StatusResponse[]): Finding {
   };
 }
 
-async function alarmsOf(client: Client): Promise<Finding> {
+async function checkAlarms(client: Client): Promise<Finding> {
   const alarms = await client.maintenance.alarms();
   const names = alarms.map(({ alarm }) => (alarm === AlarmType.nospace ? "NOSPACE" : "CORRUPT"));
   let problem: string | null = null;
@@ -110,14 +114,14 @@ async function alarmsOf(client: Client): Promise<Finding> {
   return { name: "alarms", text: names.length === 0 ? "none" : names.join(", "), problem };
 }
 
-async function contentOf(client: Client): Promise<Finding> {
+async function describeContent(client: Client): Promise<Finding> {
   const { count, revision } = await client.kv.range({ prefix: "" }, { countOnly: true });
   const leases = await client.leases.list();
   const text = `${count} keys and ${leases.length} leases at revision ${revision}`;
   return { name: "content", text, problem: null };
 }
 
-async function usersOf(client: Client): Promise<Finding> {
+async function describeUsers(client: Client): Promise<Finding> {
   try {
     const { enabled } = await client.auth.status();
     const text = enabled ? "authentication is enabled" : "authentication is off";
@@ -130,7 +134,7 @@ async function usersOf(client: Client): Promise<Finding> {
 }
 
 /** Checks the cluster's certificates. Returns one finding, or none for a cluster without TLS. */
-async function certificatesOf(
+async function checkTls(
   ctl: Context,
   client: Client,
   endpoints: readonly string[],
@@ -154,39 +158,44 @@ async function certificatesOf(
  * Checks that the cluster keeps its history for long enough. The new cluster starts from a snapshot, and then follows from the
  * snapshot's revision, so that revision must not be compacted in the meantime.
  */
-async function historyOf(client: Client, endpoint: string): Promise<Finding> {
+async function checkHistory(client: Client, endpoint: string): Promise<Finding> {
   // Two reads give the rate of writes. Any key would do, but this one also shows whether a kube-apiserver compacts the cluster.
-  const before = await client.kv.range(KUBERNETES_KEY);
+  const firstRead = await client.kv.range(KUBERNETES_COMPACTION_KEY);
   const began = performance.now();
-  const copyMs = await copyTime(client, endpoint);
-  await sleep(Math.max(0, began + RATE_MS - performance.now()));
-  const { revision } = await client.kv.range(KUBERNETES_KEY, { countOnly: true });
+  const downloadMs = await estimateDownloadMs(client, endpoint);
+  await sleep(Math.max(0, began + RATE_SAMPLE_MS - performance.now()));
+  const { revision } = await client.kv.range(KUBERNETES_COMPACTION_KEY, { countOnly: true });
   const oldest = await oldestRevision(client, revision);
-  const revisionsPerMs = (revision - before.revision) / (performance.now() - began);
+  const revisionsPerMs = (revision - firstRead.revision) / (performance.now() - began);
   // Estimates how far back the history reaches, from its length and the current rate of writes. No limit is known if the cluster
   // has never compacted, or if nothing is written.
   const historyMs =
     oldest === 1 || revisionsPerMs === 0 ? Infinity : (revision - oldest) / revisionsPerMs;
-  const isKubernetes = before.count > 0;
-  const keptMs = isKubernetes ? Math.min(historyMs, KUBERNETES_MS) : historyMs;
-  const kept = Number.isFinite(keptMs) ? `the last ${rounded(keptMs)}` : "everything so far";
-  const neededMs = START_MS + copyMs * SNAPSHOT_STEPS;
+  const isKubernetes = firstRead.count > 0;
+  const keptMs = isKubernetes ? Math.min(historyMs, KUBERNETES_HISTORY_MS) : historyMs;
+  const keptText = Number.isFinite(keptMs)
+    ? `the last ${wholeSecondsText(keptMs)}`
+    : "everything so far";
+  const neededMs = RESTORE_OVERHEAD_MS + downloadMs * SNAPSHOT_PASSES;
+  const kubernetesAdvice = isKubernetes
+    ? ", with a larger --etcd-compaction-interval of the kube-apiservers"
+    : "";
   return {
     name: "history",
-    text: `has ${kept}; a snapshot takes about ${rounded(copyMs)}`,
+    text: `has ${keptText}; a snapshot takes about ${wholeSecondsText(downloadMs)}`,
     problem:
       neededMs < keptMs
         ? null
-        : `starting members from a snapshot takes about ${rounded(neededMs)}, and revisions are compacted sooner than that: compact less often${isKubernetes ? ", with a larger --etcd-compaction-interval of the kube-apiservers" : ""}`,
+        : `starting members from a snapshot takes about ${wholeSecondsText(neededMs)}, and revisions are compacted sooner than that: compact less often${kubernetesAdvice}`,
   };
 }
 
-function rounded(ms: number): string {
+function wholeSecondsText(ms: number): string {
   return durationText(Math.ceil(ms / 1000) * 1000);
 }
 
 /** Estimates how many milliseconds the download of a snapshot takes, by reading its beginning. */
-async function copyTime(client: Client, endpoint: string): Promise<number> {
+async function estimateDownloadMs(client: Client, endpoint: string): Promise<number> {
   const began = performance.now();
   let bytes = 0;
   for await (const piece of client.maintenance.snapshot({ endpoint })) {
@@ -207,7 +216,7 @@ async function oldestRevision(client: Client, newest: number): Promise<number> {
   while (readable - compacted > 1) {
     const revision = Math.floor((compacted + readable) / 2);
     try {
-      await client.kv.range(KUBERNETES_KEY, { revision, countOnly: true });
+      await client.kv.range(KUBERNETES_COMPACTION_KEY, { revision, countOnly: true });
       readable = revision;
     } catch (thrown) {
       if (!(thrown instanceof CompactedError)) throw thrown;

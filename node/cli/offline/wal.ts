@@ -32,7 +32,7 @@ export const COMMAND = command({
       const device = new ReadOnlyDevice(dataDir.wal);
       bytes = device.list().reduce((sum, name) => sum + device.sizeOf(name), 0);
       recovered = recoverReadOnly(device, dataDir.readIdentity());
-      await checkGap(dataDir, recovered);
+      await throwIfGapLosesData(dataDir, recovered);
     } finally {
       await lock.close();
     }
@@ -54,10 +54,10 @@ export const COMMAND = command({
 });
 
 /**
- * Throws if the log has a gap, unless the gap is harmless. `map.first` is the first entry after the gap. If the store has applied
- * all entries before that one, the missing entries are no longer needed.
+ * A gap means that entries are missing in the middle of the log, as can happen in a copy of a running member's directory. The
+ * usable log then begins after the gap, at `map.first`. That is harmless only if the store has applied all earlier entries.
  */
-async function checkGap(dataDir: DataDir, { gap, map }: Recovered): Promise<void> {
+async function throwIfGapLosesData(dataDir: DataDir, { gap, map }: Recovered): Promise<void> {
   if (gap === null) return;
   const state = await readClosedState(dataDir.storePath()).catch(() => null);
   if (state === null || state.appliedIndex < map.first - 1) throw gap.error;

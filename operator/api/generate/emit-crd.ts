@@ -82,9 +82,9 @@ export function rootSchema({ doc, rules, spec, status }: ResourceSchema): Schema
 
 function schemaOf(node: Node): Schema {
   return {
-    ...typeOf(node),
+    ...typeKeywordsOf(node),
     description: node.doc,
-    ...(node.value === undefined ? {} : { default: wholeDefault(node, node.value) }),
+    ...(node.value === undefined ? {} : { default: completeDefault(node, node.value) }),
     ...withRules(rulesOf(node)),
   };
 }
@@ -93,7 +93,8 @@ function schemaOf(node: Node): Schema {
  * Returns the default to write into the CRD. For an object, that includes the defaults that the API server stores for its fields,
  * because the API server validates a default exactly as it is written.
  */
-function wholeDefault(node: Node, value: Json): Json {
+function completeDefault(node: Node, value: Json): Json {
+  // "kept" leaves out the `implied` defaults, which only the operator uses.
   const storedDefaults = "kept";
   return node.kind === "object" ? fillIn(node, value as JsonObject, storedDefaults) : value;
 }
@@ -120,7 +121,8 @@ function withRules(rules: readonly Rule[]): Schema {
   };
 }
 
-function typeOf(node: Node): Schema {
+/** Returns the part of a node's schema that depends on its kind: the type, the bounds, and the schemas of its items or fields. */
+function typeKeywordsOf(node: Node): Schema {
   switch (node.kind) {
     case "string": {
       const { enum: values, format, minLength, maxLength } = node;
@@ -137,7 +139,7 @@ function typeOf(node: Node): Schema {
         "x-kubernetes-int-or-string": true,
         anyOf: [{ type: "integer" }, { type: "string" }],
         maxLength: QUANTITY_LENGTH_MAX,
-        // A quantity with `minimum` has no CEL rule for its format, so a pattern checks the format.
+        // `minimum` is meant for quantities that cannot have CEL rules (see `QuantityNode`), so a pattern checks their format.
         ...(node.minimum === undefined
           ? {}
           : { minimum: node.minimum, pattern: QUANTITY_FORM.source }),
@@ -188,7 +190,6 @@ function objectSchema({ fields, atomic }: ObjectNode): Schema {
   });
 }
 
-/** Removes undefined properties. */
 function withoutUndefined(schema: Schema): Schema {
   return Object.fromEntries(Object.entries(schema).filter(([, value]) => value !== undefined));
 }

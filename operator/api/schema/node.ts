@@ -23,12 +23,13 @@ export interface Rule {
 export interface Common {
   /** The description, which `kubectl explain` shows. */
   readonly doc: string;
-  /** Default that the API server stores in the object if the field is absent. */
+  /** The stored default: the API server writes it into the object if the field is absent. */
   readonly value?: Json;
   /**
-   * Default that the operator uses if the field is absent, and that is not stored. Use it for mutually exclusive fields, where a
-   * stored default would conflict with the user's later choice. Also use it if the operator may choose another value, because the
-   * operator cannot tell a stored default from the user's choice. The description must state this default.
+   * The implied default: the operator uses it if the field is absent, but it is never stored. The description must state it. Use
+   * it instead of `value` in two cases:
+   * - The field excludes another field. A stored default would conflict with the user's later choice of that other field.
+   * - The operator may choose another value. It could not tell a stored default from the user's choice.
    */
   readonly implied?: Json;
   /** The user must set the field. A field that has neither `required` nor `value` can be absent. */
@@ -36,9 +37,11 @@ export interface Common {
   readonly rules?: readonly Rule[];
 }
 
-/** A regular expression (RE2) for the whole string, and the message if it does not match. */
+/** The required format of a string. */
 export interface Pattern {
+  /** A regular expression (RE2) for the whole string. */
   readonly regex: string;
+  /** The error that the user sees if the string does not match. */
   readonly says: string;
 }
 

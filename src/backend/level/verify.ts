@@ -1,6 +1,10 @@
 /**
- * Reads the files of a store in use, without LevelDB, and compares all their checksums. LevelDB itself does not do that: it may
- * even copy a damaged block in a compaction and write a valid checksum for it.
+ * Verifies all checksums in LevelDB's files, for the scrub and for a start after a crash that damage may have caused. It reads
+ * the files directly, even while the store is in use. LevelDB itself does not verify them all: it may even copy a damaged block
+ * in a compaction and write a valid checksum for it.
+ *
+ * LevelDB's manifest lists the table files. A table consists of data blocks, filter blocks, an index block that locates the data
+ * blocks, a metaindex block that locates the filter blocks, and a footer that locates those two.
  */
 import { open, type FileHandle } from "node:fs/promises";
 
@@ -12,7 +16,8 @@ import { QuorateError } from "../../base/errors.ts";
 
 /** Size of one read: less than a millisecond of work. */
 const CHUNK_BYTES = 128 * 1024;
-const EVERYTHING = new Uint8Array(0);
+/** With this as the key to start from, `readHandles` skips no block. */
+const LOWEST_KEY = new Uint8Array(0);
 
 /**
  * Checks the manifest and all tables, except tables that LevelDB replaces meanwhile. Yields the size of each part after it was
@@ -32,8 +37,8 @@ export async function* verifyFiles(
       throw new QuorateError("corruption", `${manifest} is damaged: its last record is incomplete`);
     }
   }
-  for (const run of await readRuns(directory)) {
-    for (const table of run) yield* verifyTable(table);
+  for (const tables of await readRuns(directory)) {
+    for (const table of tables) yield* verifyTable(table);
   }
 }
 
@@ -42,26 +47,27 @@ async function* verifyTable(table: LiveTable): AsyncGenerator<number, void> {
   try {
     file = await open(table.path, "r");
   } catch (error) {
+    // LevelDB has replaced the table since the manifest was read.
     if (error instanceof Error && "code" in error && error.code === "ENOENT") return;
     throw error;
   }
   try {
     const { metaindex, index } = await readFooter(file, table);
     for (const handle of [index, metaindex]) yield await verifyBlocks(file, table, [handle]);
-    for (const filter of await readHandles(file, table, metaindex, EVERYTHING)) {
+    for (const filter of await readHandles(file, table, metaindex, LOWEST_KEY)) {
       yield await verifyBlocks(file, table, [filter]);
     }
-    let together: BlockHandle[] = [];
-    let bytes = 0;
-    for (const handle of await readHandles(file, table, index, EVERYTHING)) {
-      together.push(handle);
-      bytes += handle.size + TRAILER_BYTES;
-      if (bytes < CHUNK_BYTES) continue;
-      yield await verifyBlocks(file, table, together);
-      together = [];
-      bytes = 0;
+    let chunk: BlockHandle[] = [];
+    let chunkBytes = 0;
+    for (const handle of await readHandles(file, table, index, LOWEST_KEY)) {
+      chunk.push(handle);
+      chunkBytes += handle.size + TRAILER_BYTES;
+      if (chunkBytes < CHUNK_BYTES) continue;
+      yield await verifyBlocks(file, table, chunk);
+      chunk = [];
+      chunkBytes = 0;
     }
-    if (together.length > 0) yield await verifyBlocks(file, table, together);
+    if (chunk.length > 0) yield await verifyBlocks(file, table, chunk);
   } finally {
     await file.close();
   }
@@ -81,7 +87,7 @@ async function verifyBlocks(
   for (const { offset, size } of blocks) {
     const at = offset - from;
     if (at < 0) throw damaged(table, "its blocks are not in order");
-    // The CRC covers the block and the byte with its compression type.
+    // The CRC covers the block and the byte with its compression type. LevelDB stores it in a masked form.
     const crcAt = at + size + 1;
     if (unmask(bytes.readUInt32LE(crcAt)) !== crc32c(bytes.subarray(at, crcAt))) {
       throw damaged(table, `the checksum of the block at offset ${offset} does not match`);

@@ -1,4 +1,7 @@
-/** Streams of snapshots: count, hash, compress, decompress and verify bytes in bounded memory. */
+/**
+ * The stages through which a snapshot streams in a backup or restore. They count, hash, compress, decompress, and verify bytes in
+ * bounded memory. A parameter `what` names the snapshot in error messages.
+ */
 import { type Hash, createHash } from "node:crypto";
 import { Readable, pipeline } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
@@ -13,7 +16,7 @@ type Bytes = AsyncIterable<Uint8Array>;
 const GZIP_LEVEL = 3;
 const CHUNK_BYTES = 256 * 1024;
 export const DIGEST_BYTES = 32;
-/** The size of etcd's database file is a multiple of this; the digest follows. */
+/** A snapshot is etcd's database file, whose size is a multiple of this, followed by its SHA-256 digest. */
 const SECTOR_BYTES = 512;
 const GZIP_MAGIC: readonly [number, number] = [0x1f, 0x8b];
 
@@ -50,6 +53,7 @@ export async function* checkedSnapshot(
   let tail: Uint8Array = new Uint8Array();
   for await (const chunk of source) {
     bytes += chunk.length;
+    // A long chunk has the whole new tail, so the old tail can be hashed. A short chunk is joined to the old tail instead.
     const replacesTail = chunk.length >= DIGEST_BYTES;
     const unhashed = replacesTail ? chunk : Buffer.concat([tail, chunk]);
     if (replacesTail) hash.update(tail);
@@ -67,7 +71,7 @@ export async function* checkedSnapshot(
 
 export function compressed(source: Bytes): Bytes {
   const gzip = createGzip({ level: GZIP_LEVEL, chunkSize: CHUNK_BYTES });
-  return through(source, gzip);
+  return pipeThrough(source, gzip);
 }
 
 /** Decompresses gzip, recognized by its first bytes; passes other data through. Throws "SnapshotDamaged" for incomplete gzip. */
@@ -78,13 +82,15 @@ export async function* decompressed(
   const chunks = source[Symbol.asyncIterator]();
   const first = await readAtLeast(chunks, GZIP_MAGIC.length);
   const all = prepend(first, chunks);
-  if (first[0] !== GZIP_MAGIC[0] || first[1] !== GZIP_MAGIC[1]) return yield* all;
+  const isGzip = first[0] === GZIP_MAGIC[0] && first[1] === GZIP_MAGIC[1];
+  if (!isGzip) return yield* all;
   const gunzip = createGunzip({ chunkSize: CHUNK_BYTES });
   try {
-    yield* through(all, gunzip);
+    yield* pipeThrough(all, gunzip);
   } catch (thrown) {
     const code = thrown instanceof Error && "code" in thrown ? String(thrown.code) : "";
-    if (!code.startsWith("Z_") && code !== "ERR_TRAILING_JUNK_AFTER_STREAM_END") throw thrown;
+    const isGzipError = code.startsWith("Z_") || code === "ERR_TRAILING_JUNK_AFTER_STREAM_END";
+    if (!isGzipError) throw thrown;
     const reason = thrown instanceof Error ? thrown.message : code;
     throw new TransferError("SnapshotDamaged", `${what} is not valid gzip: ${reason}`, thrown);
   }
@@ -113,8 +119,11 @@ async function* prepend(
   }
 }
 
-/** Errors of the source are passed on unchanged. */
-function through(source: Bytes, transform: NodeJS.ReadWriteStream): Bytes {
+/**
+ * Returns the output of `transform`. Errors reach the reader of that output, so the pipeline's callback ignores them. Errors of
+ * the source are passed on unchanged.
+ */
+function pipeThrough(source: Bytes, transform: NodeJS.ReadWriteStream): Bytes {
   const stream = pipeline(Readable.from(source, { objectMode: false }), transform, () => {});
   return stream as unknown as Bytes;
 }

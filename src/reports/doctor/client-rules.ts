@@ -1,4 +1,7 @@
-/** Finds the clients that fail or wait although the cluster is not at fault, such as those whose requests are too large. */
+/**
+ * Rules of `doctor` that find the clients that fail or wait although the cluster is not at fault, such as those whose requests
+ * are too large.
+ */
 import { isServerError } from "../../api/api-errors.ts";
 import { assertDefined } from "../../base/assert.ts";
 import { span } from "../../base/time-text.ts";
@@ -14,6 +17,7 @@ import { clientText, counted, list } from "./words.ts";
 const KEEPS_FAILING = { calls: 5, forMs: 20_000, pauseMsMax: 60_000 };
 const LONG_LOCK_WAIT_MS = 30_000;
 
+/** Returns a fault if a client has been waiting for a lock for a long time. */
 export function lockFaults(evidence: Evidence): Fault[] {
   const { lockWaitMs: waitMs = 0 } = evidence;
   if (waitMs < LONG_LOCK_WAIT_MS) return [];
@@ -23,27 +27,31 @@ export function lockFaults(evidence: Evidence): Fault[] {
 }
 
 /**
- * Returns a fault for each run of calls that one client made to one method, and that failed with the same error. A run that is
- * too short has no severity, so it is no finding. The summary at the end of the report only mentions the latest such runs.
+ * Returns a fault for each series of calls that one client made to one method, and that failed with the same error. A series that
+ * is too short gets the severity null. It is then not a finding of its own, but the summary at the end of the report mentions the
+ * latest such series.
  */
 export function clientFaults(evidence: Evidence): Fault[] {
   const failures = evidence.events
     .filter(({ kind, cause }) => kind === "failedCalls" && !isServerError(cause))
     .map((event) => ({ ...event, ...periodOf(event, evidence) }));
-  const byClient = Map.groupBy(failures, ({ cause, method, address, user }) =>
+  const bySubject = Map.groupBy(failures, ({ cause, method, address, user }) =>
     JSON.stringify([cause, method, address, user]),
   );
-  return [...byClient].flatMap(([subject, alike]) =>
-    runsOf(alike, KEEPS_FAILING.pauseMsMax).map((run): Fault => {
-      const first = assertDefined(run[0], "a run is not empty");
-      const { fromMs, untilMs, isOngoing } = joined(run);
-      const count = sum(run, (event) => event.count);
+  return [...bySubject].flatMap(([subject, sameFailures]) =>
+    runsOf(sameFailures, KEEPS_FAILING.pauseMsMax).map((series): Fault => {
+      const first = assertDefined(series[0], "a run is not empty");
+      const { fromMs, untilMs, isOngoing } = joined(series);
+      const count = sum(series, (event) => event.count);
       const isLasting = count >= KEEPS_FAILING.calls && untilMs - fromMs >= KEEPS_FAILING.forMs;
       // A client also cancels a call whose result it no longer needs.
       const severity = isLasting && first.cause !== "cancelled" ? "warning" : null;
-      const failing = severity === null ? "failed" : `${isOngoing ? "keeps" : "kept"} failing`;
-      const calls = `${counted(count, "call")}${first.method && `, such as ${first.method},`}`;
-      const members = list(run.map(({ member }) => member));
+      const keeps = isOngoing ? "keeps" : "kept";
+      const failing = severity === null ? "failed" : `${keeps} failing`;
+      // Empty if the event names no method.
+      const suchAsMethod = first.method && `, such as ${first.method},`;
+      const calls = `${counted(count, "call")}${suchAsMethod}`;
+      const members = list(series.map(({ member }) => member));
       const cause = `${clientText(first)} ${failing} with ${errorText(first.cause)}: ${calls} to ${members} in ${span(untilMs - fromMs)}.`;
       const period = { fromMs, untilMs, isOngoing, weight: count };
       return { ...period, kind: "failingClient", member: null, subject, severity, cause };

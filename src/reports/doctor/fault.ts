@@ -18,20 +18,31 @@ export interface Fault extends Period {
   readonly kind: FaultKind;
   readonly member: string | null;
   /**
-   * For a fault without a member: the members at the ends of the affected links. Faults of different links are separate findings.
+   * For a fault of network links, whose `member` is null: the members at the ends of those links. Faults of different links
+   * become separate findings.
    */
   readonly ends?: readonly string[];
-  /** Tells apart the faults of one kind if their member or links do not. */
+  /**
+   * What the fault is about, such as one client. Faults of one kind are merged only if they have the same subject, which by
+   * default is their `member` or their `ends`.
+   */
   readonly subject?: string;
-  /** Null if the fault is too small to be reported, unless it explains something. */
+  /** Null for a minor fault, which becomes a finding only if it explains an effect, such as an election or failed calls. */
   readonly severity: "problem" | "warning" | null;
+  /** The text that tells the user what was observed. */
   readonly cause: string;
   /** `effect` and `remedy` replace the default texts of the fault's kind. */
   readonly effect?: string;
   readonly remedy?: string;
-  /** If a fault is repeated, the repetition with the highest weight is described. */
+  /**
+   * How large the fault is, such as its number of failed calls. Among equally severe repetitions, the finding describes the
+   * largest.
+   */
   readonly weight?: number;
-  /** For a series of waits: the duration of the longest one. 0 if the fault has no single wait that could cause an election. */
+  /**
+   * For a series of waits, such as slow disk writes: the duration of the longest one. A minor fault can explain an election only
+   * if this is long or absent, so 0 rules that out.
+   */
   readonly worstMs?: number;
   /** For a series of pauses: the longest one, and the total duration of the others, whose times are not recorded. */
   readonly pauses?: { readonly longest: Period; readonly othersMs: number };
@@ -40,22 +51,27 @@ export interface Fault extends Period {
   /** Whether another fault probably causes this one. If absent, the kind decides. */
   readonly isSymptom?: boolean;
   /**
-   * A second kind of fault that the report must not list under "Nothing found". For example, a partition that was caused by
-   * certificates has "certificate" here.
+   * A second kind that counts as found because of this fault. Under "Nothing found", the report lists what it has checked without
+   * finding a fault. A partition that was caused by certificates has "certificate" here, which keeps that kind off the list.
    */
   readonly related?: FaultKind;
 }
 
-/** A member keeps an event open for a while in case it goes on. One that has not grown for this long counts as over. */
+/**
+ * A member keeps marking an event as ongoing for a while, in case it continues. After this long without growth, it counts as
+ * over.
+ */
 const QUIET_MS = 5_000;
 
-/** The period of a fault that the members' present state shows, and that has lasted `forMs`. Without `forMs`, it is undated. */
+/**
+ * Returns the period of a fault that is present now, and began `forMs` ago. Without `forMs`, its start is unknown (`isUndated`).
+ */
 export function now({ unixMs }: Evidence, forMs: number | null = null): Period & Partial<Fault> {
   const fromMs = unixMs - (forMs ?? 0);
   return { fromMs, untilMs: unixMs, isOngoing: true, isUndated: forMs === null };
 }
 
-/** The period of an alarm that is raised now. */
+/** Returns the period of an active alarm of this type. It is undated if no event says when the alarm was raised. */
 export function sinceRaised(evidence: Evidence, type: string): ReturnType<typeof now> {
   const raised = evidence.events.findLast(
     ({ kind, cause }) => kind === "alarmRaised" && cause === type,
@@ -69,10 +85,12 @@ export function periodOf(event: ShownEvent, { unixMs }: Evidence): Period {
   return { fromMs: event.unixMs, untilMs, isOngoing };
 }
 
+/** Whether the periods overlap, or lie at most `slackMs` apart. */
 export function overlaps(a: Period, b: Period, slackMs: number): boolean {
   return a.fromMs <= b.untilMs + slackMs && b.fromMs <= a.untilMs + slackMs;
 }
 
+/** Returns the shortest period that covers all the periods. There must be at least one. */
 export function joined(periods: readonly Period[]): Period {
   return periods.reduce((all, one) => ({
     fromMs: Math.min(all.fromMs, one.fromMs),
@@ -81,7 +99,7 @@ export function joined(periods: readonly Period[]): Period {
   }));
 }
 
-/** Sorts the items by time, and groups those that follow each other with gaps of at most `gapMs`. */
+/** Sorts the items by time, and splits them into series. A new series begins after a pause of more than `gapMs`. */
 export function runsOf<Item extends Period>(items: readonly Item[], gapMs: number): Item[][] {
   const runs: Item[][] = [];
   let untilMs = Number.NEGATIVE_INFINITY;
@@ -98,6 +116,7 @@ export function involves({ member, ends = [] }: Fault, name: string): boolean {
   return member === name || ends.includes(name);
 }
 
+/** Returns the names of the voting members, and how many of them form a quorum. */
 export function quorumOf({ members }: Evidence): { voters: string[]; needed: number } {
   const voters = members.filter(({ isLearner }) => !isLearner).map(({ name }) => name);
   return { voters, needed: Math.floor(voters.length / 2) + 1 };

@@ -1,4 +1,4 @@
-/** Values and their differences, as text. */
+/** The console's components that show a key's value, and its difference from the previous version. */
 import type { ComponentChildren, VNode } from "preact";
 import { useMemo } from "preact/hooks";
 import type { ValueDiff } from "../../../../src/reports/history-report.ts";
@@ -8,8 +8,11 @@ import { Gaps } from "../base/states.tsx";
 
 /** A value with more lines than this is rendered as one text node, without colors and line numbers. */
 const COLORED_LINES_MAX = 2_000;
-/** The indentation, and the name of a field in JSON or YAML. */
+/**
+ * Matches a line of JSON or YAML that begins with a field. The groups are the indentation, with any list dashes, and the name.
+ */
 const FIELD = /^([ -]{0,200})("[^"]{0,200}"|[\w./-]{1,200})(?=:(?: |$))/;
+/** The CSS class for a line of a unified diff, by its first character. */
 const DIFF_CLASSES: Readonly<Record<string, string>> = {
   "+": "added",
   "-": "removed",
@@ -29,13 +32,14 @@ export const FORMAT_NAMES: Readonly<Record<ValueFormat, string>> = {
 export function Value({ value }: { readonly value: ShownValue }): VNode {
   const { text, format, isCut, isHidden, gaps } = value;
   const content = useMemo(() => {
+    // Splits off at most one line more than the limit, which is enough to tell that the value exceeds it.
     const lines = text.split("\n", COLORED_LINES_MAX + 1);
     if (format === "binary") return <div class="dump">{text}</div>;
     if (lines.length > COLORED_LINES_MAX) return <div>{text}</div>;
     const hasFields = format === "json" || format.startsWith("kubernetes");
     return lines.map((line, at) => (
       <div key={at} class="line">
-        {hasFields ? colored(line) : line}
+        {hasFields ? withColoredField(line) : line}
       </div>
     ));
   }, [text, format]);
@@ -81,7 +85,7 @@ export function Diff({ diff: { lines, isCut } }: { readonly diff: ValueDiff }): 
   );
 }
 
-function colored(line: string): ComponentChildren {
+function withColoredField(line: string): ComponentChildren {
   const [found, indentation, name] = FIELD.exec(line) ?? [];
   if (found === undefined) return line;
   return (
