@@ -1,6 +1,7 @@
 /**
  * The state that `admission.ts` keeps about one peer, to detect members that run on an empty or outdated disk. Most of it comes
- * from the standing in the peer's handshakes, which describes the peer's disk and its run (one lifetime of its process).
+ * from the peer's handshakes. Each handshake has a *standing*, which describes the peer's disk and its run (one lifetime of its
+ * process). A run has a number, which the peer counts on its disk, and an ID, which tells two runs with the same number apart.
  */
 import type { Handshake, Standing } from "../../src/api/gen/peer.ts";
 import { runIdOf } from "./forgotten.ts";
@@ -11,22 +12,36 @@ export const RUNNING_MS = 3_000;
 export class KnownPeer {
   /** The last accepted handshake. The messages that follow it are passed to Raft. */
   heard: Handshake | null = null;
-  /** The stream of that handshake, while it is open. */
+  /** The stream on which that handshake arrived, while it is open. It is only compared with other streams. */
   stream: object | null = null;
+  /** When that handshake was accepted, by `performance.now()`. */
   heardAtMs = 0;
-  /** The peer's last handshake, if it showed that the two logs may conflict, so that no Raft messages may pass. */
+  /**
+   * The peer's last handshake, if it showed that the two logs may have different entries under the same term and index. While
+   * this is set, no Raft messages of the peer are accepted.
+   */
   apart: Handshake | null = null;
-  /** The peer has answered this member's handshake, or could not be reached. */
+  /** Whether the peer has answered this member's handshake, or could not be reached. A starting member waits for either. */
   isTried = false;
-  /** Whether this member has asked the peer for its member list. Only a member that has never heard of a leader asks. */
+  /**
+   * Whether this member has asked the peer for its member list, which shows whether this member has run before. Only a member
+   * that has never heard of a leader asks, because it is either new or has lost its whole disk.
+   */
   asked: "no" | "pending" | "done" = "no";
-  /** The peer has recorded this member's current run. If it later reports another run, that run is newer than this disk. */
+  /**
+   * Whether the peer has reported a sighting of this member's current run. If it later reports a sighting of another run, that
+   * run came after this one, so this member's disk is outdated.
+   */
   knowsThisRun = false;
-  /** When the peer first and last reported that it hears another process with this member's id. */
+  /**
+   * When the peer first and last reported that it is connected to another process with this member's ID. Null if it no longer
+   * reports that. If the reports go on for too long, this member exits.
+   */
   contested: { readonly firstMs: number; readonly lastMs: number } | null = null;
-  /** The ID of the peer's last suspension that this member, as the leader, has announced to be over. */
+  /** The last `suspension` of the peer whose end this member has announced as the leader. Each end is announced only once. */
   reinstated = 0n;
 
+  /** Whether the peer has an open stream and has recently sent a handshake. */
   get isRunning(): boolean {
     return this.stream !== null && performance.now() - this.heardAtMs < RUNNING_MS;
   }
@@ -47,9 +62,10 @@ export class KnownPeer {
   }
 
   /**
-   * Whether the peer is suspended, and `standing` is from the same run with the same number. If such a standing reports no
-   * suspension, it was sent before the suspension and has arrived late, because a member raises its run number when a suspension
-   * ends.
+   * Whether the peer is suspended, and `standing` has the same run ID and run number as the handshake that reported this.
+   *
+   * A member raises its run number when its suspension ends. So if such a standing reports no suspension, the suspension is not
+   * over: the standing was sent before it began, and has arrived late.
    */
   isSuspendedSince(standing: Standing): boolean {
     const isSameRun =

@@ -1,4 +1,4 @@
-/** Computes the report for each route in `api.ts`. */
+/** The server side of the web console: computes the report for each route in `api.ts`, by calling the cluster as a client. */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Client, TlsOptions } from "../../src/client/client.ts";
 import { diagnose } from "../../src/reports/doctor.ts";
@@ -23,7 +23,8 @@ const VERSIONS_MAX = 50;
 const VERSIONS_BYTES_MAX = 4 * 1024 * 1024;
 /** A count of the usage is reused until it is this old. Each count costs a member processor time, and a page asks repeatedly. */
 const USAGE_AGE_MS = 30_000;
-const SINCE_DEFAULT_MS = 86_400_000;
+/** How far back a report looks if the query has no `since`. */
+const PERIOD_DEFAULT_MS = 86_400_000;
 
 /** The connection and the settings of the user who has started the console. */
 export interface Viewer {
@@ -103,8 +104,12 @@ export async function answer(
 }
 
 /**
- * Returns one page of a key's versions, newest first. Each version has a command that restores it. The command of a deletion
- * restores the version before the deletion.
+ * Returns one page of a key's versions, newest first, each with a command that restores it. The command of a deletion restores
+ * the version before the deletion.
+ *
+ * A command names the last revision at which the key had that version, because the revision at which it was written may already
+ * be compacted. For example, take a key that was put at revisions 5 and 9, and deleted at 12. The command of the first put names
+ * revision 8. Those of the second put and of the deletion both name 11.
  */
 async function listVersions(
   { client, undoCommand, signal }: Request,
@@ -117,28 +122,30 @@ async function listVersions(
     const isNewest = at === 0 && beforeRevision === null;
     const isOldest = at === report.versions.length - 1 && report.nextBeforeRevision === null;
     const isDeletion = version.kind === "deleted";
-    // The version before the oldest change was compacted, so that deletion cannot be undone.
+    // If the oldest known change is a deletion, the version that it deleted was compacted, and cannot be restored.
     if (isDeletion && isOldest) return { ...version, undoCommand: null };
-    const nextChangeAt = report.versions[at - 1]?.revision ?? beforeRevision;
+    // On a later page, the change after the first entry is the last entry of the previous page, at `beforeRevision`.
+    const nextChangeRevision = report.versions[at - 1]?.revision ?? beforeRevision;
     // The revision that deleted or replaced the version to restore; null for the current version.
-    const endedAt = isDeletion ? version.revision : nextChangeAt;
-    if (!endedAt) return { ...version, undoCommand: null };
+    const endRevision = isDeletion ? version.revision : nextChangeRevision;
+    if (!endRevision) return { ...version, undoCommand: null };
+    // Undoing the key's latest change replaces no value if that change is a deletion.
     const overwrites = !(isDeletion && isNewest);
-    // Name the last revision that had the version, because the one at which it was written may already be compacted.
-    return { ...version, undoCommand: undoCommand(report.key.text, endedAt - 1, overwrites) };
+    return { ...version, undoCommand: undoCommand(report.key.text, endRevision - 1, overwrites) };
   });
   return { ...report, versions };
 }
 
+/** The parameters in the URL of a request. Reading an invalid one throws a "configuration" error. */
 class Query {
-  readonly #given: URLSearchParams;
+  readonly #parameters: URLSearchParams;
 
-  constructor(given: URLSearchParams) {
-    this.#given = given;
+  constructor(parameters: URLSearchParams) {
+    this.#parameters = parameters;
   }
 
   get sinceUnixMs(): number {
-    return this.number("since") ?? Date.now() - SINCE_DEFAULT_MS;
+    return this.number("since") ?? Date.now() - PERIOD_DEFAULT_MS;
   }
 
   get key(): Uint8Array {
@@ -154,17 +161,17 @@ class Query {
   }
 
   get by(): UsageBy | undefined {
-    const by = this.#given.get("by") ?? undefined;
+    const by = this.#parameters.get("by") ?? undefined;
     if (by === undefined || by === "prefix" || by === "resource" || by === "namespace") return by;
     throw new QuorateError("configuration", `by=${by} is not prefix, resource, or namespace`);
   }
 
   bytes(name: string): Uint8Array {
-    return fromPrintable(this.#given.get(name) ?? "");
+    return fromPrintable(this.#parameters.get(name) ?? "");
   }
 
   number(name: string): number | null {
-    const text = this.#given.get(name);
+    const text = this.#parameters.get(name);
     if (text === null) return null;
     if (/^\d{1,15}$/.test(text)) return Number(text);
     throw new QuorateError("configuration", `${name}=${text} is not a whole number`);

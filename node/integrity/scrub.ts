@@ -31,42 +31,45 @@ export interface ScrubContext {
 type DamageHandler = (error: QuorateError) => unknown;
 
 /** Share of one processor that an ordinary scrub uses. With the overhead of each step, the total is 2 % at most. */
-const SHARE = 0.0125;
-/** Share of one processor if the interval is under an hour, as in tests or when damage is suspected. */
-const FAST_SHARE = 0.5;
-/** Intervals below this get `FAST_SHARE`. */
-const FAST_MS = 3_600_000;
-/** A read can see half of a write in progress, which looks like damage. Such a write is complete after this time. */
-const APPEND_MS = 1_000;
+const CPU_SHARE = 0.0125;
 /**
- * The first scrub starts within this time. The delay is random, so that members that start together do not scrub
- * together.
+ * Share of one processor for an urgent scrub: if the interval is short, as in tests or when damage is suspected, after a read
+ * error, or while other work waits for the scrub.
  */
-const FIRST_MS_MAX = 600_000;
+const FAST_CPU_SHARE = 0.5;
+/** Intervals below this get `FAST_CPU_SHARE`. */
+const FAST_INTERVAL_MS = 3_600_000;
+/** A read can see half of a write in progress, which looks like damage. Such a write is complete after this time. */
+const WRITE_SETTLE_MS = 1_000;
+/** The first scrub starts within this time. The delay is random, so that members that start together do not scrub together. */
+const FIRST_DELAY_MS_MAX = 600_000;
 /**
  * A read error counts as damage if this many further attempts fail, too. The pauses between them let a network disk reconnect.
  */
 const REREADS = 2;
-const REREAD_MS = 30_000;
+const REREAD_PAUSE_MS = 30_000;
 /** Damage that did not stop the member is checked again after this time. It may be gone, or a rebuild may be possible. */
-const DAMAGED_MS = 600_000;
+const DAMAGE_RECHECK_MS = 600_000;
 
 export class Scrub {
   readonly #context: ScrubContext;
   readonly #intervalMs: number;
   readonly #onDamage: DamageHandler;
-  readonly #share: number;
+  readonly #cpuShare: number;
   readonly #stop = new AbortController();
   #timer: Timer | null = null;
   /** A read has failed, and it is not yet known whether the failure is permanent. */
-  #isSuspicious = false;
+  #hasUnconfirmedReadError = false;
   /** Whether the last scrub found damage. */
   hasDamage = false;
+  /** The bytes that all scrubs have read. */
   bytes = 0;
+  /** How many scrubs have read everything without an error. */
   completed = 0;
   /** How many times a damaged copy of the vote was rewritten. */
   repairedVotes = 0;
   isRunning = false;
+  /** The duration of the last scrub that had no error. */
   lastSeconds = 0;
 
   /** `intervalMs` is the time from the start of one scrub to the start of the next; 0 turns the scrub off. */
@@ -74,12 +77,12 @@ export class Scrub {
     this.#context = context;
     this.#intervalMs = intervalMs;
     this.#onDamage = onDamage;
-    this.#share = intervalMs < FAST_MS ? FAST_SHARE : SHARE;
+    this.#cpuShare = intervalMs < FAST_INTERVAL_MS ? FAST_CPU_SHARE : CPU_SHARE;
   }
 
   /** Schedules the first scrub. `random`, in [0, 1), varies the delay. */
   start(random: number): void {
-    this.#schedule(Math.min(this.#intervalMs, FIRST_MS_MAX) * (0.5 + random / 2));
+    this.#schedule(Math.min(this.#intervalMs, FIRST_DELAY_MS_MAX) * (0.5 + random / 2));
   }
 
   stop(): void {
@@ -89,8 +92,8 @@ export class Scrub {
 
   /** Called when a read has failed elsewhere. Starts a scrub at once, to find out whether the failure is permanent. */
   onReadError(): void {
-    if (this.#isSuspicious || this.hasDamage) return;
-    this.#isSuspicious = true;
+    if (this.#hasUnconfirmedReadError || this.hasDamage) return;
+    this.#hasUnconfirmedReadError = true;
     if (!this.isRunning) this.#schedule(0);
   }
 
@@ -103,7 +106,7 @@ export class Scrub {
   async #runAndReschedule(): Promise<void> {
     const began = performance.now();
     await this.run();
-    if (this.hasDamage) this.#schedule(Math.min(this.#intervalMs, DAMAGED_MS));
+    if (this.hasDamage) this.#schedule(Math.min(this.#intervalMs, DAMAGE_RECHECK_MS));
     else this.#schedule(Math.max(0, began + this.#intervalMs - performance.now()));
   }
 
@@ -111,7 +114,7 @@ export class Scrub {
   async run(): Promise<void> {
     const { logger, machine } = this.#context;
     const began = performance.now();
-    const before = this.bytes;
+    const bytesAtStart = this.bytes;
     // Each part, with the error code that it reports if its data stays unreadable.
     const parts = [
       ["corruption", () => this.#verifyStoreFiles()],
@@ -123,7 +126,8 @@ export class Scrub {
     try {
       for (const [code, read] of parts) {
         const error = await this.#runWithRereads(code, read);
-        // Give up if the member is stopping, or if a snapshot has replaced the store, which closes the old one.
+        // Give up if the member is stopping, or if a snapshot from a peer has replaced the store. The context then has a new
+        // state machine, and the old store is closed.
         if (this.#stop.signal.aborted || machine !== this.#context.machine) return;
         if (error === null) continue;
         errors.push(error);
@@ -133,13 +137,13 @@ export class Scrub {
       }
     } finally {
       this.isRunning = false;
-      this.#isSuspicious = false;
+      this.#hasUnconfirmedReadError = false;
     }
     this.hasDamage = errors.some((error) => findingOf(error) !== null);
     if (errors.length > 0) return;
     this.completed++;
     this.lastSeconds = (performance.now() - began) / 1000;
-    const bytes = this.bytes - before;
+    const bytes = this.bytes - bytesAtStart;
     logger.info({ bytes, seconds: Math.round(this.lastSeconds) }, "scrubbed log and store");
   }
 
@@ -157,8 +161,8 @@ export class Scrub {
         if (!isReadError(error) || this.#stop.signal.aborted) return error;
         if (rereadsLeft === 0) return new QuorateError(code, error.message, error);
         this.#context.logger.warn({ reason: error.message }, "scrub failed to read: trying again");
-        this.#isSuspicious = true;
-        await this.#sleep(Math.min(this.#intervalMs, REREAD_MS));
+        this.#hasUnconfirmedReadError = true;
+        await this.#sleep(Math.min(this.#intervalMs, REREAD_PAUSE_MS));
       }
     }
   }
@@ -168,7 +172,7 @@ export class Scrub {
     const { logger, machine } = this.#context;
     const onHarmless = ({ message: reason }: Error): void =>
       logger.warn({ reason }, "a value file is damaged, but its live data is intact: rewriting it");
-    await this.#throttled(machine.backend.verify(() => this.#sleep(APPEND_MS), onHarmless));
+    await this.#throttled(machine.backend.verify(() => this.#sleep(WRITE_SETTLE_MS), onHarmless));
   }
 
   /** Checks every record in a consistent view of the store. */
@@ -195,7 +199,7 @@ export class Scrub {
         // Speed up during a defragmentation or a format conversion, which must wait until the scrub releases its view of the
         // store.
         const isAwaited = stats.defragmenting > 0 || !values.isConverted;
-        const share = isAwaited || this.#isSuspicious ? FAST_SHARE : this.#share;
+        const share = isAwaited || this.#hasUnconfirmedReadError ? FAST_CPU_SHARE : this.#cpuShare;
         const stepMs = performance.now() - began;
         // Pause so that stepMs / (stepMs + pause) = share.
         await this.#sleep(stepMs * (1 / share - 1));
@@ -240,7 +244,7 @@ export class Scrub {
   /** Checks the vote file, which has two copies of the Raft term and vote, and rewrites both if one is damaged. */
   async #verifyVotes(): Promise<void> {
     if (await this.#areVotesIntact()) return;
-    await this.#sleep(APPEND_MS);
+    await this.#sleep(WRITE_SETTLE_MS);
     if (await this.#areVotesIntact()) return;
     const { logger, wal, dataDir } = this.#context;
     const path = join(dataDir.wal, VOTE_FILE);

@@ -1,4 +1,8 @@
-/** Delays or rejects reads in a cluster that follows another one, depending on the age of its data. */
+/**
+ * Bounds the age of the data that a standby or a read replica serves. Such a cluster follows another one, and may lag behind it.
+ * A serializable read fails if the lag is too large, and a linearizable read waits until the cluster has caught up. In a cluster
+ * that follows none, both proceed at once.
+ */
 import { Peer } from "../../src/api/gen/methods.ts";
 import type { UnaryCall } from "../../src/grpc/service.ts";
 import { fail, failWith } from "../consensus/fail.ts";
@@ -20,7 +24,7 @@ export const catchUp: LeaderCall<typeof Peer.followCatchUp> = {
 /** Tells clients of a cluster that follows another one how old the data are, in milliseconds. */
 const AGE_HEADER = "quorate-stale-ms";
 
-/** Answers a serializable read, unless the data are too old. */
+/** Calls `read` for a serializable read, or fails the call if the data are too old. */
 export function whenNewEnough(context: KvContext, call: UnaryCall, read: () => void): void {
   const { error, ageMs } = context.freshness;
   if (error !== null) {
@@ -32,9 +36,11 @@ export function whenNewEnough(context: KvContext, call: UnaryCall, read: () => v
 }
 
 /**
- * Begins a linearizable read. In a cluster that follows another one, first waits for everything that the followed cluster has
- * acknowledged. `isFresh` tells `read` whether that wait took place. A read without it must fail if the cluster has begun to
- * follow another one meanwhile.
+ * Calls `read` for a linearizable read. In a cluster that follows another one, it first waits for everything that the followed
+ * cluster has acknowledged.
+ *
+ * `isFresh` tells `read` whether that wait took place. A read that has not waited must check later that the cluster still follows
+ * none, and fail otherwise.
  */
 export function whenFresh(
   context: KvContext,

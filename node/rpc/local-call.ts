@@ -129,7 +129,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   messages: MessageCounts | null = null;
   ended = false;
   readonly path: string;
-  readonly reconnect?: (ageMsLeast: number) => boolean;
+  readonly reconnect?: (ageMsMin: number) => boolean;
   readonly #options: LocalCallsOptions;
   readonly #caller: Caller;
   readonly #method: Method | null;
@@ -137,8 +137,8 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   readonly #startMs: number = performance.now();
   #receiver: StreamReceiver | null = null;
   /** The bytes that the listener has received, but not yet reported as consumed. */
-  #queued = 0;
-  /** `#onDrained` is called once `#queued` has fallen to this. */
+  #unconsumedBytes = 0;
+  /** `#onDrained` is called once `#unconsumedBytes` has fallen to this. */
   #drainedBytesMax = 0;
   #onDrained: (() => void) | null = null;
 
@@ -160,11 +160,11 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   }
 
   get queuedBytes(): number {
-    return this.#queued;
+    return this.#unconsumedBytes;
   }
 
   get connectionQueuedBytes(): number {
-    return this.#queued;
+    return this.#unconsumedBytes;
   }
 
   get hasBackpressure(): boolean {
@@ -175,7 +175,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     callback();
   }
 
-  /** Local replies are never queued. */
+  /** Does nothing. A network call reserves room in its connection for the reply, but a local call has no connection. */
   expectReply(): void {}
 
   header(name: string): string | undefined {
@@ -190,7 +190,7 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
       return;
     }
     this.#options.observer?.onStart(method, this.path, this);
-    this.#guard(() => {
+    this.#runGuarded(() => {
       if (method.kind === "unary") {
         if (request !== null) method.handle(this, request);
         return;
@@ -205,17 +205,17 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   sendHeader(): void {}
 
   reply(message: Uint8Array): void {
-    if (!this.ended) this.#replyOwned(copyBytes(message));
+    if (!this.ended) this.#replyWithoutCopy(copyBytes(message));
   }
 
   replyWhole(parts: readonly Uint8Array[]): void {
     const size = parts.reduce((sum, { length }) => sum + length, 0);
-    if (this.ended || this.#rejectsReply(size)) return;
-    this.#replyOwned(Buffer.concat(parts));
+    if (this.ended || this.#endIfTooLarge(size)) return;
+    this.#replyWithoutCopy(Buffer.concat(parts));
   }
 
   replyParts(size: number, source: ReplySource): void {
-    if (this.ended || this.#rejectsReply(size)) source.onDropped();
+    if (this.ended || this.#endIfTooLarge(size)) source.onDropped();
     else {
       this.#collect(size, source).catch(() => {
         source.onDropped();
@@ -224,7 +224,8 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     }
   }
 
-  #rejectsReply(size: number): boolean {
+  /** Ends the call if a reply of `size` bytes is too large, and returns whether it did. */
+  #endIfTooLarge(size: number): boolean {
     if (size <= REPLY_BYTES_MAX) return false;
     this.end(Status.resourceExhausted, `the reply of ${size} bytes is too large`);
     return true;
@@ -249,13 +250,13 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
       at += part.length;
       source.onSent(part);
     }
-    if (!this.ended) this.#replyOwned(whole);
+    if (!this.ended) this.#replyWithoutCopy(whole);
   }
 
   send(message: Uint8Array): void {
     if (this.ended) return;
     if (this.messages !== null) this.messages.sent++;
-    this.#queued += message.length;
+    this.#unconsumedBytes += message.length;
     this.#listener.onMessage(copyBytes(message));
   }
 
@@ -268,11 +269,11 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     callback();
   }
 
-  /** `below` is the caller's limit for the queue. As on a network call, the callback comes at half of that limit. */
-  onDrained(below: number, callback: () => void): void {
+  /** As on a network call, calls back once the queued bytes have fallen to half of `limitBytes`. */
+  onDrained(limitBytes: number, callback: () => void): void {
     if (this.ended) return;
-    this.#drainedBytesMax = below / 2;
-    if (this.#queued <= this.#drainedBytesMax) callback();
+    this.#drainedBytesMax = limitBytes / 2;
+    if (this.#unconsumedBytes <= this.#drainedBytesMax) callback();
     else this.#onDrained = callback;
   }
 
@@ -285,29 +286,30 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
   write(message: Uint8Array): void {
     if (this.ended) return;
     if (this.messages !== null) this.messages.received++;
-    this.#guard(() => this.#receiver?.onMessage(message));
+    this.#runGuarded(() => this.#receiver?.onMessage(message));
   }
 
   halfClose(): void {
-    if (!this.ended) this.#guard(() => this.#receiver?.onHalfClose());
+    if (!this.ended) this.#runGuarded(() => this.#receiver?.onHalfClose());
   }
 
   consumed(bytes: number): void {
-    this.#queued -= bytes;
+    this.#unconsumedBytes -= bytes;
     const callback = this.#onDrained;
-    if (callback === null || this.ended || this.#queued > this.#drainedBytesMax) return;
+    if (callback === null || this.ended || this.#unconsumedBytes > this.#drainedBytesMax) return;
     this.#onDrained = null;
-    this.#guard(callback);
+    this.#runGuarded(callback);
   }
 
   cancel(status: Status): void {
     if (this.ended) return;
     this.#close(status);
     const method = this.#method;
-    if (method?.kind === "unary") this.#guard(() => method.onCancel?.(this));
+    if (method?.kind === "unary") this.#runGuarded(() => method.onCancel?.(this));
   }
 
-  #replyOwned(message: Uint8Array): void {
+  /** Ends the call with a reply. The listener keeps `message`, so nothing else may use those bytes. */
+  #replyWithoutCopy(message: Uint8Array): void {
     this.#listener.onMessage(message);
     this.#close(Status.ok);
     this.#listener.onEnd(Status.ok, "");
@@ -331,7 +333,8 @@ class LocalCall implements UnaryCall, StreamCall, LocalStream {
     if (receiver !== null) queueMicrotask(() => receiver.onClose());
   }
 
-  #guard(run: () => void): void {
+  /** Runs code of the service. If that throws, reports the error and ends the call with INTERNAL. */
+  #runGuarded(run: () => void): void {
     try {
       run();
     } catch (error) {

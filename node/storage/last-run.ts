@@ -3,8 +3,12 @@
  * aborts the whole process without throwing an error, and each start would fail at the same block. If damage may have ended the
  * previous process, the next start therefore verifies the checksums of all store files before LevelDB opens them.
  *
- * Each process keeps a record in the file LIFE: its phase, "opening" or "serving", and the number of short runs in a row,
- * counting itself. A proper shutdown deletes the record, or replaces it with `BEHIND`.
+ * Each process keeps a record in the file LIFE in the data directory. The next process finds one of these:
+ *
+ * - No file: there was no previous process, or it was shut down properly.
+ * - "opening N" or "serving N": the process ended without a shutdown, while or after it opened the store. N is the number of
+ *   short runs in a row, counting that one, or 0 if that run was not short.
+ * - "behind": the process was shut down properly, but had not yet applied again the entries that an earlier crash may have lost.
  */
 import type { Logger } from "../../src/base/ports.ts";
 import { verifyFiles } from "../../src/backend/level/verify.ts";
@@ -12,14 +16,13 @@ import type { DataDir } from "./data-dir.ts";
 
 /** A run is short if it ends without a shutdown within this time. A process that ran longer did not fail because of its start. */
 const STABLE_MS = 300_000;
-/** Short runs in a row before the checksums are verified. A single one is likely a kill or a power cut. */
-const SHORT_RUNS_MAX = 2;
-/** The record of a process that was shut down before its store had caught up after an earlier crash. */
+/** The checksums are verified after this many short runs in a row. A single one is likely a kill or a power cut. */
+const SHORT_RUNS_TO_VERIFY = 2;
 const BEHIND = "behind";
 
 interface PreviousRun {
   /** Whether the process ended while it was opening the store. */
-  readonly opening: boolean;
+  readonly endedWhileOpening: boolean;
   /** How many short runs there were in a row, including the last one. */
   readonly shortRuns: number;
 }
@@ -47,14 +50,15 @@ export class LastRun {
     return this.#mayBeBehind;
   }
 
+  /** Called once the member has applied everything that an earlier process may have applied. */
   onCaughtUp(): void {
     this.#mayBeBehind = false;
   }
 
   /** Verifies all store files if damage may have ended the previous process. Throws "corruption", naming the file. */
   async checkStore(directory: string, logger: Logger): Promise<void> {
-    const { opening, shortRuns } = this.#previous;
-    if (!opening && shortRuns < SHORT_RUNS_MAX) return;
+    const { endedWhileOpening, shortRuns } = this.#previous;
+    if (!endedWhileOpening && shortRuns < SHORT_RUNS_TO_VERIFY) return;
     logger.warn(
       { shortRuns },
       "previous run ended without shutdown: verifying all store checksums",
@@ -87,6 +91,6 @@ export class LastRun {
 /** Parses the record of the previous run. An unreadable record counts as none, since a power cut may have damaged it. */
 function parse(text: string | null): PreviousRun {
   const match = /^(opening|serving) (\d{1,6})\n?$/.exec(text ?? "");
-  if (match === null) return { opening: false, shortRuns: 0 };
-  return { opening: match[1] === "opening", shortRuns: Number(match[2]) };
+  if (match === null) return { endedWhileOpening: false, shortRuns: 0 };
+  return { endedWhileOpening: match[1] === "opening", shortRuns: Number(match[2]) };
 }

@@ -1,4 +1,4 @@
-/** The client's side of a TLS handshake. */
+/** The client's side of a TLS handshake, as when a member connects to a peer. */
 import { isIP } from "node:net";
 import type { Duplex } from "node:stream";
 import { connect, type SecureContext, type TLSSocket } from "node:tls";
@@ -8,9 +8,9 @@ import { withoutLastDot } from "../../src/base/urls.ts";
 export const HANDSHAKE_MS_MAX = 10_000;
 
 /**
- * Makes a TLS connection over `socket`. Once the handshake is complete, `findError` must verify the other end, using
- * `findRejection` for its certificate chain. If `findError` returns a reason, the connection is closed and the promise rejects
- * with that reason.
+ * Makes a TLS connection over `socket`. Node's own verification is off, because certificates are judged by Go's rules, as in
+ * etcd. So once the handshake is complete, `findError` must verify the other end, using `findRejection` of `src/x509/chain.ts`
+ * for its certificate chain. If `findError` returns a reason, the connection is closed and the promise rejects with that reason.
  */
 export function shakeHands(
   socket: Duplex,

@@ -1,5 +1,5 @@
 /**
- * Derives the outcome of a Job from its status and its pods. Pure.
+ * Derives the outcome of a Job that transfers data, such as a backup or a restore, from its status and its pods.
  *
  * Each pod is one attempt. Its transfer container does the work, such as copying a snapshot, and writes the result as its
  * termination message. The Job's status alone is not enough, because two kinds of pods keep Kubernetes from ending a Job:
@@ -77,32 +77,23 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
   const stranded = strandedPod(pods, now);
   const failedCondition = failureConditionOf(job, pods);
   const endedAttempts = pods
-    .flatMap((pod) => endedContainerOf(pod) ?? [])
+    .flatMap((pod) => attemptEndOf(pod) ?? [])
     .toSorted((a, b) => a.finishedAt.localeCompare(b.finishedAt));
   const held = pods.find((pod) => isHeld(pod));
-  const result = endedAttempts.findLast(({ exitCode }) => exitCode === 0)?.result ?? null;
+  const successResult = endedAttempts.findLast(({ exitCode }) => exitCode === 0)?.result ?? null;
   const hasEnded = isFinished(job) || failedCondition !== undefined;
   const cannotEnd = held !== undefined || stranded !== undefined;
   // A successful transfer counts even if the Job has failed, since another container may have kept the Job running until its
   // deadline.
-  if (result !== null && (hasEnded || cannotEnd)) return { kind: "succeeded", result };
+  if (successResult !== null && (hasEnded || cannotEnd))
+    return { kind: "succeeded", result: successResult };
+  // The Job has succeeded, but no pod has the result.
   if (hasCondition(job, "Complete")) return { kind: "lost" };
   if (stranded !== undefined)
     return { kind: "failed", reason: NODE_LOST, message: describeStranded(stranded) };
   const lastFailed = endedAttempts.findLast(({ exitCode }) => exitCode !== 0);
   const failure = lastFailed === undefined ? null : failureOf(lastFailed);
-  if (failedCondition !== undefined) {
-    const { reason = "Failed", message = "" } = failedCondition;
-    // The last attempt's own failure is normally the best reason. After the Job's deadline, however, that attempt only reports
-    // that it was interrupted, so the Job's reason is used.
-    if (reason === "DeadlineExceeded" || failure === null)
-      return {
-        kind: "failed",
-        reason: reason as KubernetesReason,
-        message: withLast(message, failure?.message ?? ""),
-      };
-    return { kind: "failed", ...failure };
-  }
+  if (failedCondition !== undefined) return failedJobOutcome(failedCondition, failure);
   const note = failure === null ? "" : `an attempt failed: ${failure.message}`;
   if (held !== undefined && lastFailed !== undefined && failure !== null) {
     // Kubernetes has not counted the held pod's failure, so the Job's failure policy and retry limit are applied here.
@@ -113,6 +104,21 @@ export function jobOutcome(job: Job, pods: readonly JobPod[], now: number): JobO
     return { kind: "held", pod: { name, uid }, note };
   }
   return { kind: "running", note: whyNotStarted(job, pods) ?? note };
+}
+
+/**
+ * Returns the outcome of a Job that Kubernetes regards as failed. The `failure` of the last failed attempt is normally the best
+ * reason. After the Job's deadline, however, that attempt only reports that it was interrupted, so the Job's reason is used.
+ */
+function failedJobOutcome(condition: Condition, failure: AttemptFailure | null): JobOutcome {
+  const { reason = "Failed", message = "" } = condition;
+  if (reason === "DeadlineExceeded" || failure === null)
+    return {
+      kind: "failed",
+      reason: reason as KubernetesReason,
+      message: withLastAttempt(message, failure?.message ?? ""),
+    };
+  return { kind: "failed", ...failure };
 }
 
 /** Describes an unfinished Job: whether its transfer is running, and if not, for how long it has been idle and why. */
@@ -131,21 +137,22 @@ export function runningJob(
   // The Job has been idle since the latest of these: its creation, the end of an attempt, and the loss of a pod's node.
   const times = [
     job.metadata.creationTimestamp,
-    ...pods.flatMap((pod) => [endedContainerOf(pod)?.finishedAt, nodeLostAt(pod)]),
+    ...pods.flatMap((pod) => [attemptEndOf(pod)?.finishedAt, nodeLostAt(pod)]),
   ];
   const idleMs = now - Math.max(...times.map((time) => Date.parse(time ?? "") || 0));
-  // If no node accepts a pod that needs a backup claim, the claim is taken to be the cause.
+  // If a pod cannot be scheduled and mounts the PersistentVolumeClaim with the backups, that claim is taken to be the cause.
   const cannotMountBackups =
     pods.some((pod) => conditionOf(pod, "PodScheduled")?.reason === "Unschedulable") &&
     job.spec.template.spec.volumes?.some(({ name }) => name === CLAIM_VOLUME) === true;
+  // A transfer that still appears to be running here is on a node that has stopped answering.
   const lostNode = running[0]?.spec?.nodeName;
   const why = lostNode === undefined ? note : `the node ${lostNode} does not answer`;
   const blockedImages = blockedImagesOf(job, pods);
   return { kind: "running", note: why, idleMs, cannotMountBackups, blockedImages };
 }
 
-/** The kubelet's reasons for a container whose image it cannot get. */
-const PULL_FAILED = /Image|^RegistryUnavailable$|^SignatureValidationFailed$/;
+/** Matches the kubelet's reasons for a container whose image it cannot get, such as ErrImagePull and ImagePullBackOff. */
+const PULL_FAILURE_REASON = /Image|^RegistryUnavailable$|^SignatureValidationFailed$/;
 
 /**
  * Returns the images that the Job's pods cannot pull. Returns all images if the Job has no pod, since an admission policy may
@@ -156,7 +163,7 @@ function blockedImagesOf(job: Job, pods: readonly JobPod[]): string[] {
   const waiting = pods
     .flatMap(({ status }) => [status?.initContainerStatuses, status?.containerStatuses])
     .flatMap((statuses) => statuses ?? [])
-    .filter(({ state }) => PULL_FAILED.test(state?.waiting?.reason ?? ""));
+    .filter(({ state }) => PULL_FAILURE_REASON.test(state?.waiting?.reason ?? ""));
   const hasNoPod = missingPodHint(job, pods) !== undefined;
   return [...initContainers, ...containers]
     .filter(({ name }) => hasNoPod || waiting.some((each) => each.name === name))
@@ -189,21 +196,22 @@ export function failedAt({ status }: Job, pods: readonly JobPod[]): number {
     ["Failed", "FailureTarget"].includes(type),
   );
   const ends = pods.flatMap(
-    (pod) => endedContainerOf(pod)?.finishedAt ?? pod.metadata.deletionTimestamp ?? [],
+    (pod) => attemptEndOf(pod)?.finishedAt ?? pod.metadata.deletionTimestamp ?? [],
   );
   return Date.parse(condition?.lastTransitionTime ?? ends.toSorted().at(-1) ?? "") || 0;
 }
 
-interface PodEnd {
+interface AttemptEnd {
   readonly exitCode: number;
   readonly finishedAt: string;
+  /** The container's termination message, or the pod's message if the container has no final status. */
   readonly text: string;
   readonly reason: string;
   readonly result: TransferResult | null;
 }
 
 /** Returns how the pod's transfer container has ended, or null if it has not. */
-function endedContainerOf(pod: JobPod): PodEnd | null {
+function attemptEndOf(pod: JobPod): AttemptEnd | null {
   const state = pod.status?.containerStatuses?.find(
     ({ name }) => name === TRANSFER_CONTAINER,
   )?.state;
@@ -218,19 +226,21 @@ function endedContainerOf(pod: JobPod): PodEnd | null {
   return { exitCode: 1, finishedAt: "", text, reason, result: null };
 }
 
-function failureOf({ result, text, reason, exitCode }: PodEnd): {
+interface AttemptFailure {
   readonly reason: TransferReason;
   readonly message: string;
-} {
+}
+
+function failureOf({ result, text, reason, exitCode }: AttemptEnd): AttemptFailure {
   if (result?.kind === "failure") return { reason: result.reason, message: result.message };
   const output = text.trim().slice(-1000);
   const message = `the transfer exited with code ${exitCode}${reason === "" ? "" : ` (${reason})`}${output === "" ? "" : `: ${output}`}`;
-  // The reason from Kubernetes, such as OOMKilled, must be valid in a condition and say more than "Error".
+  // The reason from Kubernetes, such as OOMKilled, is used only if it is valid in a condition and says more than "Error".
   const isReasonUseful = /^[A-Z][A-Za-z]+$/.test(reason) && reason !== "Error";
   return { reason: isReasonUseful ? (reason as KubernetesReason) : "Failed", message };
 }
 
-function withLast(message: string, last: string): string {
+function withLastAttempt(message: string, last: string): string {
   return last === "" ? message : `${message}; the last attempt: ${last}`;
 }
 
@@ -247,8 +257,10 @@ function missingPodHint({ metadata, status }: Job, pods: readonly JobPod[]): str
 /** Why a pod has not started; null if nothing is wrong. */
 function waitingReasonOf({ metadata, status }: JobPod): string | null {
   if (status?.phase !== "Pending") return null;
-  const own = status.containerStatuses?.filter(({ name }) => name === TRANSFER_CONTAINER) ?? [];
-  const waiting = [...(status.initContainerStatuses ?? []), ...own]
+  const transferStatuses =
+    status.containerStatuses?.filter(({ name }) => name === TRANSFER_CONTAINER) ?? [];
+  // Every container passes through ContainerCreating or PodInitializing, so only other reasons show a problem.
+  const waiting = [...(status.initContainerStatuses ?? []), ...transferStatuses]
     .map(({ state }) => state?.waiting)
     .find((each) => ![undefined, "ContainerCreating", "PodInitializing"].includes(each?.reason));
   if (waiting !== undefined)

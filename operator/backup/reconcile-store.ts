@@ -1,9 +1,10 @@
 /**
  * Reconciles one QuorateBackupStore, which describes a bucket for backups. In this file, "store" means that bucket. The reconcile
- * checks whether the store can be read with its credentials.
+ * probes the store with a request, and reports the result in the status. How much it can check depends on the credentials:
  *
- * The credentials come either from a Secret, or from the environment of the Jobs that take backups. The operator can check only
- * the credentials in a Secret.
+ * - With a Secret, the probe uses its credentials, and shows whether the store can be read.
+ * - Without a Secret, only the Jobs that take backups have credentials, from their environment. An S3 store is then probed with
+ *   made-up credentials, which shows only whether it answers. A Google or Azure store is not probed at all.
  */
 import { timeText } from "../../src/base/time-text.ts";
 import {
@@ -36,13 +37,13 @@ import { MissingSecret, type Probe, targetOf } from "./probe.ts";
 import { StoreError, type StoreErrorKind } from "../../src/backup/store.ts";
 import { writeStatus } from "../kube/write-status.ts";
 
-const PROBE_MS = 10_000;
+const PROBE_TIMEOUT_MS = 10_000;
 /** How many folders are tried if the credentials cannot read the whole bucket. */
 const FOLDERS_MAX = 5;
 /** The interval between checks of a ready store. No watch reports changes of Secrets or buckets. */
-const LOOK_MS = 600_000;
+const READY_RECHECK_MS = 600_000;
 /** The interval between checks of a store that is not ready. */
-const LOOK_AGAIN_MS = 60_000;
+const NOT_READY_RECHECK_MS = 60_000;
 
 interface StoreCheck {
   readonly status: "True" | "False";
@@ -66,7 +67,7 @@ export async function reconcileStore(
     const type = check.status === "False" ? "Warning" : "Normal";
     context.recorder.event(store, type, check.reason, check.message);
   }
-  return { afterMs: check.status === "True" ? LOOK_MS : LOOK_AGAIN_MS };
+  return { afterMs: check.status === "True" ? READY_RECHECK_MS : NOT_READY_RECHECK_MS };
 }
 
 async function checkStore(
@@ -75,38 +76,38 @@ async function checkStore(
   store: QuorateBackupStore,
 ): Promise<StoreCheck> {
   const { namespace = "" } = store.metadata;
-  const place = bucketOf(store);
-  const { name, credentialsSecretRef, serviceAccountName } = describe(place);
-  const origin =
+  const bucket = bucketOf(store);
+  const { name, credentialsSecretRef, serviceAccountName } = describeBucket(bucket);
+  const credentialsOrigin =
     serviceAccountName === undefined
       ? "the Job's environment"
       : `the ServiceAccount ${serviceAccountName}`;
-  // Whether the Jobs' own credentials work cannot be checked from here.
-  const notSeen = `the credentials come from ${origin}, so only a backup shows whether they are valid`;
+  const uncheckedNote = `the credentials come from ${credentialsOrigin}, so only a backup shows whether they are valid`;
   try {
-    const target = await targetOf(kube, namespace, place);
-    if (target === null) return readyUnchecked(notSeen);
+    const target = await targetOf(kube, namespace, bucket);
+    // There is nothing to probe in a Google or Azure store without a Secret.
+    if (target === null) return readyUnchecked(uncheckedNote);
     const probeFolder = (prefix: string): Promise<void> =>
-      probe(target, AbortSignal.timeout(PROBE_MS), prefix);
+      probe(target, AbortSignal.timeout(PROBE_TIMEOUT_MS), prefix);
     const folder = await readableFolder(probeFolder, async () =>
       credentialsSecretRef === undefined ? [] : await foldersIn(kube, store),
     );
-    const read = folder === "" ? name : `${name}/${folder}`;
-    return { status: "True", reason: "Reachable", message: `${read} can be read` };
+    const location = folder === "" ? name : `${name}/${folder}`;
+    return { status: "True", reason: "Reachable", message: `${location} can be read` };
   } catch (thrown) {
-    if (thrown instanceof MissingSecret) return notReady("SecretNotFound")(thrown.message);
+    if (thrown instanceof MissingSecret) return notReady("SecretNotFound", thrown.message);
     if (!(thrown instanceof StoreError)) throw thrown;
     // Without a Secret, the probe lacks the Jobs' credentials. A rejection then shows only that the store is reachable.
     const isRejected = thrown.kind === "credentials" || thrown.kind === "denied";
     return credentialsSecretRef === undefined && isRejected
-      ? readyUnchecked(`the store answers; ${notSeen}`)
-      : CHECK_BY_ERROR[thrown.kind](thrown.message);
+      ? readyUnchecked(`the store answers; ${uncheckedNote}`)
+      : notReady(REASON_BY_ERROR[thrown.kind], thrown.message);
   }
 }
 
 /**
- * Returns a folder that the credentials can read, since they may be limited to one. "" stands for the whole bucket. Rejects with
- * the store's error if no folder can be read.
+ * Returns "" if the credentials can read the whole bucket. They may be limited to a folder, so otherwise returns the first of
+ * `foldersInUse` that they can read. Rejects with the store's error if they can read none.
  */
 async function readableFolder(
   probeFolder: (prefix: string) => Promise<void>,
@@ -148,16 +149,16 @@ async function foldersIn(kube: KubeApi, { metadata }: QuorateBackupStore): Promi
   return [...new Set(folders)].slice(0, FOLDERS_MAX);
 }
 
-function describe(
-  place: Bucket,
+function describeBucket(
+  bucket: Bucket,
 ): Pick<GCSStoreSpec, "credentialsSecretRef" | "serviceAccountName"> & { readonly name: string } {
-  switch (place.kind) {
+  switch (bucket.kind) {
     case "s3":
-      return { ...place.s3, name: `s3://${place.s3.bucket}` };
+      return { ...bucket.s3, name: `s3://${bucket.s3.bucket}` };
     case "gcs":
-      return { ...place.gcs, name: `gs://${place.gcs.bucket}` };
+      return { ...bucket.gcs, name: `gs://${bucket.gcs.bucket}` };
     case "azure":
-      return { ...place.azure, name: `${place.azure.account}/${place.azure.container}` };
+      return { ...bucket.azure, name: `${bucket.azure.account}/${bucket.azure.container}` };
   }
 }
 
@@ -169,25 +170,25 @@ function readyUnchecked(message: string): StoreCheck {
   return { status: "True", reason: "CredentialsNotSeen", message };
 }
 
-function notReady(reason: StoreReason): (message: string) => StoreCheck {
-  return (message) => ({ status: "False", reason, message });
+function notReady(reason: StoreReason, message: string): StoreCheck {
+  return { status: "False", reason, message };
 }
 
-const CHECK_BY_ERROR: Readonly<Record<StoreErrorKind, (message: string) => StoreCheck>> = {
-  unreachable: notReady("Unreachable"),
-  aborted: notReady("Unreachable"),
-  credentials: notReady("CredentialsRefused"),
-  denied: notReady("AccessDenied"),
-  immutable: notReady("AccessDenied"),
-  notFound: notReady("BucketNotFound"),
-  conflict: notReady("Failed"),
-  invalid: notReady("Misconfigured"),
-  full: notReady("Full"),
-  failed: notReady("Failed"),
+const REASON_BY_ERROR: Readonly<Record<StoreErrorKind, StoreReason>> = {
+  unreachable: "Unreachable",
+  aborted: "Unreachable",
+  credentials: "CredentialsRefused",
+  denied: "AccessDenied",
+  immutable: "AccessDenied",
+  notFound: "BucketNotFound",
+  conflict: "Failed",
+  invalid: "Misconfigured",
+  full: "Full",
+  failed: "Failed",
 };
 
 function statusOf(
-  { metadata, status: before }: QuorateBackupStore,
+  { metadata, status: oldStatus }: QuorateBackupStore,
   { status, reason, message }: StoreCheck,
   now: number,
 ): QuorateBackupStoreStatus {
@@ -201,6 +202,6 @@ function statusOf(
   return {
     observedGeneration: generation,
     message: reason === "Reachable" ? "" : message,
-    conditions: setConditions(before?.conditions, observations, generation, timeText(now)),
+    conditions: setConditions(oldStatus?.conditions, observations, generation, timeText(now)),
   };
 }

@@ -1,6 +1,9 @@
 /**
- * Records a backup's UID and status in an annotation, so that a copy of the backup refers to the same data. Velero creates such a
- * copy with another UID and without a status. A manifest that is applied again has no such annotation, so it is a new backup.
+ * Keeps a QuorateBackup connected to its data when a tool such as Velero saves the object and restores it. The data is stored
+ * under the object's UID, but the restored copy has another UID, and may have no status. Annotations survive, so the operator
+ * records the UID and the final status in one, the *record*.
+ *
+ * A manifest that is applied again has no record, so it is a new backup.
  */
 import { withBackupDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateBackupStatus } from "../api/gen/types.ts";
@@ -14,8 +17,8 @@ export const RECORD_ANNOTATION = "quorate.io/record";
 /** The content of the annotation. Operators of other versions read it, so its format must stay compatible. */
 export interface BackupRecord {
   /**
-   * The backup's name, and a digest of its cluster, destination, and compression. If they differ, the record is of another
-   * backup.
+   * Identifies the backup that the record belongs to: its name, and a digest of its cluster, destination, and compression. If a
+   * manifest is copied with its record and one of these is changed, the new backup ignores the record.
    */
   readonly of: string;
   /** UID of the original QuorateBackup, under which the data is stored. Null if it is not known. */
@@ -24,24 +27,25 @@ export interface BackupRecord {
   readonly result?: QuorateBackupStatus;
 }
 
-function keyOf({ metadata, spec }: QuorateBackup): string {
+/** Returns the value that `BackupRecord.of` has in this backup's own record. */
+function identityOf({ metadata, spec }: QuorateBackup): string {
   const { clusterRef, destination, compression } = withBackupDefaults(spec);
   return `${metadata.name}/${digestOf([clusterRef, destination, compression])}`;
 }
 
 function parseRecord(text: string | undefined, backup: QuorateBackup): BackupRecord | null {
   const { of, uid, result } = parseObject(text) ?? {};
-  if (of !== keyOf(backup) || (uid !== null && typeof uid !== "string")) return null;
+  if (of !== identityOf(backup) || (uid !== null && typeof uid !== "string")) return null;
   const { phase } = (result ?? {}) as QuorateBackupStatus;
   const hasEnded = phase === "Complete" || phase === "Failed";
   return {
-    of: keyOf(backup),
+    of: identityOf(backup),
     uid,
     ...(hasEnded ? { result: result as QuorateBackupStatus } : {}),
   };
 }
 
-/** Returns the record in the backup's annotation, or null if the operator has not seen this backup yet. */
+/** Returns the record in the backup's annotation. Returns null if there is none yet, or if it is invalid or of another backup. */
 export function recordOn(backup: QuorateBackup): BackupRecord | null {
   return parseRecord(backup.metadata.annotations?.[RECORD_ANNOTATION], backup);
 }
@@ -60,7 +64,9 @@ export function storedUid(backup: QuorateBackup): string {
  * cluster.
  */
 export function isCopy(backup: QuorateBackup): boolean {
-  return recordOn(backup)?.uid === null || storedUid(backup) !== backup.metadata.uid;
+  // A record has no UID only if Velero has restored the backup: see `newRecord`.
+  const isOriginalUnknown = recordOn(backup)?.uid === null;
+  return isOriginalUnknown || storedUid(backup) !== backup.metadata.uid;
 }
 
 /** Returns the record that the backup should have now. A record is created once, and gets its result when the backup ends. */
@@ -69,16 +75,25 @@ export function currentRecord(backup: QuorateBackup): BackupRecord {
   const record = recordOn(backup) ?? newRecord(backup);
   const hasEnded = status?.phase === "Complete" || status?.phase === "Failed";
   if (record.result !== undefined || !hasEnded) return record;
-  const { conditions: _, observedGeneration: __, jobTemplate: ___, ...result } = status;
+  const {
+    conditions: _conditions,
+    observedGeneration: _generation,
+    jobTemplate: _jobTemplate,
+    ...result
+  } = status;
   return { ...record, result };
 }
 
 /** Returns the first record for a backup that has none of its own. */
 function newRecord(backup: QuorateBackup): BackupRecord {
   const { metadata, status } = backup;
-  // Velero has restored this backup with neither a status nor a record, so the original's UID is unknown.
-  const isRestored = status?.phase === undefined && metadata.labels?.[VELERO_LABEL] !== undefined;
-  // The record of another backup shows that this one was made from that backup's manifest. It is then new, despite the label.
+  // Velero labels the objects that it restores. If such a backup has neither a status nor a record, nothing tells the UID of the
+  // original.
+  const isRestoredWithoutStatus =
+    status?.phase === undefined && metadata.labels?.[VELERO_LABEL] !== undefined;
+  // The label can also come from copying the manifest of a restored backup. The copy then has that backup's record too, and is a
+  // new backup.
   const hasForeignRecord = metadata.annotations?.[RECORD_ANNOTATION] !== undefined;
-  return { of: keyOf(backup), uid: isRestored && !hasForeignRecord ? null : storedUid(backup) };
+  const isUidUnknown = isRestoredWithoutStatus && !hasForeignRecord;
+  return { of: identityOf(backup), uid: isUidUnknown ? null : storedUid(backup) };
 }

@@ -5,8 +5,8 @@ import { MINIKUBE_PROVISIONER } from "./minikube.ts";
 import { Failure, capture } from "./programs.ts";
 
 /** The oldest supported minor version of Kubernetes. The chart's `kubeVersion` has the same limit. */
-const MINOR_MIN = 31;
-const DEFAULT_CLASS = "storageclass.kubernetes.io/is-default-class";
+const KUBERNETES_MINOR_MIN = 31;
+const DEFAULT_CLASS_ANNOTATION = "storageclass.kubernetes.io/is-default-class";
 
 export function checkVersion(kubectl: Kubectl): void {
   let text: string;
@@ -19,27 +19,33 @@ export function checkVersion(kubectl: Kubectl): void {
     );
   }
   const { gitVersion } = JSON.parse(text) as { gitVersion: string };
-  if (Number(gitVersion.split(".")[1]) < MINOR_MIN)
+  if (Number(gitVersion.split(".")[1]) < KUBERNETES_MINOR_MIN)
     throw new Failure(
-      `This Kubernetes cluster runs ${gitVersion}. Upgrade it to 1.${MINOR_MIN} or newer.`,
+      `This Kubernetes cluster runs ${gitVersion}. Upgrade it to 1.${KUBERNETES_MINOR_MIN} or newer.`,
     );
 }
 
-/** Returns the fields of `spec.storage` that the sample needs in order to get volumes in this Kubernetes cluster. */
-export function chooseStorage(kubectl: Pick<Kubectl, "get">, wanted: string | undefined): object {
+/**
+ * Chooses the StorageClass for the sample QuorateCluster that `npm run deploy` creates, and returns it as fields of
+ * `spec.storage`. `className` is the value of --storage-class. Without it, the default class is chosen.
+ */
+export function chooseStorage(
+  kubectl: Pick<Kubectl, "get">,
+  className: string | undefined,
+): object {
   const classes = kubectl.get<KubeObject & { provisioner: string }>([
     "storageclasses",
     "--sort-by=.metadata.creationTimestamp",
   ]);
   // Of several defaults, Kubernetes takes the newest.
   const chosen = classes.findLast(({ metadata }) =>
-    wanted === undefined
-      ? metadata.annotations?.[DEFAULT_CLASS] === "true"
-      : metadata.name === wanted,
+    className === undefined
+      ? metadata.annotations?.[DEFAULT_CLASS_ANNOTATION] === "true"
+      : metadata.name === className,
   );
   if (chosen === undefined) {
     const missing =
-      wanted === undefined ? "no default StorageClass" : `no StorageClass "${wanted}"`;
+      className === undefined ? "no default StorageClass" : `no StorageClass "${className}"`;
     const advice =
       classes.length === 0
         ? "Install a storage provisioner, such as your cloud's CSI driver or local-path-provisioner."
@@ -56,9 +62,11 @@ export function chooseStorage(kubectl: Pick<Kubectl, "get">, wanted: string | un
 
 /** Returns the build flags that are needed if the nodes have another processor architecture than this machine. */
 export function platformFlags(kubectl: Kubectl): string[] {
-  const ofNodes = kubectl
+  const nodeArchitectures = kubectl
     .get(["nodes"])
     .flatMap(({ metadata }) => metadata.labels?.["kubernetes.io/arch"] ?? []);
-  const own = process.arch === "x64" ? "amd64" : process.arch;
-  return ofNodes.length === 0 || ofNodes.includes(own) ? [] : [`--platform=linux/${ofNodes[0]}`];
+  const localArchitecture = process.arch === "x64" ? "amd64" : process.arch;
+  return nodeArchitectures.length === 0 || nodeArchitectures.includes(localArchitecture)
+    ? []
+    : [`--platform=linux/${nodeArchitectures[0]}`];
 }

@@ -1,9 +1,10 @@
 /**
- * Implements `fence` and `unfence`. A fenced member serves nothing, but keeps its pod and volume for inspection. The commands
- * edit the cluster's annotation that lists the fenced members, and wait until the operator has carried out the change.
+ * Implements `kubectl quorate fence` and `unfence`. A fenced member serves nothing, but keeps its pod and volume for inspection.
+ * The commands edit the cluster's annotation that lists the fenced members, and wait until the operator has carried out the
+ * change.
  */
 import { QuorateError } from "../../src/base/errors.ts";
-import type { QuorateCluster } from "../api/gen/types.ts";
+import type { MemberStatus, QuorateCluster } from "../api/gen/types.ts";
 import { sleep } from "../../src/process/time.ts";
 import { FENCE_ANNOTATION, cannotFence, fencedMembers } from "../cluster/plan/fencing.ts";
 import { KubeError } from "../kube/api.ts";
@@ -45,14 +46,15 @@ async function setFence(
   const isGone = memberOf(cluster, member) === undefined;
   if (isGone && !removesListedName) throw usageError(`${name} has no member ${member}`);
   await annotate(session, name, member, shouldFence);
-  const waits = !flags["no-wait"];
-  if (isGone && waits) {
+  const shouldWait = !flags["no-wait"];
+  // The member is gone, so waiting for it to serve would only time out.
+  if (isGone && shouldWait) {
     session.out(`${member} is no longer listed as fenced. ${name} has no such member now\n`);
     return;
   }
-  const done = shouldFence ? "is fenced: its pod and volume are kept" : "serves again";
-  if (waits) await awaitMember(session, flags, name, member, shouldFence);
-  session.out(waits ? `${member} ${done}\n` : `${member}\n`);
+  const outcome = shouldFence ? "is fenced: its pod and volume are kept" : "serves again";
+  if (shouldWait) await awaitMember(session, flags, name, member, shouldFence);
+  session.out(shouldWait ? `${member} ${outcome}\n` : `${member}\n`);
 }
 
 /** Adds the member to the annotation, or removes it. Retries after a conflict, since another client may fence another member. */
@@ -79,6 +81,7 @@ async function annotate(
   }
 }
 
+/** Waits until the member is fenced or, after an unfence, ready. Throws if the operator refuses, or the wait ends first. */
 async function awaitMember(
   session: Session,
   flags: Globals,
@@ -104,16 +107,14 @@ async function awaitMember(
   throw new QuorateError("aborted", `${why}; see kubectl quorate status ${name}`);
 }
 
-function memberOf(
-  { status }: QuorateCluster,
-  name: string,
-): NonNullable<NonNullable<QuorateCluster["status"]>["members"]>[number] | undefined {
+function memberOf({ status }: QuorateCluster, name: string): MemberStatus | undefined {
   return status?.members?.find((member) => member.name === name);
 }
 
 /** Returns the reason why the operator will not fence this member, or null if the status gives none. */
 function refusalOf({ status }: QuorateCluster, member: string): string | null {
   const stalled = status?.conditions?.find(({ type }) => type === "Stalled");
-  const parts = stalled?.status === "True" ? stalled.message.split("; ") : [];
-  return parts.find((part) => part.startsWith(cannotFence(member))) ?? null;
+  // The message of the condition Stalled lists problems, separated by semicolons.
+  const problems = stalled?.status === "True" ? stalled.message.split("; ") : [];
+  return problems.find((problem) => problem.startsWith(cannotFence(member))) ?? null;
 }

@@ -1,6 +1,6 @@
 /**
- * Implements `report`, which collects a cluster's objects, its logs, and the diagnosis of `quorate ctl doctor` in one tar.gz
- * file. That file has no Secrets. The command reads Secrets only to connect `doctor` to the members.
+ * Implements `kubectl quorate report`, which collects a cluster's objects, its logs, and the diagnosis of `quorate ctl doctor` in
+ * one tar.gz file. That file has no Secrets. The command reads Secrets only to connect `doctor` to the members.
  */
 import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -23,7 +23,7 @@ import { type TarEntry, tar } from "./tar.ts";
 const LOG_LINES = 5000;
 const DOCTOR_FILE = "doctor.json";
 /** The report includes the objects of these kinds that have the cluster's label. */
-const OF_CLUSTER: readonly Resource[] = [
+const LABELED_KINDS: readonly Resource[] = [
   resources.STATEFUL_SET,
   resources.POD,
   resources.PERSISTENT_VOLUME_CLAIM,
@@ -35,7 +35,7 @@ const OF_CLUSTER: readonly Resource[] = [
   resources.JOB,
 ];
 /** The report includes all objects of these kinds in the cluster's namespace. */
-const IN_NAMESPACE: readonly Resource[] = [
+const NAMESPACE_KINDS: readonly Resource[] = [
   resources.QUORATE_BACKUP,
   resources.QUORATE_BACKUP_SCHEDULE,
   resources.QUORATE_BACKUP_STORE,
@@ -52,9 +52,9 @@ export const REPORT_COMMAND = command({
     const cluster = await clusterOf(session, name);
     const report = new Report(session);
     report.addObjects("cluster.yaml", [cluster]);
-    for (const resource of OF_CLUSTER)
+    for (const resource of LABELED_KINDS)
       await report.addList(resource, session.namespace, `${CLUSTER_LABEL}=${name}`);
-    for (const resource of IN_NAMESPACE) await report.addList(resource, session.namespace);
+    for (const resource of NAMESPACE_KINDS) await report.addList(resource, session.namespace);
     await report.addList(resources.NODE, null);
     await report.addList(resources.STORAGE_CLASS, null);
     for (const pod of await podsOf(session, name)) await report.addLogs(session, pod);
@@ -106,7 +106,8 @@ class Report {
       await this.#try(`the log of ${pod}`, async () => {
         for await (const line of logLines(session, pod, options)) lines.push(redactText(line));
       });
-      // If a log cannot be read, as when there was no previous run, `logLines` yields the error in parentheses.
+      // If a log cannot be read, `logLines` yields a single line with the error in parentheses. That line is kept for the current
+      // run. For the previous run it is dropped, because there may have been none.
       const hasLog = lines.length > 1 || lines[0]?.startsWith("(") === false;
       if (hasLog || !previous)
         this.#add(`${folder}/${pod}${previous ? ".previous" : ""}.log`, `${lines.join("\n")}\n`);
@@ -149,8 +150,12 @@ class Report {
     const folder = await mkdtemp(join(tmpdir(), "kubectl-quorate-"));
     await this.#try("doctor", async () => {
       const file = join(folder, DOCTOR_FILE);
-      let ended: number | NodeJS.Signals = 0;
-      const session = { ...this.#session, endAs: (how: typeof ended) => void (ended = how) };
+      // `runCtl` passes the exit code or signal of `doctor` to `endAs`, which would normally end this process in the same way.
+      let exitStatus: number | NodeJS.Signals = 0;
+      const session = {
+        ...this.#session,
+        endAs: (how: typeof exitStatus) => void (exitStatus = how),
+      };
       await runCtl(session, cluster, ["doctor", "--quick", `--report=${file}`], {
         stdio: ["ignore", "ignore", "inherit"],
         needsNoQuorum: true,
@@ -158,7 +163,7 @@ class Report {
       // The exit code does not show a failure, because `doctor` also exits with an error when it finds a problem. A missing file
       // does.
       const text = await readFile(file, "utf8").catch(() => null);
-      if (text === null) throw new Error(`it ended with ${ended}, and wrote no report`);
+      if (text === null) throw new Error(`it ended with ${exitStatus}, and wrote no report`);
       this.#add(DOCTOR_FILE, text);
     });
     await rm(folder, { recursive: true, force: true });

@@ -41,13 +41,13 @@ import {
 } from "./state.ts";
 import type { Summary } from "./values/summary.ts";
 
-/** A view of the store at the end of a log entry. `view` must be closed. */
+/** A read-only view of the store as it was at the end of a log entry. `view` must be closed. */
 export interface SealedView extends StoreState {
   readonly view: BackendView;
 }
 
 /** What a record adds to the totals of its bucket. `size` is that of the record key and the value together. */
-interface Counted {
+interface Contribution {
   readonly crc: number;
   readonly size: number;
 }
@@ -62,23 +62,24 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   readonly #backend: Backend;
   readonly #totals: BucketTotals[];
   /** For each bucket that `load` has read, the CRC and size of all its records, by record key. */
-  readonly #loaded = new Map<Bucket, Map<string, Counted>>();
+  readonly #loadedBuckets = new Map<Bucket, Map<string, Contribution>>();
   readonly #slabs = new SlabAllocator(SLAB_BYTES);
   /** Closed batches, oldest first. The first one is being committed if `#committing`. */
-  readonly #closed: PendingBatch[] = [];
+  readonly #closedBatches: PendingBatch[] = [];
   #filling = new PendingBatch();
   /** The record between `beginPut` and `finishPut`. */
   #putInProgress: { readonly record: Buffer; readonly keyBytes: number } | null = null;
-  /** Whether `#filling` holds a change after the last seal. */
-  #unsealed = false;
+  /** Whether `#filling` holds a change that was made after the last seal. */
+  #hasUnsealedWrites = false;
   #committing = false;
   /** The number of the last seal. Seals are counted from 1. */
-  #sealed = 0;
-  /** The number of the last seal that is committed. It equals `#sealed` if nothing waits for a commit. */
+  #lastSeal = 0;
+  /** The number of the last seal that is committed. It equals `#lastSeal` if nothing waits for a commit. */
   #committedSeal = 0;
   readonly #runSoon: RunSoon;
   #isCommitScheduled = false;
-  #fatal: unknown = null;
+  /** The error of the commit or flush that has failed. Once it is set, no further batch is committed. */
+  #fatalError: unknown = null;
   /** Size of the writes that are not committed yet. */
   #pendingBytes = 0;
   #committedBytes = 0;
@@ -93,15 +94,15 @@ export class BackendBuffer implements BucketWriter, BucketReader {
    * The payload of the store's state record, which has the applied index and the totals. Kept so that a view need not read it.
    */
   #committedState: Uint8Array;
-  readonly #policy = new FlushPolicy();
+  readonly #flushPolicy = new FlushPolicy();
   /** The flush in progress. */
   #flushing: Promise<void> | null = null;
   readonly #committedListeners: ((index: number) => void)[] = [];
   readonly #fatalListeners: ((error: unknown) => void)[] = [];
   /** The callers of `drain` that are waiting. */
-  readonly #drains = new SealQueue<void>();
+  readonly #drainWaiters = new SealQueue<void>();
   /** The callers of `sealedView` that are waiting. */
-  readonly #viewers = new SealQueue<SealedView>();
+  readonly #viewWaiters = new SealQueue<SealedView>();
 
   /**
    * Reads the applied index of `backend`, to which only this buffer may write from now on. Throws QuorateError "corruption" if
@@ -180,11 +181,11 @@ export class BackendBuffer implements BucketWriter, BucketReader {
    * the bucket `keys`.
    */
   async load(bucket: Bucket): Promise<readonly BucketRow[]> {
-    const records = new Map<string, Counted>();
+    const records = new Map<string, Contribution>();
     const rows = await readBucket(this.#backend, bucket, this.totals(bucket), (recordKey, value) =>
-      records.set(toKey(recordKey), countedOfStored(recordKey, value)),
+      records.set(toKey(recordKey), contributionOfStored(recordKey, value)),
     );
-    this.#loaded.set(bucket, records);
+    this.#loadedBuckets.set(bucket, records);
     return rows;
   }
 
@@ -220,36 +221,41 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     const keyHash = hashRecordKey(recordKey);
     const totals = totalsOf(this.#totals, bucket);
     verify(
-      () => bucket !== Bucket.keys || (this.#stored(recordKey) ?? null) === null,
+      () => bucket !== Bucket.keys || (this.#currentValue(recordKey) ?? null) === null,
       "a revision is put once",
     );
     // In the other buckets, a put may replace a record, which must then leave the totals.
     if (bucket !== Bucket.keys) {
-      const old = this.#counted(recordKey);
+      const old = this.#contributionOf(recordKey);
       if (old !== undefined) totals.apply(-1, keyHash, old.crc, old.size);
-      this.#loaded.get(bucket)?.set(toKey(recordKey), { crc, size });
+      this.#loadedBuckets.get(bucket)?.set(toKey(recordKey), { crc, size });
     }
     totals.apply(1, keyHash, crc, size);
     this.#filling.put(recordKey, record.subarray(keyBytes));
     this.#pendingBytes += size;
     this.#recordsPut++;
-    this.#unsealed = true;
+    this.#hasUnsealedWrites = true;
   }
 
+  /**
+   * Deletes a record, if it exists. Updating the totals takes the record's CRC and size. A caller that has the stored payload, or
+   * a summary with both figures, passes it as `known` to save a read. In that case the record must exist.
+   */
   delete(bucket: Bucket, key: Uint8Array, known?: Uint8Array | Summary): void {
     const recordKey = toRecordKey(bucket, key);
-    const old = known === undefined ? this.#counted(recordKey) : countedOfKnown(recordKey, known);
+    const old =
+      known === undefined ? this.#contributionOf(recordKey) : contributionOfKnown(recordKey, known);
     if (old === undefined) return;
     totalsOf(this.#totals, bucket).apply(-1, hashRecordKey(recordKey), old.crc, old.size);
-    this.#loaded.get(bucket)?.delete(toKey(recordKey));
+    this.#loadedBuckets.get(bucket)?.delete(toKey(recordKey));
     this.#filling.delete(recordKey);
     this.#pendingBytes += recordKey.length;
-    this.#unsealed = true;
+    this.#hasUnsealedWrites = true;
   }
 
   getSync(bucket: Bucket, key: Uint8Array): Uint8Array | undefined {
     const recordKey = toRecordKey(bucket, key);
-    const stored = this.#stored(recordKey);
+    const stored = this.#currentValue(recordKey);
     return stored === undefined || stored === null ? undefined : checkedPayload(recordKey, stored);
   }
 
@@ -258,23 +264,25 @@ export class BackendBuffer implements BucketWriter, BucketReader {
     keys: readonly Uint8Array[],
   ): Promise<readonly (Uint8Array | undefined)[]> {
     const payloads = Array.from<Uint8Array | undefined>({ length: keys.length });
-    const missing: Uint8Array[] = [];
-    const places: number[] = [];
-    for (const [place, key] of keys.entries()) {
+    // The keys that must be read from the store, and for each of them the index of its result in `payloads`.
+    const unbufferedKeys: Uint8Array[] = [];
+    const payloadIndexes: number[] = [];
+    for (const [index, key] of keys.entries()) {
       const recordKey = toRecordKey(bucket, key);
-      const overlaid = this.#overlaid(recordKey);
-      if (overlaid === undefined) {
-        missing.push(recordKey);
-        places.push(place);
-      } else if (overlaid !== null) {
-        payloads[place] = checkedPayload(recordKey, overlaid);
+      const buffered = this.#bufferedValue(recordKey);
+      if (buffered === undefined) {
+        unbufferedKeys.push(recordKey);
+        payloadIndexes.push(index);
+      } else if (buffered !== null) {
+        payloads[index] = checkedPayload(recordKey, buffered);
       }
     }
-    if (missing.length === 0) return payloads;
-    const found = await this.#backend.getMany(missing);
-    for (const [at, recordKey] of missing.entries()) {
+    if (unbufferedKeys.length === 0) return payloads;
+    const found = await this.#backend.getMany(unbufferedKeys);
+    for (const [at, recordKey] of unbufferedKeys.entries()) {
       const stored = found[at];
-      if (stored !== undefined) payloads[places[at] ?? 0] = checkedPayload(recordKey, stored);
+      if (stored !== undefined)
+        payloads[payloadIndexes[at] ?? 0] = checkedPayload(recordKey, stored);
     }
     return payloads;
   }
@@ -286,21 +294,21 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   seal(appliedIndex: number, term: number): void {
     assert(appliedIndex >= this.#appliedIndex, "the applied index never goes back");
     assert(term >= this.#term, "the applied term never goes back");
-    if (!this.#unsealed && appliedIndex === this.#appliedIndex) return;
+    if (!this.#hasUnsealedWrites && appliedIndex === this.#appliedIndex) return;
     this.#appliedIndex = appliedIndex;
     this.#term = term;
-    this.#unsealed = false;
-    this.#filling.complete(appliedIndex, term, ++this.#sealed);
+    this.#hasUnsealedWrites = false;
+    this.#filling.complete(appliedIndex, term, ++this.#lastSeal);
     if (this.#filling.isFull) this.#closeBatch();
-    this.#schedule();
+    this.#scheduleCommit();
   }
 
   /** Resolves once everything sealed so far is committed; rejects if the store failed. */
   async drain(): Promise<void> {
-    if (this.#fatal !== null) throw this.#fatal;
-    if (this.#committedSeal === this.#sealed) return;
+    if (this.#fatalError !== null) throw this.#fatalError;
+    if (this.#committedSeal === this.#lastSeal) return;
     queueMicrotask(this.#onCommitDue);
-    await this.#drains.wait(this.#sealed);
+    await this.#drainWaiters.wait(this.#lastSeal);
   }
 
   /** Syncs everything committed so far, and then advances `durableIndex`. Calls must not overlap. */
@@ -316,15 +324,15 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   flushDue(nowMs: number): boolean {
     const isFlushing = this.#flushing !== null;
     const isAllDurable = this.#committedIndex === this.#durableIndex;
-    return this.#policy.due(nowMs) && !isFlushing && !isAllDurable;
+    return this.#flushPolicy.due(nowMs) && !isFlushing && !isAllDurable;
   }
 
   /** Returns a view of the store that contains everything sealed so far, and ends at the end of a log entry. */
   async sealedView(): Promise<SealedView> {
-    if (this.#fatal !== null) throw this.#fatal;
-    if (this.#committedSeal === this.#sealed) return this.#takeView();
+    if (this.#fatalError !== null) throw this.#fatalError;
+    if (this.#committedSeal === this.#lastSeal) return this.#takeView();
     queueMicrotask(this.#onCommitDue);
-    return await this.#viewers.wait(this.#sealed);
+    return await this.#viewWaiters.wait(this.#lastSeal);
   }
 
   /** Commits and flushes what is sealed, and closes the store even if that fails, for example because the disk is full. */
@@ -339,7 +347,7 @@ export class BackendBuffer implements BucketWriter, BucketReader {
 
   async #flush(): Promise<void> {
     const index = this.#committedIndex;
-    this.#policy.started();
+    this.#flushPolicy.started();
     try {
       await this.#backend.flush();
       this.#durableIndex = index;
@@ -350,39 +358,41 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   /** Returns what a record currently adds to the totals, or undefined if the record is absent. */
-  #counted(recordKey: Uint8Array): Counted | undefined {
-    const records = this.#loaded.get(recordKey[0] as Bucket);
+  #contributionOf(recordKey: Uint8Array): Contribution | undefined {
+    const records = this.#loadedBuckets.get(recordKey[0] as Bucket);
     if (records !== undefined) return records.get(toKey(recordKey));
-    const stored = this.#stored(recordKey);
-    return stored === undefined || stored === null ? undefined : countedOfStored(recordKey, stored);
+    const stored = this.#currentValue(recordKey);
+    return stored === undefined || stored === null
+      ? undefined
+      : contributionOfStored(recordKey, stored);
   }
 
-  /** Returns a record's current value, buffered writes included. */
-  #stored(recordKey: Uint8Array): Overlaid {
-    const overlaid = this.#overlaid(recordKey);
-    return overlaid === undefined ? this.#backend.getSync(recordKey) : overlaid;
+  /** Returns a record's current value, buffered writes included. Both null and undefined mean that the record is absent. */
+  #currentValue(recordKey: Uint8Array): Overlaid {
+    const buffered = this.#bufferedValue(recordKey);
+    return buffered === undefined ? this.#backend.getSync(recordKey) : buffered;
   }
 
   /** Returns a record's newest buffered value: null if a batch deletes the record, and undefined if no batch changes it. */
-  #overlaid(recordKey: Uint8Array): Overlaid {
+  #bufferedValue(recordKey: Uint8Array): Overlaid {
     const name = toKey(recordKey);
     let found = this.#filling.find(name);
-    for (let at = this.#closed.length - 1; found === undefined && at >= 0; at--) {
-      found = this.#closed[at]?.find(name);
+    for (let at = this.#closedBatches.length - 1; found === undefined && at >= 0; at--) {
+      found = this.#closedBatches[at]?.find(name);
     }
     return found;
   }
 
   /** Adds the state record to the filling batch and closes the batch. Must be called right after a seal. */
   #closeBatch(): void {
-    assert(!this.#unsealed, "a batch ends at the end of a log entry");
+    assert(!this.#hasUnsealedWrites, "a batch ends at the end of a log entry");
     const batch = this.#filling;
     batch.state = encodeState(batch.appliedIndex, batch.term, this.#totals);
     const recordKey = toRecordKey(Bucket.meta, STATE_KEY);
-    const before = batch.bytes;
+    const bytesWithoutState = batch.bytes;
     batch.put(recordKey, toRecordValue(recordKey, batch.state));
-    this.#pendingBytes += batch.bytes - before;
-    this.#closed.push(batch);
+    this.#pendingBytes += batch.bytes - bytesWithoutState;
+    this.#closedBatches.push(batch);
     this.#filling = new PendingBatch();
   }
 
@@ -390,16 +400,16 @@ export class BackendBuffer implements BucketWriter, BucketReader {
    * Schedules the next commit. A small batch is delayed with `runSoon`, because each commit has a fixed cost in a thread and in
    * LevelDB. A large batch, or one that a caller waits for, is committed after the current turn of the event loop.
    */
-  #schedule(): void {
+  #scheduleCommit(): void {
     if (this.#committing) return;
     if (this.#isCommitScheduled) {
       // A full batch does not wait for the delay. Otherwise full batches would pile up until writes have to wait.
-      if (this.#closed.length > 0) queueMicrotask(() => this.#maybeCommit());
+      if (this.#closedBatches.length > 0) queueMicrotask(() => this.#maybeCommit());
       return;
     }
     this.#isCommitScheduled = true;
-    const isLarge = this.#filling.isLarge || this.#closed.length > 0;
-    const isAwaited = !this.#drains.isEmpty || !this.#viewers.isEmpty;
+    const isLarge = this.#filling.isLarge || this.#closedBatches.length > 0;
+    const isAwaited = !this.#drainWaiters.isEmpty || !this.#viewWaiters.isEmpty;
     if (isLarge || isAwaited) queueMicrotask(this.#onCommitDue);
     else this.#runSoon(this.#onCommitDue);
   }
@@ -411,15 +421,15 @@ export class BackendBuffer implements BucketWriter, BucketReader {
 
   /** Commits the oldest closed batch. If there is none, it closes the filling batch and commits that one. */
   #maybeCommit(): void {
-    if (this.#committing || this.#fatal !== null) return;
-    if (this.#closed.length === 0) {
+    if (this.#committing || this.#fatalError !== null) return;
+    if (this.#closedBatches.length === 0) {
       // Either nothing waits for a commit, or the batch ends in the middle of a log entry. The next seal schedules a commit
       // again.
-      if (this.#committedSeal === this.#sealed || this.#unsealed) return;
+      if (this.#committedSeal === this.#lastSeal || this.#hasUnsealedWrites) return;
       this.#closeBatch();
     }
     this.#committing = true;
-    const batch = assertDefined(this.#closed[0], "there is a batch to commit");
+    const batch = assertDefined(this.#closedBatches[0], "there is a batch to commit");
     this.#backend.commit(batch.operations).then(
       () => this.#onBatchCommitted(batch),
       (error: unknown) => this.#fail(error),
@@ -427,21 +437,21 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   #onBatchCommitted(batch: PendingBatch): void {
-    assert(this.#closed[0] === batch, "batches are committed in their order");
-    this.#closed.shift();
+    assert(this.#closedBatches[0] === batch, "batches are committed in their order");
+    this.#closedBatches.shift();
     this.#committing = false;
     this.#pendingBytes -= batch.bytes;
     this.#committedBytes += batch.bytes;
-    this.#policy.bytes += batch.bytes;
-    this.#policy.operations += batch.operations.length;
+    this.#flushPolicy.bytes += batch.bytes;
+    this.#flushPolicy.operations += batch.operations.length;
     this.#committedIndex = batch.appliedIndex;
     this.#committedSeal = batch.seal;
     this.#committedState = assertDefined(batch.state, "a committed batch was closed");
     for (const listener of this.#committedListeners) listener(batch.appliedIndex);
-    this.#drains.resolveUpTo(batch.seal, () => {});
+    this.#drainWaiters.resolveUpTo(batch.seal, () => {});
     // Views are taken before the next commit starts, because a view taken during a commit may or may not contain that commit.
-    this.#viewers.resolveUpTo(batch.seal, () => this.#takeView());
-    this.#schedule();
+    this.#viewWaiters.resolveUpTo(batch.seal, () => this.#takeView());
+    this.#scheduleCommit();
   }
 
   /** Takes a view of the committed state. No commit may be in progress. */
@@ -451,19 +461,19 @@ export class BackendBuffer implements BucketWriter, BucketReader {
   }
 
   #fail(error: unknown): void {
-    if (this.#fatal !== null) return;
-    this.#fatal = error;
-    this.#drains.fail(error);
-    this.#viewers.fail(error);
+    if (this.#fatalError !== null) return;
+    this.#fatalError = error;
+    this.#drainWaiters.fail(error);
+    this.#viewWaiters.fail(error);
     for (const listener of this.#fatalListeners) listener(error);
   }
 }
 
-function countedOfStored(recordKey: Uint8Array, value: Uint8Array): Counted {
+function contributionOfStored(recordKey: Uint8Array, value: Uint8Array): Contribution {
   return { crc: crcOf(value), size: recordKey.length + value.length };
 }
 
-function countedOfKnown(recordKey: Uint8Array, known: Uint8Array | Summary): Counted {
+function contributionOfKnown(recordKey: Uint8Array, known: Uint8Array | Summary): Contribution {
   const isPayload = known instanceof Uint8Array;
   return {
     crc: isPayload ? crc32(known, crcOfKey(recordKey)) : known.crc,

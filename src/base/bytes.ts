@@ -11,7 +11,10 @@ export type Key = Brand<string, "Key">;
 
 export const EMPTY: Uint8Array = new Uint8Array(0);
 
-/** Node does not document `latin1Slice`. Unlike `toString`, it takes any Uint8Array, which saves an object for each key. */
+/**
+ * Node's `latin1Slice` is used because, unlike `toString`, it takes any Uint8Array, which saves an object for each key. Node does
+ * not document it, so there is a fallback.
+ */
 const sliceLatin1: (this: Uint8Array, from: number, end: number) => string =
   Buffer.prototype.latin1Slice ??
   function (this: Uint8Array, from: number, end: number): string {
@@ -22,7 +25,7 @@ export function toKey(bytes: Uint8Array): Key {
   return keyIn(bytes, 0, bytes.length);
 }
 
-/** The key that is in `bytes`, from `from` to `end`. */
+/** Returns the bytes from `from` up to, but not including, `end` as a key. */
 export function keyIn(bytes: Uint8Array, from: number, end: number): Key {
   return sliceLatin1.call(bytes, from, end) as Key;
 }
@@ -37,8 +40,9 @@ export function successor(key: Key): Key {
 }
 
 /**
- * Returns the exclusive end of the range of all keys that start with `prefix`: the last byte below 0xFF is increased, and the
- * rest is removed. Returns null if the range has no end, because the prefix is empty or has only 0xFF bytes.
+ * Returns the exclusive end of the range of all keys that start with `prefix`. Trailing 0xFF bytes are removed, and the last
+ * remaining byte is increased: "ab" and "ab\xFF" both give "ac". Returns null if the range has no end, because the prefix is
+ * empty or has only 0xFF bytes.
  */
 export function prefixEnd(prefix: Key): Key | null {
   for (let at = prefix.length - 1; at >= 0; at--) {

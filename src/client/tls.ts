@@ -39,38 +39,40 @@ export interface TlsOptions {
  * Creates TLS credentials like `createSsl` of grpc-js. But as in Go, an intermediate CA may be trusted without the CA that signed
  * it, because an issuer such as Vault often gives out only the intermediate one.
  *
- * A null `ca` means the CAs of Node.js, and a null `key` or `cert` means no client certificate. `names` are the names that
- * `options` accepts in place of the host.
+ * A null `ca` means the CAs of Node.js, and a null `key` or `cert` means no client certificate. If `serverNames` is not empty, a
+ * member's certificate must be for one of those names instead of the host. `options.checkServerIdentity` must accept the same
+ * names.
  */
 function secureChannel(
   ca: Buffer | null,
   key: Buffer | null,
   cert: Buffer | null,
   options: VerifyOptions = {},
-  names: readonly string[] = [],
+  serverNames: readonly string[] = [],
 ): ChannelCredentials {
   if (ca === null) return new VerifyingChannel(credentials.createSsl(null, key, cert, options));
-  const pair = key === null || cert === null ? {} : { key, cert };
-  const context = createSecureContext({ ca, ...pair, allowPartialTrustChain: true });
+  const clientKeyPair = key === null || cert === null ? {} : { key, cert };
+  const context = createSecureContext({ ca, ...clientKeyPair, allowPartialTrustChain: true });
   // These credentials complete the handshake even if OpenSSL rejects the certificate, so that the function below can decide.
-  const lenient = credentials.createFromSecureContext(context, {
+  const nonRejecting = credentials.createFromSecureContext(context, {
     ...options,
     rejectUnauthorized: false,
   });
-  if (options.rejectUnauthorized === false) return new VerifyingChannel(lenient);
+  if (options.rejectUnauthorized === false) return new VerifyingChannel(nonRejecting);
+  // The certificates in `ca`, which are parsed when they are first needed.
   let trusted: readonly X509Certificate[] | undefined;
   const checkName = options.checkServerIdentity ?? checkHost;
-  return new VerifyingChannel(lenient, (socket, host) => {
+  return new VerifyingChannel(nonRejecting, (socket, host) => {
     if (socket.authorized) return null;
-    // OpenSSL has rejected the chain. The certificate is still accepted if it passes three checks.
+    // OpenSSL has rejected the chain. The certificate is still accepted if it passes the three checks below.
     const leaf = leafOf(socket);
     if (leaf === null) return String(socket.authorizationError);
     // 1. The usual check of the name, which Node.js skips after a rejected chain.
-    const shown = { raw: leaf.raw, subject: {}, subjectaltname: leaf.subjectAltName };
-    const wrongName = checkName(host, shown as PeerCertificate);
+    const certificate = { raw: leaf.raw, subject: {}, subjectaltname: leaf.subjectAltName };
+    const wrongName = checkName(host, certificate as PeerCertificate);
     if (wrongName !== undefined) return wrongName.message;
-    // 2. The name, by Go's stricter rules.
-    const acceptedNames = names.length > 0 ? names : [host];
+    // 2. The name again, by Go's rules alone, which are stricter in some ways. For example, they ignore the common name.
+    const acceptedNames = serverNames.length > 0 ? serverNames : [host];
     const nameErrors = acceptedNames.map((name) => findNameError(leaf, name));
     const matchesOneName = nameErrors.includes(null);
     if (!matchesOneName) return nameErrors.join("; ");
@@ -84,10 +86,10 @@ function secureChannel(
  * Checks that a certificate is for `host`. It passes if either the rules of Node.js or those of Go accept it. Node.js reads names
  * as a browser does, so only Go's rules accept a name such as `etcd.1`.
  */
-export function checkHost(host: string, shown: PeerCertificate): Error | undefined {
-  const error = checkServerIdentity(host, shown);
+export function checkHost(host: string, certificate: PeerCertificate): Error | undefined {
+  const error = checkServerIdentity(host, certificate);
   if (error === undefined) return undefined;
-  return findNameError(new X509Certificate(shown.raw), host) === null ? undefined : error;
+  return findNameError(new X509Certificate(certificate.raw), host) === null ? undefined : error;
 }
 
 /** Returns the server name (SNI) for the handshake. Empty for an IP address: RFC 6066 forbids it, and Node 25 throws on it. */
@@ -148,7 +150,10 @@ class VerifyingChannel extends ChannelCredentials {
   }
 }
 
-/** Reads the files. Throws a "configuration" error that names the file or the missing option. */
+/**
+ * Reads the certificates and the key in `tls`, and returns credentials for grpc-js. Throws a "configuration" error that names the
+ * file or the missing option.
+ */
 export function readCredentials(tls: TlsOptions): ChannelCredentials {
   if ((tls.cert === undefined) !== (tls.key === undefined)) {
     throw new ClientError(
@@ -157,10 +162,11 @@ export function readCredentials(tls: TlsOptions): ChannelCredentials {
     );
   }
   const names = typeof tls.serverName === "object" ? tls.serverName : [];
+  const skipsVerification = tls.insecureSkipVerify === true;
+  const checkName = names.length > 0 ? checkForAnyName(names) : checkHost;
   const options: VerifyOptions = {
-    rejectUnauthorized: tls.insecureSkipVerify !== true,
-    checkServerIdentity: names.length > 0 ? identityCheck(names) : checkHost,
-    ...(tls.insecureSkipVerify === true ? { checkServerIdentity: () => undefined } : {}),
+    rejectUnauthorized: !skipsVerification,
+    checkServerIdentity: skipsVerification ? () => undefined : checkName,
   };
   const [ca, key, cert] = [readPem(tls.ca), readPem(tls.key), readPem(tls.cert)];
   try {
@@ -175,8 +181,8 @@ export function readCredentials(tls: TlsOptions): ChannelCredentials {
   }
 }
 
-/** Accepts a certificate that is for one of the names. */
-function identityCheck(
+/** Returns a check that ignores the host, and accepts a certificate that is for any of `names`. */
+function checkForAnyName(
   names: readonly string[],
 ): NonNullable<VerifyOptions["checkServerIdentity"]> {
   return (_host, { raw }) => {

@@ -27,8 +27,8 @@ const FORCE_REUSE_PORT = true;
 const KEEP_ADDRESS_OPTIONS = false;
 
 /**
- * Resolves with the port, which is 0 for a Unix socket; rejects with the system's error. With `reusePort` several listeners have
- * the same address, and the kernel distributes the connections.
+ * Starts `listener` at the address `at`. Resolves with the port, which is 0 for a Unix socket, and rejects with the system's
+ * error. With `reusePort`, several listeners can have the same address, and the kernel distributes the connections among them.
  */
 export async function listenOn(
   listener: Server,
@@ -57,17 +57,19 @@ export async function listenShared(
 ): Promise<number | null> {
   // Other systems do not distribute connections among listeners.
   if (process.platform !== "linux") return null;
+  // Port 0 lets the kernel choose. All listeners need the same port, so it is chosen here, once.
   const at = { ...wanted, port: wanted.port === 0 ? await listenBriefly(wanted) : wanted.port };
   const lock = await lockPort(at.port);
   if (lock === null) return null;
   // A first listener with `reusePort`, which shows whether the system supports that option.
   const placeholder = createServer((socket) => socket.destroy());
   try {
+    // This rejects if the address is in use.
     await listenBriefly(at);
     const placeholderPort = await listenOn(placeholder, at, FORCE_REUSE_PORT).catch(() => null);
     if (placeholderPort === null) return null;
-    // If the kernel chose the port, the placeholder keeps it from giving the port to another process while the threads start. At
-    // a configured port the placeholder is closed, because clients would connect to it.
+    // A configured port is released now, because clients know it and would connect to the placeholder. A port that the kernel
+    // chose stays reserved, or the kernel could give it to another process while the threads start.
     if (wanted.port !== 0) placeholder.close();
     await listen(at);
     return at.port;
@@ -87,8 +89,8 @@ async function listenBriefly(at: TcpAddress): Promise<number> {
 
 /**
  * Takes the lock of a port, or returns null if it is not available. The lock is an abstract Unix socket: like a port, it belongs
- * to the network namespace, and ends with its process. One lock covers the port on all hosts, because their addresses can
- * overlap.
+ * to the network namespace, and ends with its process. The lock's name has no IP address, because different addresses can
+ * overlap, as 0.0.0.0 and 127.0.0.1 do.
  */
 async function lockPort(port: number): Promise<Server | null> {
   for (let left = LOCK_ATTEMPTS; left > 0; left--) {

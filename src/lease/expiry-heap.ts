@@ -1,10 +1,13 @@
-/** A binary heap of times. Each entry knows its position, so that it can be moved without a search. */
+/**
+ * A binary min-heap, in which `lessor.ts` orders leases by their deadline, and by the time of their next checkpoint. Each entry
+ * knows its position, so that it can be moved without a search.
+ */
 import { assert } from "../base/assert.ts";
 
 /** An item with a time. It belongs to at most one heap at a time, and only that heap changes its fields. */
 export interface HeapEntry<T> {
   readonly item: T;
-  /** Monotonic milliseconds. Outdated outside the heap: see `timeOf`. */
+  /** The time, in monotonic milliseconds. It is valid only while the entry is in the heap, which `timeOf` checks. */
   at: number;
   /** Index in the heap. Outdated once the entry has left the heap, because `clear` does not visit the entries. */
   position: number;
@@ -42,13 +45,13 @@ export class ExpiryHeap<T> {
       entry.position = this.#entries.length;
       this.#entries.push(entry);
       entry.at = at;
-      this.#up(entry);
+      this.#siftUp(entry);
       return;
     }
-    const later = at > entry.at;
+    const isLater = at > entry.at;
     entry.at = at;
-    if (later) this.#down(entry);
-    else this.#up(entry);
+    if (isLater) this.#siftDown(entry);
+    else this.#siftUp(entry);
   }
 
   /** Removes the entry if it is in the heap. */
@@ -57,9 +60,10 @@ export class ExpiryHeap<T> {
     const { position } = entry;
     const last = this.#entries.pop();
     if (last === undefined || last === entry) return;
+    // The last entry fills the gap, and then moves up or down to where it belongs.
     this.#moveTo(last, position);
-    this.#up(last);
-    this.#down(last);
+    this.#siftUp(last);
+    this.#siftDown(last);
   }
 
   /**
@@ -69,15 +73,15 @@ export class ExpiryHeap<T> {
   fill(entries: readonly HeapEntry<T>[], times: Float64Array, order: Uint32Array): void {
     const filled: HeapEntry<T>[] = [];
     const positions = new Uint32Array(order.length);
-    for (const at of order) {
-      positions[at] = filled.length;
-      filled.push(entries[at] as HeapEntry<T>);
+    for (const index of order) {
+      positions[index] = filled.length;
+      filled.push(entries[index] as HeapEntry<T>);
     }
     // A separate loop, because visiting the entries in the order of their allocation is faster than in sorted order.
-    for (let at = 0; at < entries.length; at++) {
-      const entry = entries[at] as HeapEntry<T>;
-      entry.at = times[at] as number;
-      entry.position = positions[at] as number;
+    for (let index = 0; index < entries.length; index++) {
+      const entry = entries[index] as HeapEntry<T>;
+      entry.at = times[index] as number;
+      entry.position = positions[index] as number;
     }
     // A sorted array is a heap.
     this.#entries = filled;
@@ -92,19 +96,19 @@ export class ExpiryHeap<T> {
     entry.position = position;
   }
 
-  #up(entry: HeapEntry<T>): void {
+  #siftUp(entry: HeapEntry<T>): void {
     let { position } = entry;
     while (position > 0) {
       const parent = this.#entries[(position - 1) >> 1] as HeapEntry<T>;
       if (parent.at <= entry.at) break;
-      const freed = parent.position;
+      const vacatedPosition = parent.position;
       this.#moveTo(parent, position);
-      position = freed;
+      position = vacatedPosition;
     }
     this.#moveTo(entry, position);
   }
 
-  #down(entry: HeapEntry<T>): void {
+  #siftDown(entry: HeapEntry<T>): void {
     const entries = this.#entries;
     let { position } = entry;
     for (let child = 2 * position + 1; child < entries.length; child = 2 * position + 1) {
@@ -112,9 +116,9 @@ export class ExpiryHeap<T> {
       const right = child + 1 < entries.length ? (entries[child + 1] as HeapEntry<T>) : left;
       const earlier = right.at < left.at ? right : left;
       if (earlier.at >= entry.at) break;
-      const freed = earlier.position;
+      const vacatedPosition = earlier.position;
       this.#moveTo(earlier, position);
-      position = freed;
+      position = vacatedPosition;
     }
     this.#moveTo(entry, position);
   }

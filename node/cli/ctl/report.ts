@@ -1,4 +1,4 @@
-/** Prints a report of `src/reports`, and declares the flags that such commands share. */
+/** Shared by the commands of `quorate ctl` that print a report of `src/reports`: their common flags, and the printing. */
 import { columnsOf, fitText } from "../../../src/base/terminal-text.ts";
 import { parseMoment } from "../../../src/reports/moment.ts";
 import type { Report } from "../../../src/reports/report.ts";
@@ -25,15 +25,18 @@ export function momentFlag<Default extends string | null>(
 }
 
 /**
- * Prints a report as text or as JSON. `simple` formats the text, for the terminal's width or for null if there is no terminal.
- * The report's gaps (notes on what could not be seen) go to standard error, so that the text can be piped.
+ * Prints a report as text or as JSON. `formatText` gets the terminal's width, which is null if there is no terminal. The report's
+ * gaps (notes on what could not be seen) go to standard error, so that the text can be piped.
  */
 export function showReport(
   ctl: Context,
   report: Report,
-  simple: (width: number | null) => string,
+  formatText: (width: number | null) => string,
 ): void {
-  ctl.show({ simple: () => simple(columnsOf(ctl.io.stdout)), json: () => JSON.stringify(report) });
+  ctl.show({
+    simple: () => formatText(columnsOf(ctl.io.stdout)),
+    json: () => JSON.stringify(report),
+  });
   if (ctl.format !== "simple") return;
   for (const gap of report.gaps) ctl.warn(fitText(`Note: ${gap}`, columnsOf(ctl.io.stderr)));
 }

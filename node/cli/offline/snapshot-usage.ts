@@ -31,7 +31,7 @@ export const COMMAND = command({
     const file = await SnapshotFile.open(path);
     try {
       await file.checkDigest(io, "ifPresent");
-      const report = await file.use(async (database) => count(database, options, io));
+      const report = await file.use(async (database) => measureUsage(database, options, io));
       const isJson = flags["write-out"] === "json";
       io.stdout.write(
         isJson ? `${JSON.stringify(report)}\n` : usageText(report, columnsOf(io.stdout)),
@@ -42,23 +42,31 @@ export const COMMAND = command({
   },
 });
 
-async function count(file: EtcdFile, options: UsageOptions, io: CommandIo): Promise<UsageReport> {
+/** Reads the whole snapshot to build an index of its keys, and then adds up the sizes of the keys that have the prefix. */
+async function measureUsage(
+  file: EtcdFile,
+  options: UsageOptions,
+  io: CommandIo,
+): Promise<UsageReport> {
   using progress = new Progress(io, "reading", file.bytes);
-  const reading = await file.read({
+  const contents = await file.read({
     onBucket: () => {},
     onRow: (key, value) => progress.add(key.length + value.length),
   });
-  const index = await indexOf(reading);
+  const index = await indexOf(contents);
   const endOf = (prefix: Key): Key => prefixEnd(prefix) ?? OPEN_END;
+  // Unless the options choose a grouping, `usageQuery` may count keys to see whether most of them are Kubernetes objects.
   const query = await usageQuery(options, (prefix) => index.countLive(prefix, endOf(prefix)));
   const tally = tallyFor(query);
   // A snapshot has no rate of writes to report, so `writes` is an empty range of revisions.
   const walk = { end: endOf(query.prefix), writes: { after: Infinity, upTo: 0 }, visit: tally.add };
+  // Each call passes a limited number of keys to the tally, and returns the key at which to continue.
   for (let from: Key | null = query.prefix; from !== null;) {
     const slice = measureSlice(index, { ...walk, from });
     assert(!slice.isUnsized, "an index that is built from all records has their sizes");
     from = slice.next;
   }
-  const counted = { ...tally.finish(), revision: reading.facts().revision };
+  const counted = { ...tally.finish(), revision: contents.facts().revision };
+  // A snapshot has the history of its keys, but no earlier count from which to compute their growth.
   return reportOf(query, counted, { history: true, growth: false });
 }

@@ -1,4 +1,7 @@
-/** Generates the TypeScript types: each object as the user writes it and, if it has defaults, with all of them filled in. */
+/**
+ * Generates `operator/api/gen/types.ts`, the TypeScript types of the custom resources, from their schemas. Each object gets an
+ * interface for what the user writes. If it has defaults, it gets a second one in which they are filled in.
+ */
 import type { Node, ObjectNode, ResourceSchema } from "../schema/node.ts";
 
 const COMMENT_COLUMNS = 110;
@@ -7,16 +10,16 @@ const COMMENT_COLUMNS = 110;
  * The variants of a type: a spec as the user writes it, a spec with its defaults filled in, and a status. The operator builds a
  * status field by field, so an optional field of a status may also be set to `undefined`.
  */
-type View = "written" | "defaulted" | "status";
+type Variant = "written" | "defaulted" | "status";
 
 export function emitTypes(resources: readonly ResourceSchema[]): string {
   const interfaces = new Map<string, string>();
   for (const { resource, doc, spec, status } of resources) {
-    collect(interfaces, spec, "written");
-    collect(interfaces, spec, "defaulted");
-    collect(interfaces, status, "status");
+    addInterfaces(interfaces, spec, "written");
+    addInterfaces(interfaces, spec, "defaulted");
+    addInterfaces(interfaces, status, "status");
     const lines = [
-      ...comment(doc, ""),
+      ...docComment(doc, ""),
       `export interface ${resource.kind} extends KubeObject {`,
       `  spec: ${spec.name};`,
       `  status?: ${status.name};`,
@@ -42,32 +45,32 @@ function hasDefaults(node: Node): boolean {
   return Object.values(node.fields).some((field) => isFilledIn(field) || hasDefaults(field));
 }
 
-/** Whether the field has a default: either one that the API server stores (`value`), or one that only the operator uses. */
+/** Whether the field has a default: one that the API server stores (`value`), or one that only the operator uses (`implied`). */
 function isFilledIn({ value, implied }: Node): boolean {
   return value !== undefined || implied !== undefined;
 }
 
-function nameOf(node: ObjectNode, view: View): string {
-  if (view !== "defaulted" || !hasDefaults(node)) return node.name;
+function nameOf(node: ObjectNode, variant: Variant): string {
+  if (variant !== "defaulted" || !hasDefaults(node)) return node.name;
   return `Defaulted${node.name.replace(/^Quorate/, "")}`;
 }
 
 /** Adds the interfaces of `node` and of all objects inside it to `interfaces`, which maps each name to its source text. */
-function collect(interfaces: Map<string, string>, node: Node, view: View): void {
-  if (node.kind === "list" || node.kind === "map") collect(interfaces, node.item, view);
+function addInterfaces(interfaces: Map<string, string>, node: Node, variant: Variant): void {
+  if (node.kind === "list" || node.kind === "map") addInterfaces(interfaces, node.item, variant);
   if (node.kind !== "object") return;
-  for (const field of Object.values(node.fields)) collect(interfaces, field, view);
+  for (const field of Object.values(node.fields)) addInterfaces(interfaces, field, variant);
   // An object without defaults needs no second interface.
-  if (view === "defaulted" && !hasDefaults(node)) return;
-  const name = nameOf(node, view);
-  const text = emitInterface(node, name, view);
-  const known = interfaces.get(name);
-  if (known !== undefined && withoutComments(known) !== withoutComments(text))
+  if (variant === "defaulted" && !hasDefaults(node)) return;
+  const name = nameOf(node, variant);
+  const text = emitInterface(node, name, variant);
+  const existing = interfaces.get(name);
+  if (existing !== undefined && withoutComments(existing) !== withoutComments(text))
     throw new Error(`${name} names two different objects`);
   // Several fields can share an interface, such as LocalReference. If their descriptions differ, none of them describes the
   // interface, so its leading comment is removed.
-  if (known === undefined) interfaces.set(name, text);
-  else if (known !== text) interfaces.set(name, known.replace(/^\/\*\*[\s\S]*?\*\/\n/, ""));
+  if (existing === undefined) interfaces.set(name, text);
+  else if (existing !== text) interfaces.set(name, existing.replace(/^\/\*\*[\s\S]*?\*\/\n/, ""));
 }
 
 function withoutComments(text: string): string {
@@ -77,16 +80,17 @@ function withoutComments(text: string): string {
     .trim();
 }
 
-function emitInterface(node: ObjectNode, name: string, view: View): string {
+function emitInterface(node: ObjectNode, name: string, variant: Variant): string {
   const fields = Object.entries(node.fields).flatMap(([key, field]) => {
-    const given = field.required === true || (view === "defaulted" && isFilledIn(field));
-    const type = typeOf(field, view) + (!given && view === "status" ? " | undefined" : "");
-    return [...comment(field.doc, "  "), `  readonly ${key}${given ? "" : "?"}: ${type};`];
+    const isAlwaysSet = field.required === true || (variant === "defaulted" && isFilledIn(field));
+    const type =
+      typeOf(field, variant) + (!isAlwaysSet && variant === "status" ? " | undefined" : "");
+    return [...docComment(field.doc, "  "), `  readonly ${key}${isAlwaysSet ? "" : "?"}: ${type};`];
   });
-  return [...comment(node.doc, ""), `export interface ${name} {`, ...fields, "}"].join("\n");
+  return [...docComment(node.doc, ""), `export interface ${name} {`, ...fields, "}"].join("\n");
 }
 
-function typeOf(node: Node, view: View): string {
+function typeOf(node: Node, variant: Variant): string {
   switch (node.kind) {
     case "string":
       return node.enum?.map((value) => JSON.stringify(value)).join(" | ") ?? "string";
@@ -97,20 +101,20 @@ function typeOf(node: Node, view: View): string {
     case "quantity":
       return "string | number";
     case "list": {
-      const item = typeOf(node.item, view);
+      const item = typeOf(node.item, variant);
       return item.includes("|") ? `readonly (${item})[]` : `readonly ${item}[]`;
     }
     case "map":
-      return `Readonly<Record<string, ${typeOf(node.item, view)}>>`;
+      return `Readonly<Record<string, ${typeOf(node.item, variant)}>>`;
     case "object":
-      return nameOf(node, view);
+      return nameOf(node, variant);
     case "opaque":
       return "JsonObject";
   }
 }
 
 /** Formats a doc comment, with line breaks if it is long. */
-function comment(text: string, indent: string): string[] {
+function docComment(text: string, indent: string): string[] {
   const lines: string[] = [];
   for (const word of text.replaceAll("*/", "*\\/").split(" ")) {
     const last = lines.at(-1);

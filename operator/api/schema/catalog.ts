@@ -1,4 +1,7 @@
-/** The custom resources, in the order of the reference. */
+/**
+ * Declares each custom resource: its names, its schema, its validation rules, and its columns in `kubectl get`. The CRDs, the
+ * TypeScript types, and the reference page are generated from this. That page lists the resources in the same order.
+ */
 import {
   QUORATE_BACKUP,
   QUORATE_BACKUP_SCHEDULE,
@@ -32,13 +35,15 @@ function column(
   return { name, type: options.type ?? "string", jsonPath, description, ...options };
 }
 
-function condition(type: string, field: "status" | "reason"): string {
+/** Returns the JSONPath of a field of the condition `type`. */
+function conditionPath(type: string, field: "status" | "reason"): string {
   return `.status.conditions[?(@.type=="${type}")].${field}`;
 }
 
 const AGE = column("Age", ".metadata.creationTimestamp", "Time since the object was created.", {
   type: "date",
 });
+/** The options of a column that only `kubectl get -o wide` shows. */
 const WIDE = { priority: 1 } as const;
 
 const CLUSTER: ResourceSchema = {
@@ -55,10 +60,10 @@ const CLUSTER: ResourceSchema = {
   columns: [
     column(
       "Ready",
-      condition("Ready", "status"),
+      conditionPath("Ready", "status"),
       "Whether all members are healthy and match the spec.",
     ),
-    column("Status", condition("Ready", "reason"), "Reason of the Ready condition."),
+    column("Status", conditionPath("Ready", "reason"), "Reason of the Ready condition."),
     column("Replicas", ".spec.replicas", "Desired number of members.", { type: "integer" }),
     column("Version", ".status.version", "Lowest version of a running member."),
     column("Leader", ".status.leader", "Name of the leader."),
@@ -136,7 +141,7 @@ const STORE: ResourceSchema = {
   status: STORE_STATUS,
   rules: [],
   columns: [
-    column("Ready", condition("Ready", "status"), "Whether the store can be used."),
+    column("Ready", conditionPath("Ready", "status"), "Whether the store can be used."),
     column("Bucket", ".spec.s3.bucket", "Name of the bucket."),
     column("Endpoint", ".spec.s3.endpoint", "URL of the service."),
     AGE,
@@ -178,7 +183,7 @@ const USER: ResourceSchema = {
   ],
   columns: [
     column("Cluster", ".spec.clusterRef.name", "The cluster of the user."),
-    column("Ready", condition("Ready", "status"), "Whether an application can log in."),
+    column("Ready", conditionPath("Ready", "status"), "Whether an application can log in."),
     column("Secret", ".status.secretName", "The Secret for applications."),
     AGE,
     column("Message", ".status.message", "Why the object is not ready.", WIDE),

@@ -1,7 +1,11 @@
 /**
- * Plans the check, which is the first part of a restore into an existing cluster. A Job verifies the snapshot while the members
- * run. The result is recorded in the operation as `verdict`, and then the Job is deleted. After that, the restore either fails or
- * stops the members. A verdict's `refusal` says why the restore fails, and is null if the check has passed.
+ * Plans the check, which is the first part of a restore into an existing cluster. It keeps a missing or damaged snapshot from
+ * causing an outage. The steps are:
+ *
+ * 1. A Job verifies the snapshot while the members run. `observed.check` is the state of that Job.
+ * 2. The result is recorded in the operation as `verdict`. Its `refusal` says why the restore fails, or is null if it may go on.
+ * 3. The Job is deleted.
+ * 4. Depending on the verdict, the restore either fails or stops the members.
  */
 import { unreachable } from "../../../src/base/assert.ts";
 import { type Action, type Wait, wait } from "../model/action.ts";
@@ -23,13 +27,19 @@ import { ONLY_NEW, withOrigin } from "./restore-job.ts";
 import { planDetour } from "./restore-relay.ts";
 
 /** How long the check waits for a snapshot that may still appear, or for a Job that has a problem. */
-const SOURCE_MS = 600_000;
+const CHECK_WAIT_MS = 600_000;
 /**
- * How long the restore waits for an obstacle to stopping the members, which is enough for a pod to restart. Other obstacles may
- * need a repair, which cannot begin during the restore.
+ * How long the restore waits for an obstacle to go away. An obstacle is a reason not to stop the members, such as a first member
+ * that has no pod. The time is enough for a pod to restart. Other obstacles may need a repair, which cannot begin during the
+ * restore.
  */
-const OBSTACLE_MS = 60_000;
+const OBSTACLE_WAIT_MS = 60_000;
 
+/**
+ * Stops all members, by setting the journal's `size` to 0. An existing cluster enters the stage `Build`, in which a Job writes
+ * the restored data beside the old data. `isFirstSpare` records whether the others are a quorum without the first member, on
+ * whose volume the Jobs work.
+ */
 export function stopMembers(view: ClusterView, operation: Operation<"Restore">): Action {
   const stage = operation.inPlace ? "Build" : undefined;
   return proceed(
@@ -45,51 +55,55 @@ export function planSnapshotCheck(view: ClusterView, operation: Operation<"Resto
   const { check, now } = view.observed;
   if (check === null) return wait("AwaitSource", "the snapshot has not been looked up yet");
   const { verdict } = operation;
+  const isPendingOrPassed = verdict?.refusal == null;
   // Deleting the task fails the restore, even after the check has passed.
-  if (verdict?.refusal == null && isCanceled(view, operation))
-    return recordResult(view, operation, TASK_DELETED);
+  if (isPendingOrPassed && isCanceled(view, operation))
+    return recordVerdict(view, operation, TASK_DELETED);
   if (verdict !== null)
     return check.kind === "absent"
-      ? applyResult(view, operation, verdict)
+      ? applyVerdict(view, operation, verdict)
       : { kind: "deleteCheckJob" };
-  const isLate = now - Date.parse(operation.startedAt) > SOURCE_MS;
+  const isOutOfTime = now - Date.parse(operation.startedAt) > CHECK_WAIT_MS;
   switch (check.kind) {
     // The Job does not exist yet.
     case "absent": {
       const { source } = check;
       if (source.kind === "found") {
         const next = planCheckJob(view, operation, source.origin);
-        return next.kind === "wait" && isLate ? recordResult(view, operation, next.message) : next;
+        return next.kind === "wait" && isOutOfTime
+          ? recordVerdict(view, operation, next.message)
+          : next;
       }
       // The source is a VolumeSnapshot, which can be restored only into a new cluster.
-      if (source.kind === "volume") return recordResult(view, operation, ONLY_NEW);
-      return source.kind === "refused" || isLate
-        ? recordResult(view, operation, source.message)
+      if (source.kind === "volume") return recordVerdict(view, operation, ONLY_NEW);
+      return source.kind === "refused" || isOutOfTime
+        ? recordVerdict(view, operation, source.message)
         : wait(source.reason, source.message, 5_000);
     }
     case "running": {
       // If the Job cannot mount the claim with the backups, it is created again and reads them through a relay Job.
       const detour = planDetour(view, operation, check, "deleteCheckJob");
       if (detour !== null) return detour;
-      const isIdleTooLong = (check.idleMs ?? 0) > SOURCE_MS;
+      const isIdleTooLong = (check.idleMs ?? 0) > CHECK_WAIT_MS;
       const problem = check.note || (isIdleTooLong ? "its pod has not started" : "");
       // Without a problem the check may take as long as a large snapshot needs.
-      if (problem !== "" && isLate)
-        return recordResult(
+      if (problem !== "" && isOutOfTime)
+        return recordVerdict(
           view,
           operation,
           `it could not be verified within ten minutes: ${problem}`,
         );
-      const more = problem === "" ? "" : `: ${problem}`;
-      return wait("AwaitCheck", `the snapshot is being verified before the members stop${more}`);
+      const suffix = problem === "" ? "" : `: ${problem}`;
+      return wait("AwaitCheck", `the snapshot is being verified before the members stop${suffix}`);
     }
     // An attempt has failed, but another container keeps its pod running. The Job tries again once that pod is deleted.
     case "held":
       return { kind: "deletePod", ...check.pod };
     case "failed":
-      return recordResult(view, operation, check.message);
+      return recordVerdict(view, operation, check.message);
+    // The snapshot is intact.
     case "sound":
-      return recordResult(view, operation, null);
+      return recordVerdict(view, operation, null);
     default:
       return unreachable(check);
   }
@@ -104,15 +118,15 @@ export function planStuckCheck(
   if (operation.type !== "Restore" || !isBeforeStop(view.journal, operation)) return null;
   if (!stalled || stepMs(view, operation) < IDLE_MS_MAX) return null;
   const { verdict } = operation;
-  if (verdict === null) return recordResult(view, operation, message);
+  if (verdict === null) return recordVerdict(view, operation, message);
   // The check has a result, but its Job cannot be deleted. After a success, Kubernetes removes the Job when its TTL ends, and the
   // restore continues.
-  return verdict.refusal === null ? null : applyResult(view, operation, verdict);
+  return verdict.refusal === null ? null : applyVerdict(view, operation, verdict);
 }
 
 /**
- * Creates the Job of the check. If the Job mounts a claim with backups, it runs where the first member's volume can be mounted
- * too, because the restore needs both.
+ * Creates the Job of the check, or first takes a step that the Job needs. If the Job mounts a claim with backups, it runs on the
+ * first member's node, because the restore will have to mount that claim and the member's volume together.
  */
 function planCheckJob(
   view: ClusterView,
@@ -127,22 +141,24 @@ function planCheckJob(
   const node = first?.pod?.spec?.nodeName;
   if (first !== null && node !== undefined && !isOnSilentNode(view, first))
     return { ...next, node };
-  return awaitObstacle(view, operation) ?? next;
+  // The first member has no node that answers. Unless that is an obstacle, the Job may run on any node.
+  return planForObstacle(view, operation) ?? next;
 }
 
 /**
- * Waits for an obstacle to stopping the members, and fails the check if the obstacle lasts. Returns null if the members may stop.
+ * Returns null if the members may stop. Otherwise waits for the obstacle to go away, and fails the check if it lasts. Obstacles
+ * do not count in a cluster that was down before the restore began.
  */
-function awaitObstacle(view: ClusterView, operation: Operation<"Restore">): Action | null {
+function planForObstacle(view: ClusterView, operation: Operation<"Restore">): Action | null {
   const obstacle = wasDown(view, operation) ? null : reasonNotToStop(view);
   if (obstacle === null) return null;
-  return stepMs(view, operation) < OBSTACLE_MS
+  return stepMs(view, operation) < OBSTACLE_WAIT_MS
     ? wait("AwaitMembers", `the members are not stopped yet: ${obstacle}`)
-    : recordResult(view, operation, obstacle);
+    : recordVerdict(view, operation, obstacle);
 }
 
 /** Records the result of the check in the journal, which must happen before its Job is deleted. */
-function recordResult(
+function recordVerdict(
   view: ClusterView,
   operation: Operation<"Restore">,
   refusal: string | null,
@@ -150,12 +166,12 @@ function recordResult(
   return proceed(view, operation, { step: "CheckSource", verdict: { refusal } });
 }
 
-function applyResult(
+function applyVerdict(
   view: ClusterView,
   operation: Operation<"Restore">,
   { refusal }: RestoreCheckResult,
 ): Action {
-  if (refusal === null) return awaitObstacle(view, operation) ?? stopMembers(view, operation);
+  if (refusal === null) return planForObstacle(view, operation) ?? stopMembers(view, operation);
   const cause =
     operation.lacksOperatorImage === true
       ? ` (Jobs could not start with the operator's image ${view.observed.defaults.image})`

@@ -19,20 +19,28 @@ import { REMEDIES } from "../model/remedies.ts";
 export function planPasswordRecord(view: ClusterView): Action | null {
   const given = suppliedPassword(view);
   if (given === null || given.saved.includes(given.password)) return null;
-  // The Secret's bytes can mean several passwords, because earlier releases did not remove a line ending. All of them are saved,
-  // since data from a backup or from a followed cluster may have the password as an earlier release set it.
+  // The Secret's bytes can mean several passwords: "abc\n" means "abc", but earlier releases kept the line ending. All of them
+  // are saved, since data from a backup or from a followed cluster may have the password as an earlier release set it.
   const passwords = [...new Set([...given.saved, ...passwordsIn(given.secret)])];
   return { kind: "savePasswords", passwords };
 }
 
+/**
+ * Returns the next step toward giving root the password in the user's Secret, or null if there is nothing to do. After
+ * `planPasswordRecord` has saved the password, the steps are:
+ *
+ * 1. If the Secret can mean several passwords, choose one of them.
+ * 2. Set the password in the cluster.
+ * 3. Remove the old passwords from the operator's Secret.
+ */
 export function planRootPassword(view: ClusterView): Action | null {
-  const given = suppliedPassword(view);
+  const supplied = suppliedPassword(view);
   // A cluster that follows another one has the users of that one.
-  if (given === null || isFollowing(view.observed)) return null;
-  const { secret, password, saved } = given;
+  if (supplied === null || isFollowing(view.observed)) return null;
+  const { secret, password, saved } = supplied;
   // The password must be saved before it is set. It is unsaved here if Kubernetes has refused the write of `planPasswordRecord`.
   if (!saved.includes(password)) return null;
-  // Several saved passwords come from the user's Secret. `choosePassword` keeps the one that root has, or else the most likely.
+  // If more than one meaning of the Secret is saved, `choosePassword` keeps the one that root has, or else the most likely one.
   if (savedAmong(secret, saved).length > 1) return { kind: "choosePassword" };
   // The journal records the version of the Secret from which the password was last set. `enableAuth` sets the password.
   const secretVersion = `${secret.metadata.uid ?? ""}/${secret.metadata.resourceVersion ?? ""}`;
@@ -45,7 +53,10 @@ export function planRootPassword(view: ClusterView): Action | null {
   return saved.length === 1 ? null : { kind: "savePasswords", passwords: [password] };
 }
 
-/** Sets the password while an operation waits, since the wait may be long. */
+/**
+ * Sets the password while an operation waits, since the wait may be long. The exception is an operation that replaces the data,
+ * such as a restore, because root may have another password in the new data.
+ */
 export function planPasswordMeanwhile(view: ClusterView, operation: Operation): Action | null {
   return hasTrait(operation, "replacesData") ? null : planRootPassword(view);
 }
@@ -71,7 +82,7 @@ function suppliedPassword({
   return { secret, password, saved: savedPasswords(secrets, cluster.metadata.name) };
 }
 
-/** Why authentication cannot be turned on; null if it can, or is not asked for. */
+/** Returns why authentication cannot be turned on. Returns null if it can, or if the spec does not ask for it. */
 export function refusedAuth(view: ClusterView): string | null {
   const name = view.spec.auth?.rootSecretRef.name;
   if (name === undefined) return null;

@@ -1,6 +1,6 @@
 /**
- * Builds the events of operations: one when an operation begins, and one with its outcome. The events are derived from the change
- * of the journal, so an operation needs no code of its own for them.
+ * Builds the Kubernetes events of operations: one when an operation begins, and one with its outcome. The events are derived from
+ * the change of the journal, so an operation needs no code of its own for them.
  */
 import type { Reason } from "../../api/conditions.ts";
 import type { QuorateTask } from "../../api/gen/types.ts";
@@ -10,20 +10,24 @@ import { isTerminating } from "../model/kube-types.ts";
 import type { ObservedState } from "../model/observed-state.ts";
 import type { StatusEvent } from "./new-state.ts";
 
-/** Returns the events for the change from the observed journal to the journal `written`. */
+/** Compares the journal that the operator has just `written` with the one that it had observed, and returns the events. */
 export function operationEvents(observed: ObservedState, written: Journal): StatusEvent[] {
-  const { history = [], operation: before = null, volumeMove } = observed.journal?.document ?? {};
-  // A refused task has had no operation, and gets the event TaskFailed.
+  const {
+    history: oldHistory = [],
+    operation: oldOperation = null,
+    volumeMove: oldMove,
+  } = observed.journal?.document ?? {};
+  // The history also lists refused tasks. They never had an operation, and get the event TaskFailed instead.
   const ended = written.history.filter(
-    ({ id, type }) => type !== "Refused" && !history.some((known) => known.id === id),
+    ({ id, type }) => type !== "Refused" && !oldHistory.some((known) => known.id === id),
   );
   const { operation } = written;
-  const move = volumeMove === undefined ? written.volumeMove : undefined;
-  const hasBegun = operation !== null && operation.id !== before?.id;
+  const begunMove = oldMove === undefined ? written.volumeMove : undefined;
+  const hasBegun = operation !== null && operation.id !== oldOperation?.id;
   return [
     ...ended.map((entry) => outcomeEvent(observed, entry)),
     ...(hasBegun ? [startEvent(observed, operation)] : []),
-    ...(move === undefined ? [] : [moveEvent(observed, move)]),
+    ...(begunMove === undefined ? [] : [moveEvent(observed, begunMove)]),
   ];
 }
 
@@ -32,7 +36,7 @@ export function operationEvents(observed: ObservedState, written: Journal): Stat
  * history.
  */
 function moveEvent(observed: ObservedState, { task }: VolumeMove): StatusEvent {
-  const name = findTask(observed, task)?.metadata.name ?? task;
+  const name = findLiveTask(observed, task)?.metadata.name ?? task;
   return {
     type: "Normal",
     reason: "OperationStarted",
@@ -41,14 +45,15 @@ function moveEvent(observed: ObservedState, { task }: VolumeMove): StatusEvent {
 }
 
 function startEvent(observed: ObservedState, operation: Operation): StatusEvent {
+  // Only some types of operations have a `member`.
   const subject = subjectOf({ member: null, ...operation });
-  const task = findTask(observed, operation.task);
+  const task = findLiveTask(observed, operation.task);
   const request = task === null ? "" : ` for the QuorateTask ${task.metadata.name}`;
-  const means = findOperation(operation.type)?.means ?? "";
+  const explanation = findOperation(operation.type)?.means ?? "";
   return {
     type: "Normal",
     reason: "OperationStarted",
-    message: `${subject} has begun${request}. ${means}`,
+    message: `${subject} has begun${request}. ${explanation}`,
   };
 }
 
@@ -58,7 +63,7 @@ function outcomeEvent(observed: ObservedState, entry: FinishedOperation): Status
     reason,
     message: `${subjectOf(entry)} ${what}: ${entry.message}`,
   });
-  const isTaskDeleted = entry.task !== null && findTask(observed, entry.task) === null;
+  const isTaskDeleted = entry.task !== null && findLiveTask(observed, entry.task) === null;
   if (entry.outcome === "Done") {
     const despite = isTaskDeleted ? ", although its QuorateTask was deleted" : "";
     return event("Normal", "OperationCompleted", `is complete${despite}`);
@@ -78,6 +83,7 @@ function subjectOf({
   return `${type}${member === null ? "" : ` ${member}`} (operation ${id})`;
 }
 
-function findTask({ tasks }: ObservedState, uid: string | null): QuorateTask | null {
+/** Returns the task with this UID, or null if it is gone or is being deleted. */
+function findLiveTask({ tasks }: ObservedState, uid: string | null): QuorateTask | null {
   return tasks.find((task) => task.metadata.uid === uid && !isTerminating(task)) ?? null;
 }

@@ -1,7 +1,10 @@
-/** Lists the usual effect and remedy of each kind of fault. A rule that knows more provides its own text. */
+/**
+ * The texts that `quorate ctl doctor` prints with a finding: the usual effect and remedy of each kind of fault. They follow a
+ * sentence about the fault, so "it" is usually the affected member. A rule that detects a fault can give more specific texts.
+ */
 import type { FaultKind } from "./fault.ts";
 
-const WAITS = "Calls to this member wait. If it is the leader, all writes wait.";
+const CALLS_WAIT = "Calls to this member wait. If it is the leader, all writes wait.";
 
 export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy: string]>> = {
   down: [
@@ -21,12 +24,12 @@ export const ADVICE: Readonly<Record<FaultKind, readonly [effect: string, remedy
     "Restart members one at a time, and give clients the endpoints of all of them.",
   ],
   paused: [
-    WAITS,
+    CALLS_WAIT,
     "Find what froze it: a migration or snapshot of its virtual machine, swapping, SIGSTOP, or a log output that blocks.",
   ],
-  stalled: [WAITS, "Give it CPUs of its own, or move other work off its machine."],
-  stuck: [WAITS, "Restart it, and check its disk."],
-  throttled: [WAITS, "Raise its CPU limit, or remove the limit and keep the request."],
+  stalled: [CALLS_WAIT, "Give it CPUs of its own, or move other work off its machine."],
+  stuck: [CALLS_WAIT, "Restart it, and check its disk."],
+  throttled: [CALLS_WAIT, "Raise its CPU limit, or remove the limit and keep the request."],
   slowDisk: [
     "Writes through this member wait for its disk. If the majority needs this member, all writes wait.",
     "Find what else uses the disk, or give the WAL a faster one (--wal-dir). `quorate ctl doctor --disk=DIR` measures a disk.",

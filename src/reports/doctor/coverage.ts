@@ -1,6 +1,6 @@
 /**
- * Summarizes which subjects, such as "disk speed", were checked without a finding, and which could not be checked on every
- * member.
+ * Writes the summary of `quorate ctl doctor`: which subjects, such as "disk speed", were checked without a finding, and which
+ * could not be checked on every member.
  */
 import { span } from "../../base/time-text.ts";
 import type { Unchecked } from "../doctor-report.ts";
@@ -9,6 +9,7 @@ import type { FaultKind } from "./fault.ts";
 import { WRITES_MIN } from "./state-rules.ts";
 import { counted, list } from "./words.ts";
 
+/** The reasons why a subject cannot be checked. `names` lists the members to which the reason applies. */
 const REASONS = {
   silent: (names: string) => `${names} did not answer`,
   noEvents: (names: string) =>
@@ -37,9 +38,10 @@ interface Subject {
 /** A member reports its vitals (figures about its present state) with its events, so one without vitals has no events either. */
 const needsEvents: Subject["obstacle"] = ({ vitals }) => (vitals === null ? "noEvents" : null);
 /** Earlier releases report vitals without `limits`, and record fewer kinds of events. */
-const needsThisRelease: Subject["obstacle"] = (member, evidence) =>
+const needsRecentRelease: Subject["obstacle"] = (member, evidence) =>
   needsEvents(member, evidence) ?? (member.vitals?.limits === null ? "older" : null);
 
+/** What the doctor checks. A member's `readings` are figures from its vitals or, for etcd, from its metrics. */
 const SUBJECTS: readonly Subject[] = [
   {
     name: "disk speed",
@@ -73,12 +75,12 @@ const SUBJECTS: readonly Subject[] = [
     name: "growth",
     kinds: ["quota", "prefixLimit"],
     obstacle: (member, evidence) =>
-      needsThisRelease(member, evidence) ?? (evidence.growth?.isComplete ? null : "noWriters"),
+      needsRecentRelease(member, evidence) ?? (evidence.growth?.isComplete ? null : "noWriters"),
   },
   {
     name: "load",
     kinds: ["overloaded", "heavyCaller", "slowWatcher", "slowCalls", "connections"],
-    obstacle: needsThisRelease,
+    obstacle: needsRecentRelease,
   },
   { name: "failed calls", kinds: ["failedCalls", "failingClient"], obstacle: needsEvents },
   {
@@ -89,13 +91,13 @@ const SUBJECTS: readonly Subject[] = [
   {
     name: "certificates",
     kinds: ["certificate", "rejectedConnections"],
-    obstacle: needsThisRelease,
+    obstacle: needsRecentRelease,
     applies: (members) => members.some(({ readings }) => readings?.certificates.length),
   },
   {
     name: "replication between clusters",
     kinds: ["following", "secondWriter", "frozen"],
-    obstacle: needsThisRelease,
+    obstacle: needsRecentRelease,
     // An earlier release (no `limits`) does not tell whether there is another cluster.
     applies: (members) =>
       members.some(({ vitals }) => vitals?.hasOtherCluster === true || vitals?.limits === null),
@@ -117,11 +119,12 @@ export function coverageOf(evidence: Evidence, found: readonly FaultKind[]): Cov
     ...subjects.flatMap((subject) => uncheckedOf(subject, evidence)),
     ...(evidence.uncompared === null ? [] : [{ subject: "data", reason: evidence.uncompared }]),
   ];
-  const fine = subjects
+  const healthySubjects = subjects
     .filter(({ name, kinds }) => !isFound(kinds) && notChecked.every((one) => one.subject !== name))
     .map(({ name }) => name);
   const answering = members.filter(({ status }) => status !== null);
   const leader = answering.find(({ status }) => status?.isLeader)?.name;
+  // A sentence that does not apply evaluates to a falsy value, and is left out.
   const sentences = [
     leader &&
       `${leader} leads, and ${answering.length} of ${counted(members.length, "member")} answered.`,
@@ -131,7 +134,7 @@ export function coverageOf(evidence: Evidence, found: readonly FaultKind[]): Cov
     growth?.fullInMs &&
       !isFound(["quota"]) &&
       `At the present growth, the quota is reached in ${span(growth.fullInMs)}.`,
-    fine.length > 0 && `Nothing found in: ${fine.join(", ")}.`,
+    healthySubjects.length > 0 && `Nothing found in: ${healthySubjects.join(", ")}.`,
     ...[...Map.groupBy(notChecked, ({ reason }) => reason)].map(
       ([reason, all]) =>
         `Not checked: ${all.map(({ subject }) => subject).join(", ")} (${reason}).`,
@@ -140,6 +143,7 @@ export function coverageOf(evidence: Evidence, found: readonly FaultKind[]): Cov
   return { summary: sentences.filter(Boolean).join(" "), notChecked };
 }
 
+/** Returns one entry for each reason why the subject could not be checked on some members. */
 function uncheckedOf({ name, obstacle }: Subject, evidence: Evidence): Unchecked[] {
   const byReason = Map.groupBy(evidence.members, (member) =>
     member.status === null ? "silent" : obstacle(member, evidence),
