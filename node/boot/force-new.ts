@@ -1,16 +1,17 @@
 /**
  * Forces a new cluster with one member from the data on its disk, for a cluster that has lost its quorum for good. The new
- * cluster has another id, so that members of the old one can never reach it.
+ * cluster has another id, so that members of the old one can never reach it. This happens while the member starts, if the flag
+ * --force-new-cluster or the operator's boot ticket asks for it.
  *
  * 1. Copy the member's directory.
  *
  * 2. Fill a new store beside the one in use, with the same data and every entry of the log. Entries after the commit index are
  * included, since they may have been committed and acknowledged. Then apply one more entry, which is in no log. That entry makes
- * this member the only voter, and marks all other members as removed. It also raises the revision, as the promotion of a standby
- * does, because the other members may have used further revisions.
+ * this member the only voter, and marks all other members as removed. The revision also jumps far ahead, as in the promotion of a
+ * standby, because clients may have seen higher revisions at other members.
  *
- * 3. Write the file `FORCE`. Until then nothing has changed, and an interrupted attempt starts from the beginning. From then on
- * each start completes step 4.
+ * 3. Write the file `FORCE` with the request, which names the new store and identity. Until then nothing has changed, and an
+ * interrupted attempt starts from the beginning. From then on each start completes step 4.
  *
  * 4. Switch to the new store, create a log that continues after it, replace the identity, and delete `FORCE`. Each part can be
  * repeated.
@@ -54,7 +55,7 @@ export interface ForceParts {
   ) => Promise<{ readonly wal: Wal; readonly recovery: { readonly hardState: HardState } }>;
   /** Opens a store with this member's data. */
   readonly openState: (path: string, identity: Identity) => Promise<StateMachine>;
-  /** Called before each step. */
+  /** Called before each step with its description, which the member shows as its status. */
   readonly onStage: (stage: string) => void;
 }
 
@@ -67,7 +68,7 @@ export class ForceNewError extends QuorateError {}
  */
 export async function forceNew(parts: ForceParts, options: ForceOptions | null): Promise<void> {
   let request = readForceRequest(parts.dataDir);
-  if (request === null && options !== null && !isLeftOver(parts, options)) {
+  if (request === null && options !== null && !shouldIgnoreFlag(parts, options)) {
     try {
       request = await prepare(parts, options);
     } catch (error) {
@@ -100,12 +101,13 @@ export function recordForceFlag(dataDir: DataDir, options: ForceOptions | null):
  * Returns whether --force-new-cluster is left over from an earlier start and must be ignored, and warns if so. A boot ticket is
  * never ignored here.
  */
-function isLeftOver({ dataDir, logger }: ForceParts, options: ForceOptions): boolean {
+function shouldIgnoreFlag({ dataDir, logger }: ForceParts, options: ForceOptions): boolean {
   if (options.nonce !== null) return false;
   const identity = dataDir.readIdentity();
   // A member whose vote is suspended, because it has forgotten data, records a sighting of itself. Such a member cannot elect
   // itself, so it needs a new cluster even if it has no peers.
   const isSuspended = readSeen(dataDir, identity).sightings.has(identity.memberId);
+  // `PEERS` lists the peer URLs of the other members.
   const isAlone = dataDir.readText("PEERS")?.trim() === "";
   if (isAlone && !isSuspended) {
     logger.warn({}, "this member is already the only one: remove --force-new-cluster");
@@ -129,15 +131,15 @@ function wasForcedByEarlierRelease(dataDir: DataDir, { clusterId }: Identity): b
   // Those releases wrote no `RUNS` file either. If it exists, a newer release has started here since, and `FORCED` is reliable.
   if (dataDir.readText("RUNS") !== null) return false;
   return readdirSync(dataDir.root).some((name) => {
-    const label = /^member\.before-([0-9a-f]{1,16})$/.exec(name)?.[1];
-    return label !== undefined && forcedClusterId(BigInt(`0x${label}`), label) === clusterId;
+    const oldId = /^member\.before-([0-9a-f]{1,16})$/.exec(name)?.[1];
+    return oldId !== undefined && forcedClusterId(BigInt(`0x${oldId}`), oldId) === clusterId;
   });
 }
 
 /** Carries out steps 1 to 3, and returns the request that it has written to `FORCE`. */
 async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceRequest> {
   const { dataDir, logger, onStage } = parts;
-  const before = dataDir.readIdentity();
+  const oldIdentity = dataDir.readIdentity();
   if (dataDir.readText("REPAIR") !== null) {
     throw new QuorateError(
       "storage",
@@ -145,21 +147,24 @@ async function prepare(parts: ForceParts, options: ForceOptions): Promise<ForceR
     );
   }
   if (!dataDir.hasLog) throw new QuorateError("storage", `${dataDir.wal} holds no log`);
-  const label = options.nonce ?? before.clusterId.toString(16);
+  const copyLabel = options.nonce ?? oldIdentity.clusterId.toString(16);
   onStage("copying the data directory");
-  const copy = await copyAside(dataDir, label);
+  const copy = await copyAside(dataDir, copyLabel);
   logger.warn({ copy }, "forcing a new cluster from this member; its data was copied first");
   onStage("applying all log entries");
   const path = dataDir.createIncomingStore();
   await copyStore(dataDir.storePath(), path);
   const identity: Identity = {
-    ...before,
+    ...oldIdentity,
     // If two members of one cluster are both forced, their histories differ, so they must get different cluster ids.
-    clusterId: forcedClusterId(before.clusterId, options.nonce ?? before.memberId.toString(16)),
-    fenceIncarnation: options.fenceIncarnation ?? before.fenceIncarnation + 1,
-    usedNonce: options.nonce ?? before.usedNonce,
+    clusterId: forcedClusterId(
+      oldIdentity.clusterId,
+      options.nonce ?? oldIdentity.memberId.toString(16),
+    ),
+    fenceIncarnation: options.fenceIncarnation ?? oldIdentity.fenceIncarnation + 1,
+    usedNonce: options.nonce ?? oldIdentity.usedNonce,
   };
-  const { index, term } = await fillNewStore(parts, before, path);
+  const { index, term } = await fillNewStore(parts, oldIdentity, path);
   const request = { identity, store: basename(path), index, term };
   onStage("recording the new identity");
   writeForceRequest(dataDir, request);
@@ -184,8 +189,8 @@ async function fillNewStore(
         throw new QuorateError("storage", "it has joined the cluster, but never received its data");
       }
       // The member's own record is read now, because the remaining entries may remove the member.
-      const selfBefore = machine.members.get(memberId);
-      const { appliedIndex: from } = machine;
+      const selfBeforeReplay = machine.members.get(memberId);
+      const appliedBeforeReplay = machine.appliedIndex;
       const hasOtherVoters = (): boolean =>
         machine.membership().voters.some((id) => id !== memberId);
       const hadOtherVoters = hasOtherVoters();
@@ -197,7 +202,7 @@ async function fillNewStore(
       const index = (machine.appliedIndex + 1) as Index;
       const term = (Math.max(recovery.hardState.term, machine.appliedTerm) + 1) as Term;
       const { name, advertisePeerUrls: peerUrls, advertiseClientUrls: clientUrls } = config;
-      const self = machine.members.get(memberId) ?? selfBefore;
+      const self = machine.members.get(memberId) ?? selfBeforeReplay;
       const soleMember =
         self ??
         storedMember({
@@ -211,7 +216,13 @@ async function fillNewStore(
       await machine.buffer.flush();
       const { commit } = recovery.hardState;
       logger.warn(
-        { from, commit, last: index - 1, term, revision: machine.store.revision },
+        {
+          from: appliedBeforeReplay,
+          commit,
+          last: index - 1,
+          term,
+          revision: machine.store.revision,
+        },
         "applied all log entries, committed or not",
       );
       return { index, term };

@@ -6,8 +6,12 @@
  * If the leader is lost while a proposal is in flight, the client gets an error. The exception is a leadership transfer: the
  * proposal is then submitted again, once it is certain that the old leader has dropped it.
  *
- * All proposals stay held while there is no leader. Clients' proposals also stay held while their bytes in flight exceed a share
- * of the budget (--proposal-budget-bytes), so that the member's own proposals never queue behind all of them.
+ * All proposals stay held while there is no leader. Clients' proposals also stay held while the member is behind in applying or
+ * storing entries, and they are subject to a budget (--proposal-budget-bytes). With a budget of 64 MiB:
+ *
+ * - At most 8 MiB of clients' proposals are in flight, so that the member's own proposals never queue behind all of them.
+ * - Once all proposals, held or in flight, take 32 MiB, the server accepts no more large requests.
+ * - A client's proposal that would raise this total above 256 MiB is rejected.
  */
 import { NumberMap } from "../../src/base/number-map.ts";
 import { EntryKind } from "../../src/raft/types.ts";
@@ -34,7 +38,10 @@ export interface Proposal {
   sentAtMs: number;
   /** Index of its entry once that is applied; 0 before. Set by `Proposals`. */
   index: number;
-  /** True for a client's proposal, which may be held for lack of budget. The member's own proposals never wait for the budget. */
+  /**
+   * True for a client's proposal, which may have to wait for the budget. False or absent for the member's own proposals, which
+   * never do.
+   */
   readonly mayWait?: boolean;
   /** True once the caller has gone, or no longer wants it. The proposal is then dropped, unless it was already submitted. */
   readonly isAbandoned?: boolean;
@@ -43,9 +50,10 @@ export interface Proposal {
   onFailure(failure: ProposalFailure): void;
 }
 
+/** A proposal that is held or in flight. */
 interface Waiting {
   readonly proposal: Proposal;
-  readonly sinceMs: number;
+  readonly addedAtMs: number;
   deadline: number;
   /** The term in which it was submitted last. */
   term: number;
@@ -64,7 +72,7 @@ export class Proposals {
    * lack of budget gets a new deadline when it is submitted.
    */
   readonly #waiting = new NumberMap<Waiting>();
-  readonly #bytesMax: number;
+  readonly #budgetBytes: number;
   readonly #timeoutMs: number;
   /** The held proposals of the member itself. This queue and the next may still list proposals that have timed out. */
   #heldOwn: Waiting[] = [];
@@ -72,10 +80,9 @@ export class Proposals {
   #heldOfClients: Waiting[] = [];
   /** Size of all proposals, held or in flight. */
   #bytes = 0;
-  /** Size of the clients' proposals in flight. */
-  #sentBytes = 0;
+  #clientBytesInFlight = 0;
   /** When clients' proposals were last submitted. */
-  #submittedAtMs = Number.NEGATIVE_INFINITY;
+  #clientsSubmittedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether a proposal was applied, or the store has written data, since the last call of `expire`. */
   #hasProgress = false;
   /** When `expire` last found `#hasProgress` true. */
@@ -87,8 +94,8 @@ export class Proposals {
   #stopped = false;
   failedCount = 0;
 
-  constructor(bytesMax: number, timeoutMs: number) {
-    this.#bytesMax = bytesMax;
+  constructor(budgetBytes: number, timeoutMs: number) {
+    this.#budgetBytes = budgetBytes;
     this.#timeoutMs = timeoutMs;
   }
 
@@ -102,26 +109,26 @@ export class Proposals {
 
   /** Bytes of clients' requests that still fit into the budget; not positive if it is used up. */
   get roomBytes(): number {
-    return this.#bytesMax * ROOM_SHARE - this.#bytes;
+    return this.#budgetBytes * ROOM_SHARE - this.#bytes;
   }
 
   /** Whether a client's held proposal can be submitted now. The Raft loop then schedules a turn. */
   get isDue(): boolean {
     const [next] = this.#heldOfClients;
-    return next !== undefined && !this.#wasRejected && this.#fits(next.proposal);
+    return next !== undefined && !this.#wasRejected && this.#fitsInFlight(next.proposal);
   }
 
   /** Queues a proposal. Returns false if the proposal was rejected; its `onFailure` has been called then. */
   add(proposal: Proposal, now: number): boolean {
     const isFull =
       proposal.mayWait === true &&
-      this.#bytes + proposal.data.length > BUDGETS_MAX * this.#bytesMax;
+      this.#bytes + proposal.data.length > BUDGETS_MAX * this.#budgetBytes;
     if (this.#stopped || isFull) {
       this.failedCount++;
       proposal.onFailure(this.#stopped ? "stopped" : "tooMany");
       return false;
     }
-    const waiting: Waiting = { proposal, sinceMs: now, deadline: now + this.#timeoutMs, term: 0 };
+    const waiting: Waiting = { proposal, addedAtMs: now, deadline: now + this.#timeoutMs, term: 0 };
     this.#waiting.set(proposal.sequence, waiting);
     if (proposal.mayWait === true) this.#heldOfClients.push(waiting);
     else this.#heldOwn.push(waiting);
@@ -130,8 +137,9 @@ export class Proposals {
   }
 
   /**
-   * Returns the proposals to submit now, and marks them as submitted: all of the member's own and, if `withClients`, as
-   * many of the clients' as the budget allows.
+   * Returns the proposals to submit now, and marks them as submitted: all of the member's own and, if `withClients`, as many of
+   * the clients' as the budget allows. `withClients` is false while the member is behind in applying or storing entries. An
+   * abandoned proposal fails instead of being submitted.
    */
   takeUnsent(now: number, withClients: boolean, term: number): readonly Proposal[] {
     const taken: Proposal[] = [];
@@ -140,7 +148,7 @@ export class Proposals {
     for (const waiting of this.#heldOwn) {
       if (!this.#isStillWaiting(waiting)) continue;
       if (waiting.proposal.isAbandoned === true) this.#fail(waiting, "leaderChanged");
-      else this.#take(waiting, now, taken);
+      else this.#markSent(waiting, now, taken);
     }
     if (this.#heldOwn.length > 0) this.#heldOwn = [];
     if (!withClients || this.#heldOfClients.length === 0) return taken;
@@ -148,16 +156,17 @@ export class Proposals {
     for (const waiting of this.#heldOfClients) {
       const { proposal } = waiting;
       if (this.#isStillWaiting(waiting)) {
-        if (!this.#fits(proposal)) break;
-        // If an earlier submission left this proposal behind, the time that it was held does not count toward its timeout.
-        const wasHeldForBudget = waiting.sinceMs < this.#submittedAtMs;
+        if (!this.#fitsInFlight(proposal)) break;
+        // If other clients' proposals were submitted after this one arrived, it had to wait for its turn. That time does not
+        // count toward its timeout, which starts again now.
+        const wasHeldForBudget = waiting.addedAtMs < this.#clientsSubmittedAtMs;
         if (wasHeldForBudget) waiting.deadline = now + this.#timeoutMs;
         if (proposal.isAbandoned === true) this.#fail(waiting, "timedOut");
-        else this.#take(waiting, now, taken);
+        else this.#markSent(waiting, now, taken);
       }
       dequeued++;
     }
-    if (dequeued > 0) this.#submittedAtMs = now;
+    if (dequeued > 0) this.#clientsSubmittedAtMs = now;
     this.#heldOfClients =
       dequeued === this.#heldOfClients.length ? [] : this.#heldOfClients.slice(dequeued);
     return taken;
@@ -168,18 +177,19 @@ export class Proposals {
     return this.#waiting.get(waiting.proposal.sequence) === waiting;
   }
 
-  #fits({ data }: Proposal): boolean {
+  #fitsInFlight({ data }: Proposal): boolean {
     // With nothing in flight, any proposal fits. Otherwise a proposal that is larger than the limit would never be submitted.
     return (
-      this.#sentBytes === 0 || this.#sentBytes + data.length <= this.#bytesMax * IN_FLIGHT_SHARE
+      this.#clientBytesInFlight === 0 ||
+      this.#clientBytesInFlight + data.length <= this.#budgetBytes * IN_FLIGHT_SHARE
     );
   }
 
-  #take(waiting: Waiting, now: number, taken: Proposal[]): void {
+  #markSent(waiting: Waiting, now: number, taken: Proposal[]): void {
     const { proposal } = waiting;
     waiting.term = this.#term;
     proposal.sentAtMs = now;
-    if (proposal.mayWait === true) this.#sentBytes += proposal.data.length;
+    if (proposal.mayWait === true) this.#clientBytesInFlight += proposal.data.length;
     taken.push(proposal);
   }
 
@@ -192,7 +202,7 @@ export class Proposals {
     for (const proposal of taken) {
       const waiting = this.#waiting.get(proposal.sequence);
       if (waiting === undefined) continue;
-      this.#unsend(proposal);
+      this.#markUnsent(proposal);
       if (outcome === "membershipPending" && proposal.kind === EntryKind.membership)
         this.#fail(waiting, "membershipPending");
       else if (proposal.mayWait === true) held.push(waiting);
@@ -202,9 +212,9 @@ export class Proposals {
     this.#wasRejected = true;
   }
 
-  #unsend(proposal: Proposal): void {
+  #markUnsent(proposal: Proposal): void {
     if (proposal.sentAtMs >= 0 && proposal.mayWait === true) {
-      this.#sentBytes -= proposal.data.length;
+      this.#clientBytesInFlight -= proposal.data.length;
     }
     proposal.sentAtMs = -1;
   }
@@ -248,15 +258,16 @@ export class Proposals {
    */
   resubmitBefore(term: number): void {
     const dropped = [...this.#waiting.values()].filter(
-      ({ proposal, term: sentIn }) =>
-        proposal.mayWait === true && proposal.sentAtMs >= 0 && sentIn < term,
+      ({ proposal, term: sentInTerm }) =>
+        proposal.mayWait === true && proposal.sentAtMs >= 0 && sentInTerm < term,
     );
-    for (const { proposal } of dropped) this.#unsend(proposal);
+    for (const { proposal } of dropped) this.#markUnsent(proposal);
     this.#heldOfClients = [...dropped, ...this.#heldOfClients];
   }
 
   /**
-   * Records that the store has written data. That counts as progress, because proposals are also held while the store is behind.
+   * Records that the store has written data. Held proposals may be waiting for the store to catch up, so this counts as progress,
+   * which keeps them from timing out in `expire`.
    */
   onStored(): void {
     this.#hasProgress = true;
@@ -290,6 +301,6 @@ export class Proposals {
     this.#waiting.delete(waiting.proposal.sequence);
     const { data, mayWait, sentAtMs } = waiting.proposal;
     this.#bytes -= data.length;
-    if (mayWait === true && sentAtMs >= 0) this.#sentBytes -= data.length;
+    if (mayWait === true && sentAtMs >= 0) this.#clientBytesInFlight -= data.length;
   }
 }

@@ -1,4 +1,7 @@
-/** Discovery by SRV records: `_etcd-server._tcp.DOMAIN` and, for members with TLS, `_etcd-server-ssl._tcp.DOMAIN`. */
+/**
+ * Implements --discovery-srv, with which a new member finds the initial cluster in DNS. The SRV records are
+ * `_etcd-server._tcp.DOMAIN` and, for members with TLS, `_etcd-server-ssl._tcp.DOMAIN`.
+ */
 import { QuorateError } from "../../src/base/errors.ts";
 import type { Config } from "../config/config.ts";
 import type { Discovery } from "../config/discovery.ts";
@@ -13,7 +16,10 @@ export interface Dns {
 export const systemDns: Dns = { resolveSrv: searchSrv, addressesOf: resolveHost };
 
 export interface FoundMembers {
-  /** Peer URLs by member name. SRV records contain no names, so each other member has its URL as its name until it starts. */
+  /**
+   * Peer URLs by member name. SRV records contain no names, so every other member is listed under its URL. It gets its real name
+   * when it starts.
+   */
   readonly members: ReadonlyMap<string, readonly string[]>;
   /** The peer URLs of this member, as the records have them. */
   readonly own: readonly string[];
@@ -29,8 +35,11 @@ export async function findByDns(
   const own: string[] = [];
   const members = new Map<string, readonly string[]>();
   for (const url of urls) {
-    const found = advertisePeerUrls.map((here) => comparePlaces(url, here, dns.addressesOf));
-    if ((await Promise.all(found)).includes("same")) own.push(url);
+    // A record may name this member by another host name that resolves to the same address.
+    const comparisons = advertisePeerUrls.map((advertised) =>
+      comparePlaces(url, advertised, dns.addressesOf),
+    );
+    if ((await Promise.all(comparisons)).includes("same")) own.push(url);
     else members.set(url, [url]);
   }
   if (own.length === 0) {

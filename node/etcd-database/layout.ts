@@ -1,6 +1,7 @@
 /**
- * The buckets in the database of etcd 3.6 and 3.7, with the format of their keys and values. `main` is a revision, and `sub`
- * numbers the changes within that revision.
+ * The layout of the bbolt database of etcd 3.6 and 3.7, for the code that imports and exports such databases. "The store" is
+ * Quorate's own. The table has each bucket with the format of its keys and values. `main` is a revision, and `sub` numbers the
+ * changes within that revision.
  *
  * ```
  * key              main, 8 bytes big-endian | '_' | sub, 8 bytes big-endian | 't' if a tombstone -> mvccpb.KeyValue
@@ -36,6 +37,9 @@ export type EtcdBucket = (typeof EtcdBucket)[keyof typeof EtcdBucket];
 /** In alphabetical order, as in the file. */
 export const ETCD_BUCKETS: readonly EtcdBucket[] = Object.values(EtcdBucket).toSorted();
 
+/**
+ * Keys in the bucket `meta`. `scheduled` and `finished` hold the revisions of the last compaction that was begun and completed.
+ */
 export const MetaKey = {
   consistentIndex: "consistent_index",
   term: "term",
@@ -48,7 +52,7 @@ export const MetaKey = {
 /** Keys in the bucket `cluster`. The store has them under the same names in its bucket `meta`. */
 export const ClusterKey = { version: "clusterVersion", downgrade: "downgrade" } as const;
 
-/** The byte between main and sub. */
+/** The byte `_` between main and sub. */
 const SEPARATOR = 0x5f;
 const MAIN_BYTES = 8;
 const ETCD_REVISION_BYTES = REVISION_KEY_BYTES + 1;

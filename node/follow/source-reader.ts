@@ -1,9 +1,11 @@
 /**
- * Reads the source, the cluster that this one follows, while this member is the leader. Every member applies the changes together
- * with their position in the source, so the next leader can continue from that position.
+ * Keeps a standby or a read replica up to date with its source, which is the cluster that it follows. Only the leader reads the
+ * source, and it proposes the changes to this cluster's log. Every member applies them together with their position in the
+ * source, so the next leader can continue from that position.
  *
  * Following ends with a switch or a promotion. A switch first freezes the source, with an alarm that stops its writes, so that no
- * write is lost. A promotion does not need the source.
+ * write is lost. A promotion does not need the source. A rival freeze is one that another cluster has set in order to take over
+ * from the same source.
  */
 import { toError } from "../../src/api/api-errors.ts";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -30,7 +32,7 @@ const RETRY_MS = 1_000;
 const RETRY_GONE_MS = 10_000;
 /** A switch waits at most this long for the connection to the source. */
 const CONNECT_MS_MAX = 5_000;
-const LOOK_EVERY_MS = 50;
+const CONNECTION_POLL_MS = 50;
 /**
  * A linearizable read waits at most this long for the source. Other members pass such reads to the leader and wait five seconds,
  * so this limit must be shorter.
@@ -45,18 +47,23 @@ const BEHIND_MS = 60_000;
 export class SourceReader {
   readonly #context: StandbyContext;
   /** Aborts the reading; null while this member does not read the source. */
-  #ending: AbortController | null = null;
+  #readingController: AbortController | null = null;
   /** Resolves once the most recently started reading has stopped. */
-  #ended: Promise<void> = Promise.resolve();
+  #readingStopped: Promise<void> = Promise.resolve();
   #connection: Connection | null = null;
   #staleness = new Staleness();
   /** Why the source cannot be read; null if it can. */
   #failure: Error | null = null;
-  /** The alarm by which another cluster has frozen the source; null if it is not frozen. */
-  #frozenBy: bigint | null = null;
+  /** The ID of the rival freeze that a connection has last reported; null if it has reported none. */
+  #reportedRivalFreeze: bigint | null = null;
+  /** The result of the latest comparison of the data of both clusters. */
   #comparison: Comparison | null = null;
+  /** The switch in progress, if any. */
   #switching: Promise<FollowSwitchResponse> | null = null;
-  /** When the data of both clusters were last found equal; null if this leader has not compared them. */
+  /**
+   * When the data of both clusters was last found equal; null if this leader has not found it equal, or has since found a
+   * difference.
+   */
   equal: { readonly revision: number; readonly unixMs: number } | null = null;
   /** The source's revision, as the last closed connection knew it. */
   #lastSourceRevision = 0;
@@ -89,33 +96,38 @@ export class SourceReader {
     const mayHaveFrozen = state === FollowState.diverged && freezeId !== 0n;
     const isNeeded = this.#context.isLeader() && (state === FollowState.following || mayHaveFrozen);
     if (!isNeeded) this.stop();
-    else if (this.#ending === null) {
-      this.#ending = new AbortController();
+    else if (this.#readingController === null) {
+      this.#readingController = new AbortController();
       this.#staleness = new Staleness();
       this.#lastSourceRevision = 0;
-      [this.#failure, this.#frozenBy, this.#comparison, this.equal] = [null, null, null, null];
-      const { signal } = this.#ending;
-      this.#ended = this.#ended.then(() => this.#follow(signal));
+      this.#failure = null;
+      this.#reportedRivalFreeze = null;
+      this.#comparison = null;
+      this.equal = null;
+      const { signal } = this.#readingController;
+      this.#readingStopped = this.#readingStopped.then(() => this.#follow(signal));
     }
   }
 
   stop(): void {
-    this.#ending?.abort();
-    this.#ending = null;
+    this.#readingController?.abort();
+    this.#readingController = null;
   }
 
-  /** How old this cluster's data are, in milliseconds; null if that is unknown, and on members that do not lead. */
+  /** How old this cluster's data is, in milliseconds; null if that is unknown, and on members that do not lead. */
   get lagMs(): number | null {
-    if (this.#ending === null) return null;
+    if (this.#readingController === null) return null;
     const { followsEtcd, record } = this.#context.machine.following;
-    const applied = followsEtcd ? this.#context.machine.store.revision : record.index;
-    const asOfMs = this.#staleness.asOfMs(applied);
+    // A position in the source is a revision if the source is etcd, and a log index if it is a Quorate cluster.
+    const appliedPosition = followsEtcd ? this.#context.machine.store.revision : record.index;
+    const asOfMs = this.#staleness.asOfMs(appliedPosition);
     return Number.isFinite(asOfMs) ? performance.now() - asOfMs : null;
   }
 
   /** The newest revision of the source that is known; 0 if none is. */
   get sourceRevision(): number {
     const reported = this.#connection?.source.revision ?? this.#lastSourceRevision;
+    // This cluster has the source's revisions, and may have applied newer ones since the source has reported its own.
     return reported === 0 ? 0 : Math.max(reported, this.#context.machine.store.revision);
   }
 
@@ -145,7 +157,7 @@ export class SourceReader {
     await this.#connection?.isUpToDate(STATUS_MS_MAX).catch(() => false);
     return followStatusResponse({
       follow,
-      problem: this.#problem(),
+      problem: this.#describeProblem(),
       sourceRevision: this.sourceRevision,
       lagMs: Math.round(this.lagMs ?? -1),
       hashEqualUnixMs: this.equal?.unixMs ?? 0,
@@ -157,7 +169,7 @@ export class SourceReader {
   /** Makes this cluster take writes instead of the followed one. The switch is given up if it takes longer than `maxFreezeMs`. */
   async switch(maxFreezeMs: number): Promise<FollowSwitchResponse> {
     this.#assertMayTakeOver();
-    const connection = await this.#connected();
+    const connection = await this.#waitForConnection();
     const { switchOver } = await import("./switch.ts");
     // Check again, because another switch may have started, or the following may have ended, during the waits.
     this.#assertMayTakeOver();
@@ -173,7 +185,8 @@ export class SourceReader {
   async promote(): Promise<FollowPromoteResponse> {
     this.#assertMayTakeOver();
     const { sourceRevision } = this;
-    // Use the younger age, because the last answer of the source may have gone to an earlier leader.
+    // Both values are upper bounds on the age of the data, so the smaller one is used. `lagMs` covers only the time in which this
+    // member has led, while `freshness` also covers the source's answers to an earlier leader.
     const ages = [this.lagMs, this.#context.freshness.ageMs].filter((ageMs) => ageMs !== null);
     const asOfUnixMs = ages.length === 0 ? 0 : Math.floor(Date.now() - Math.min(...ages));
     const { promote } = await import("./promote.ts");
@@ -187,11 +200,13 @@ export class SourceReader {
     if (!isActive) return;
     if (record.state === FollowState.diverged) throw toError(FOLLOW_ERRORS.diverged);
     const limit = AbortSignal.timeout(CATCH_UP_MS_MAX);
-    // True if this cluster has caught up, false if another cluster has frozen the source, and null if there was no answer.
-    const isNewest = (await this.#connection?.catchUp(limit).catch(() => null)) ?? null;
+    // The answer is null if there is no connection, or if the call has failed or timed out.
+    const answer = (await this.#connection?.catchUp(limit).catch(() => null)) ?? null;
+    const hasCaughtUp = answer === true;
+    const isFrozenByRival = answer === false;
     // A cluster that has just taken over no longer needs the source.
-    if (isNewest === true || !this.#context.machine.following.isActive) return;
-    const isReplaced = isNewest === false || this.#isSourceReplaced();
+    if (hasCaughtUp || !this.#context.machine.following.isActive) return;
+    const isReplaced = isFrozenByRival || this.#isSourceReplaced();
     throw toError(isReplaced ? FOLLOW_ERRORS.sourceFrozen : FOLLOW_ERRORS.unreachable);
   }
 
@@ -206,21 +221,21 @@ export class SourceReader {
 
   /** The ID of another cluster's freeze of the source, as found by asking the source or in its log; null if none is known. */
   get #rivalFreeze(): bigint | null {
-    return this.#frozenBy ?? this.#context.machine.following.rivalFreeze;
+    return this.#reportedRivalFreeze ?? this.#context.machine.following.rivalFreeze;
   }
 
-  /** Makes this cluster follow the one that has taken over from it. */
+  /** Reverses the roles after a switch: makes this cluster, the former primary, follow the one that has taken over from it. */
   async begin(): Promise<void> {
     const { beginFollowing } = await import("./begin.ts");
     await beginFollowing(this.#context);
   }
 
   /** Returns the connection, and waits briefly for it, because a new leader has to open it first. Rejects if there is none. */
-  async #connected(): Promise<Connection> {
+  async #waitForConnection(): Promise<Connection> {
     const end = performance.now() + CONNECT_MS_MAX;
-    while (this.#connection === null && performance.now() < end) await sleep(LOOK_EVERY_MS);
+    while (this.#connection === null && performance.now() < end) await sleep(CONNECTION_POLL_MS);
     if (this.#connection !== null) return this.#connection;
-    const reason = this.#problem() || "try again";
+    const reason = this.#describeProblem() || "try again";
     throw new QuorateError(
       "failedPrecondition",
       `quorate: the followed cluster cannot be read now: ${reason}`,
@@ -237,7 +252,8 @@ export class SourceReader {
   async #follow(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        // Wait until a running switch has completed or given up. A new connection would clear the switch's freeze as abandoned.
+        // Wait until a running switch has completed or given up. Opening a connection clears any freeze that this cluster has
+        // left on the source, and would also clear the one that the switch still needs.
         await this.#switching?.catch(() => {});
         await this.#read(signal);
       } catch (thrown) {
@@ -249,6 +265,7 @@ export class SourceReader {
     }
   }
 
+  /** Opens one connection, and reads the source until that connection fails or the signal is aborted. */
   async #read(signal: AbortSignal): Promise<void> {
     // Imported here, because it loads the gRPC client, which members of clusters that follow nothing do not need.
     const { Connection } = await import("./connection.ts");
@@ -259,7 +276,7 @@ export class SourceReader {
         onReading: () => this.#onReading(),
         onCompared: (comparison) => this.#onCompared(comparison),
         onFreeze: (id) => {
-          this.#frozenBy = id;
+          this.#reportedRivalFreeze = id;
         },
       },
       signal,
@@ -310,7 +327,8 @@ export class SourceReader {
     }
   }
 
-  #problem(): string {
+  /** Returns the most important reason why following does not work, or "" if there is none. */
+  #describeProblem(): string {
     const { state, reason } = this.#context.machine.following.record;
     if (state === FollowState.diverged) return reason;
     if (this.#failure !== null) return this.#failure.message;

@@ -1,11 +1,14 @@
-/** Measures how long requests take, by etcd's name for the request. Includes requests that members make themselves. */
+/**
+ * Measures how long requests take, for the metric etcd_server_request_duration_seconds. A request's type is etcd's name for it.
+ * Requests that members make themselves are included.
+ */
 import { CommandField } from "../../src/state-machine/command.ts";
 import { exponentialBounds, Histogram } from "./histogram.ts";
 import { operationName } from "./apply-stats.ts";
 
-const REQUEST_SECONDS = exponentialBounds(0.001, 2, 14);
+const BUCKET_BOUNDS_SECONDS = exponentialBounds(0.001, 2, 14);
 
-const TYPES: ReadonlyMap<CommandField, string> = new Map(
+const TYPE_BY_COMMAND: ReadonlyMap<CommandField, string> = new Map(
   (Object.keys(CommandField) as (keyof typeof CommandField)[]).map((kind) => [
     CommandField[kind],
     operationName(kind),
@@ -15,11 +18,11 @@ const TYPES: ReadonlyMap<CommandField, string> = new Map(
 export interface RequestTimes {
   readonly type: string;
   /**
-   * Answered, also with an error from applying it: as in etcd, an unknown lease does not count as a failure of the
-   * request.
+   * Requests that were answered. As in etcd, this includes those whose answer is an error from applying them, such as an unknown
+   * lease.
    */
   readonly succeeded: Histogram;
-  /** Timed out, canceled, or rejected before it was proposed. */
+  /** Requests that timed out, were canceled, or were rejected before they were proposed. */
   readonly failed: Histogram;
 }
 
@@ -30,16 +33,16 @@ export class RequestStats {
   of(type: string): RequestTimes {
     let times = this.#byType.get(type);
     if (times === undefined) {
-      const succeeded = new Histogram(REQUEST_SECONDS);
-      times = { type, succeeded, failed: new Histogram(REQUEST_SECONDS) };
+      const succeeded = new Histogram(BUCKET_BOUNDS_SECONDS);
+      times = { type, succeeded, failed: new Histogram(BUCKET_BOUNDS_SECONDS) };
       this.#byType.set(type, times);
     }
     return times;
   }
 
-  /** Requests that propose a command of this kind. */
+  /** Returns the histograms of the requests that propose a command of this kind. */
   ofCommand(field: CommandField): RequestTimes {
-    return this.of(TYPES.get(field) ?? "Unknown");
+    return this.of(TYPE_BY_COMMAND.get(field) ?? "Unknown");
   }
 
   all(): Iterable<RequestTimes> {

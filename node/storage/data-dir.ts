@@ -1,11 +1,11 @@
 /**
- * The data directory.
+ * The layout of a member's data directory, and the operations on its files.
  *
  * ```
  * <data-dir>/member/        created with mode 0700; if others can access data-dir itself, a warning is logged
  *   FORMAT                  formats of log, store and snapshot: rejected if newer than this release
- *   IDENTITY                cluster id, member id, incarnations, the boot ticket used last: JSON, one line
- *   REMOVED                 only after the member was removed from the cluster: it never starts again (under an operator)
+ *   IDENTITY                the ids of the cluster and the member, and the other fields of `Identity`: JSON, one line
+ *   REMOVED                 only under an operator, after the member was removed from the cluster: it never starts again
  *   LOCK/                   held by the process that uses the directory (a LevelDB lock, released when the process ends)
  *   STORE                   name of the store directory in use: changes when a snapshot of a peer is installed
  *   store.<n>/              LevelDB, and in store format 2 the value files (node/member/store-format.ts)
@@ -16,14 +16,16 @@
  *   usage                   what has filled the store in the last 30 days (node/recorder/usage-file.ts)
  *   PEERS                   peer URLs of the other members: a damaged member asks them for a snapshot
  *   RUNS, SEEN              an id for each start of this member, and the newest id of each peer (node/admission/runs.ts)
- *   LIFE                    tells the next process that this one was not shut down, or had not caught up after a crash
+ *   LIFE                    exists while a process runs, so that the next one can detect a crash (last-run.ts). A shutdown
+ *                           deletes it, unless the store has not yet caught up after an earlier crash
  *   REPAIR                  only while the member is to be rebuilt from its peers: the reason, and its last vote
  *   FORCE                   only while the member is being turned into a new cluster of one: the new identity
  *   FORCED                  only if the last start had --force-new-cluster, which the next one then ignores
  *   RESTORING               only while `quorate snapshot restore` writes the directory
  *   ADOPTING, REVERTING     only while etcd's directory becomes this one, or the reverse (node/boot/adopt.ts, revert.ts)
  *   snap                    only after an adoption: a note that makes etcd fail to start on this directory
- *   kept-etcd.<n>/          etcd's files from before an adoption, as in wal/; kept-quorate.<n>/ has those from before a revert
+ *   kept-etcd.<n>/          etcd's files from before an adoption; wal/ has a directory of the same name
+ *   kept-quorate.<n>/       Quorate's files from before a revert to etcd
  *   RESERVE                 only while the disk has little space: holds some back for the store (disk-space.ts)
  *   damaged/                the store that was replaced last, kept for analysis; a replaced log is in wal/damaged
  * ```
@@ -69,7 +71,8 @@ export type StoreFormat = 1 | 2;
  */
 export const MEMBER_ENTRY: RegExp =
   /^(?:(?:FORMAT|IDENTITY|STORE|PEERS|RUNS|SEEN|REPAIR|FORCED?|REMOVED|LIFE|events|usage|times|authors)(?:\.new)?|LOCK|RESERVE|wal|damaged|store\.\d+)$/;
-const STORE = /^store\.\d+$/;
+const STORE_DIRECTORY = /^store\.\d+$/;
+/** The names of the files in the WAL's directory. */
 export const LOG_FILE: RegExp = /^(?:[0-9a-f]{16}\.wal|vote)(?:\.tmp)?$/;
 
 export interface Identity {
@@ -90,13 +93,15 @@ export interface Identity {
 }
 
 /**
- * The values for a member that was started without a boot ticket, which is an operator's permission to start (src/api/boot.ts).
+ * The part of the identity that only the operator sets, with its values for a member that was started without a boot ticket
+ * (src/api/boot.ts).
  */
 export const NO_FENCE: Pick<Identity, "fenceIncarnation" | "usedNonce"> = {
   fenceIncarnation: 1,
   usedNonce: null,
 };
 
+/** The files in member/ that other modules read and write as a whole, with `readText` and `writeText`. */
 type SmallFile =
   | "PEERS"
   | "RUNS"
@@ -114,7 +119,7 @@ export class DataDir {
   readonly wal: string;
   readonly space: DiskSpace;
   /** The store that the draft `STORE.new` names; null if no draft is prepared. */
-  #prepared: string | null = null;
+  #preparedStore: string | null = null;
 
   constructor(root: string, walDir: string | null) {
     this.root = root;
@@ -157,7 +162,8 @@ export class DataDir {
     try {
       makeDirectoryNow(this.member);
       makeDirectoryNow(this.wal);
-      // The previous process may have ended before it synced a name that this one relies on.
+      // The previous process may have created a directory or a file, and ended before it synced the parent directory. That entry
+      // exists now, but a power cut could still lose it, so the directories are synced even if nothing was created here.
       if (!this.hasMember) for (const path of [this.member, this.wal]) syncPathNow(path);
       syncDirectoryNow(this.member);
     } catch (error) {
@@ -202,12 +208,14 @@ export class DataDir {
   readIdentity(): Identity {
     const path = this.identityPath;
     const found = readJson(path);
-    const parts = ["clusterId", "memberId", "incarnation"].map((name) => hex(path, found[name]));
+    const parts = ["clusterId", "memberId", "incarnation"].map((name) =>
+      parseHexId(path, found[name]),
+    );
     const [clusterId, memberId, incarnation] = parts;
     if (clusterId === undefined || memberId === undefined || incarnation === undefined) {
       throw new QuorateError("corruption", `${path} is damaged: an id is missing`);
     }
-    const { fenceIncarnation, usedNonce } = fenceOf(path, found);
+    const { fenceIncarnation, usedNonce } = parseFence(path, found);
     return {
       clusterId,
       memberId: memberId as MemberId,
@@ -217,7 +225,9 @@ export class DataDir {
     };
   }
 
-  /** Completes the first start. Until then, the directory counts as empty. */
+  /**
+   * Writes or replaces the file IDENTITY. The first write completes the first start: until then, the directory counts as empty.
+   */
   writeIdentity(identity: Identity): void {
     if (!isThere(join(this.member, "FORMAT"))) this.writeStoreFormat(1);
     this.#write(
@@ -238,9 +248,11 @@ export class DataDir {
   storePath(): string {
     const pointer = join(this.member, "STORE");
     const name = isThere(pointer) ? readFileSync(pointer, "utf8").trim() : "store.0";
-    if (STORE.test(name)) return join(this.member, name);
+    if (STORE_DIRECTORY.test(name)) return join(this.member, name);
     // STORE is damaged. If there is only one store directory, that must be the one in use.
-    const [only, another] = entriesOf(this.member).filter((entry) => STORE.test(entry.name));
+    const [only, another] = entriesOf(this.member).filter((entry) =>
+      STORE_DIRECTORY.test(entry.name),
+    );
     if (only !== undefined && another === undefined) return join(this.member, only.name);
     throw new QuorateError("corruption", `${pointer} is damaged: it names no store`);
   }
@@ -249,7 +261,7 @@ export class DataDir {
    * Whether there is a store beside the one in use: a snapshot that is being received, or an old store that a snapshot replaced.
    */
   get hasOtherStores(): boolean {
-    return entriesOf(this.member).filter(({ name }) => STORE.test(name)).length > 1;
+    return entriesOf(this.member).filter(({ name }) => STORE_DIRECTORY.test(name)).length > 1;
   }
 
   /** Creates an empty directory for a snapshot of a peer, and deletes an incomplete earlier one. */
@@ -264,13 +276,13 @@ export class DataDir {
   /** Writes a draft of the file STORE that names `path`, so that `useStore` cannot fail later because the disk is full. */
   prepareStore(path: string): void {
     writeDraftNow(join(this.member, "STORE"), `${basename(path)}\n`);
-    this.#prepared = path;
+    this.#preparedStore = path;
   }
 
   /** Makes `path` the store, also after a restart. */
   useStore(path: string): void {
-    if (this.#prepared !== path) this.prepareStore(path);
-    this.#prepared = null;
+    if (this.#preparedStore !== path) this.prepareStore(path);
+    this.#preparedStore = null;
     adoptDraftNow(join(this.member, "STORE"));
   }
 
@@ -332,8 +344,8 @@ export class DataDir {
 
   /** Moves the store to `damaged`, replacing what an earlier call moved there. */
   setStoreAside(): void {
-    // Delete the authors of revisions, too: a store that differed from its peers' may have given the same entries other
-    // revisions.
+    // The file `authors` maps revisions to users. It is deleted too, because a store that differed from those of its peers may
+    // have numbered the revisions differently than the rebuilt store will.
     rmSync(this.authorsPath, { recursive: true, force: true });
     moveAside(this.storePath(), join(this.member, "damaged"));
   }
@@ -368,11 +380,14 @@ export class DataDir {
     }
     for (const { name } of entriesOf(this.member)) {
       const path = join(this.member, name);
-      if (STORE.test(name) && path !== used) rmSync(path, { recursive: true, force: true });
+      if (STORE_DIRECTORY.test(name) && path !== used)
+        rmSync(path, { recursive: true, force: true });
     }
   }
 
-  /** Whether the log has any files. That is true for every member, since the log is created before the identity. */
+  /**
+   * Whether the log has any files. A directory with an identity should have some, since the log is created before the identity.
+   */
   get hasLog(): boolean {
     return entriesOf(this.wal).some((entry) => LOG_FILE.test(entry.name));
   }
@@ -431,7 +446,7 @@ function readJson(path: string): Readonly<Record<string, unknown>> {
   throw new QuorateError("corruption", `${path} is damaged: it is not a JSON object`);
 }
 
-function hex(path: string, value: unknown): bigint {
+function parseHexId(path: string, value: unknown): bigint {
   if (typeof value === "string" && /^[0-9a-f]{1,16}$/.test(value)) return BigInt(`0x${value}`);
   throw new QuorateError("corruption", `${path} is damaged: it has no valid identity`);
 }
@@ -439,12 +454,12 @@ function hex(path: string, value: unknown): bigint {
 /**
  * Reads `fenceIncarnation` and the nonce. Both are absent without an operator's boot ticket, and in older releases' directories.
  */
-function fenceOf(
+function parseFence(
   path: string,
   { fenceIncarnation = NO_FENCE.fenceIncarnation, usedNonce = null }: Record<string, unknown>,
 ): Pick<Identity, "fenceIncarnation" | "usedNonce"> {
-  const counts = typeof fenceIncarnation === "number" && Number.isSafeInteger(fenceIncarnation);
-  if (counts && fenceIncarnation >= 1 && (usedNonce === null || typeof usedNonce === "string")) {
+  const isInteger = typeof fenceIncarnation === "number" && Number.isSafeInteger(fenceIncarnation);
+  if (isInteger && fenceIncarnation >= 1 && (usedNonce === null || typeof usedNonce === "string")) {
     return { fenceIncarnation, usedNonce };
   }
   throw new QuorateError("corruption", `${path} is damaged: it has no valid fence`);

@@ -15,7 +15,7 @@ export function memberId(
     .update([...peerUrls].sort().join(""))
     .update(token);
   if (addedAtMs !== null) hash.update(String(addedAtMs));
-  return firstEight(hash.digest()) as MemberId;
+  return idFromDigest(hash.digest()) as MemberId;
 }
 
 /** Hashes the ids of the cluster's first members. */
@@ -26,16 +26,21 @@ export function clusterId(members: readonly MemberId[]): bigint {
     bytes.writeBigUInt64BE(id);
     hash.update(bytes);
   }
-  return firstEight(hash.digest());
+  return idFromDigest(hash.digest());
 }
 
-/** The new cluster id after a single member was forced to continue alone. `label` identifies the request for it. */
-export function forcedClusterId(before: bigint, label: string): bigint {
-  const text = `${before.toString(16)}#${label}`;
-  return firstEight(createHash("sha1").update(text).digest());
+/**
+ * Returns the id of the cluster that a single member forms when it is forced to continue alone (node/boot/force-new.ts). `label`
+ * is the nonce of the boot ticket or the id of that member, so that two members that are forced separately get different cluster
+ * ids.
+ */
+export function forcedClusterId(oldClusterId: bigint, label: string): bigint {
+  const text = `${oldClusterId.toString(16)}#${label}`;
+  return idFromDigest(createHash("sha1").update(text).digest());
 }
 
-function firstEight(digest: Buffer): bigint {
+/** Never returns 0, which stands for no member or no cluster. */
+function idFromDigest(digest: Buffer): bigint {
   const id = digest.readBigUInt64BE(0);
   return id === 0n ? 1n : id;
 }

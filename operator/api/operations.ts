@@ -1,6 +1,7 @@
 /**
  * Declares the operations of a cluster, which are the values of `status.operation.type`. An operation is a change in several
- * steps. While an operation makes progress, its name is also the reason of `Ready`. Journals store these names.
+ * steps. While an operation makes progress, its name is also the reason of the cluster's condition `Ready`. Journals store
+ * these names.
  */
 
 /** A property of an operation that the operator's other decisions depend on. */
@@ -10,13 +11,16 @@ type Trait =
    * need in order to start, such as the StatefulSet or a Secret.
    */
   | "disruptive"
-  /** The operation continues without its leadership transfer after several failed attempts. */
+  /**
+   * The operation transfers the leadership away from a member before it stops or removes that member. If the transfer fails
+   * several times, the operation continues without it.
+   */
   | "transferIsOptional"
   /** The operation starts or stops the whole cluster. No backup begins meanwhile. The operation also runs in a frozen cluster. */
   | "startsOrStops"
   /**
-   * The operation changes the set of voters. If the members' data differed and no majority agreed, the new set may have such a
-   * majority, so the data is worth comparing again.
+   * The operation changes the set of voters. This matters after RepairCorruption has failed because no majority of the members
+   * had the same data. The new voters may have such a majority, so the operator compares the data again.
    */
   | "changesMembers"
   /** The operation gives the cluster other data, in which root and other users may have other passwords. */
@@ -27,6 +31,7 @@ type Trait =
   | "discardsDisks";
 
 interface OperationRow {
+  /** What the operation does, as a description for users. */
   readonly means: string;
   readonly traits: readonly Trait[];
 }

@@ -5,7 +5,7 @@
  */
 import { QUORATE_CLUSTER } from "../kube/resources.ts";
 import type { QuorateCluster } from "../api/gen/types.ts";
-import type { Observation } from "../api/conditions.ts";
+import type { Observation as ObservedCondition } from "../api/conditions.ts";
 import type { BackupGauges, ClusterBackups, Recorder } from "../runtime/context.ts";
 import type { ObjectRef } from "../kube/api.ts";
 import type { Reconcile } from "../kube/runner.ts";
@@ -15,7 +15,7 @@ import { type Failure, Setbacks, partsOf } from "./model/setbacks.ts";
 import { UnhealthyTimes } from "./model/unhealthy-times.ts";
 import { alarmLookout } from "./observe/alarm-lookout.ts";
 import type { ObservedState } from "./model/observed-state.ts";
-import { type Observation as Observed, type Observer, observe } from "./observe/observe.ts";
+import { type Observation, type Observer, observe } from "./observe/observe.ts";
 import { frozenWait } from "./plan/frozen.ts";
 import { planWithinBudget } from "./plan/evictions.ts";
 import { eventsOf } from "./status/events.ts";
@@ -28,9 +28,9 @@ import { problemsOf } from "./status/problems.ts";
 export interface ClusterReconciler extends Observer {
   readonly recorder: Recorder;
   readonly gauges: BackupGauges;
-  /** By `namespace/name` of the cluster. */
+  /** The actions of each cluster that did not work, by `namespace/name` of the cluster. */
   readonly setbacks: Map<string, Setbacks>;
-  /** By the same key. */
+  /** How long the members of each cluster have been unhealthy, by the same key. */
   readonly unhealthyTimes: Map<string, UnhealthyTimes>;
   /** Called before each action. */
   readonly onAction?: (cluster: ObjectRef, action: Action) => void;
@@ -62,38 +62,52 @@ export async function reconcileCluster(
   reconciler.setbacks.set(key, setbacks);
   const unhealthyTimes = reconciler.unhealthyTimes.get(key) ?? new UnhealthyTimes();
   reconciler.unhealthyTimes.set(key, unhealthyTimes);
-  const { observed: read, admin } = await observe(reconciler, cluster);
-  const observed = unhealthyTimes.addTo(read);
+  const { observed: withoutUnhealthyTimes, admin } = await observe(reconciler, cluster);
+  const observed = unhealthyTimes.addTo(withoutUnhealthyTimes);
   reconciler.gauges.cluster(ref, backupsOf(observed));
+  const { planned, action, mustAct, retryAt } = chooseAction(observed, setbacks);
+  reconciler.onAction?.(ref, action);
+  const failure = mustAct ? await perform(reconciler, { observed, admin }, setbacks, action) : null;
+  // The status comes last, so that it can include what Kubernetes has refused, and so that a failed write of it blocks no action.
+  await reportStatus(reconciler, observed, planned, setbacks.all);
+  if (failure !== null) throw failure.thrown;
+  const pauseMs = planned.kind === "wait" ? planned.afterMs : IDLE_MS;
+  const untilRetryMs = retryAt - observed.now;
+  const afterMs = mustAct ? 0 : Math.min(pauseMs, untilRetryMs);
+  return { afterMs, lookout: alarmLookout(admin, observed) };
+}
+
+interface Choice {
+  /** The result of the plan, which the status reports. */
+  readonly planned: Action;
+  /** The same as `planned`, unless the plan has nothing to do and the retry of a setback is due. */
+  readonly action: Action;
+  /** False if `action` only says to wait, or that the cluster matches its spec. */
+  readonly mustAct: boolean;
+  /** When the next retry of a setback is due; Infinity if there is none, or if the plan has something else to do. */
+  readonly retryAt: number;
+}
+
+/** Plans the next action, within the cluster's disruption budget and without the actions that are set aside. */
+function chooseAction(observed: ObservedState, setbacks: Setbacks): Choice {
   setbacks.begin(observed);
-  const planned = planWithinBudget(observed, (action) => setbacks.admit(observed, action));
+  const planned = planWithinBudget(observed, (proposed) => setbacks.admit(observed, proposed));
   const isIdle = planned.kind === "wait" || planned.kind === "settled";
   setbacks.end(observed, isIdle);
   // Retries come last, so that they cannot crowd out anything else, however slowly they fail.
   const retry = isIdle ? setbacks.nextRetry() : null;
   const action = retry !== null && retry.at <= observed.now ? retry.action : planned;
-  reconciler.onAction?.(ref, action);
   const isRetry = action !== planned;
-  const hasActed = !isIdle || isRetry;
-  const failure = hasActed
-    ? await perform(reconciler, { observed, admin }, setbacks, action)
-    : null;
-  // The status comes last, so that it can include what Kubernetes has refused, and so that a failed write of it blocks no action.
-  await reportStatus(reconciler, observed, planned, setbacks.all);
-  if (failure !== null) throw failure.thrown;
-  const pauseMs = planned.kind === "wait" ? planned.afterMs : IDLE_MS;
-  const untilRetryMs = (retry?.at ?? Infinity) - observed.now;
-  const afterMs = hasActed ? 0 : Math.min(pauseMs, untilRetryMs);
-  return { afterMs, lookout: alarmLookout(admin, observed) };
+  return { planned, action, mustAct: !isIdle || isRetry, retryAt: retry?.at ?? Infinity };
 }
 
 /**
- * Carries out the parts of the action until one fails. Returns that failure, unless the part is now set aside and reported in the
- * status.
+ * Carries out the action. An action on several objects is split into one part for each object, and the first part that fails ends
+ * it. Returns that failure, unless the part is now set aside and reported in the status.
  */
 async function perform(
   reconciler: ClusterReconciler,
-  { observed, admin }: Observed,
+  { observed, admin }: Observation,
   setbacks: Setbacks,
   action: Action,
 ): Promise<Failure | null> {
@@ -104,7 +118,8 @@ async function perform(
     );
     const isSetAside = setbacks.record(observed, part, failure, reconciler.now());
     if (failure !== null) return isSetAside ? null : failure;
-    // Only one write of a journal's revision succeeds, so two operators do not both record these events.
+    // Events about an operation are recorded after the journal is written. If two operators run at once, only one of their writes
+    // succeeds, so no event is recorded twice.
     if (part.kind === "journal")
       for (const { type, reason, message } of operationEvents(observed, part.document))
         reconciler.recorder.event(observed.cluster, type, reason, message);
@@ -123,13 +138,13 @@ function failureOf(action: Action, thrown: unknown): Failure {
 }
 
 function backupsOf({ backups, backupHealth, archive }: ObservedState): ClusterBackups {
-  const ended = backups.flatMap(({ status }) =>
+  const completionTimes = backups.flatMap(({ status }) =>
     status?.phase === "Complete" ? Date.parse(status.completedAt ?? "") : [],
   );
-  const holds = (condition: Observation | undefined): boolean | null =>
+  const holds = (condition: ObservedCondition | undefined): boolean | null =>
     condition === undefined || condition.status === "Unknown" ? null : condition.status === "True";
   return {
-    lastSuccessSeconds: ended.length === 0 ? null : Math.max(...ended) / 1000,
+    lastSuccessSeconds: completionTimes.length === 0 ? null : Math.max(...completionTimes) / 1000,
     healthy: holds(backupHealth),
     archived: holds(archive?.condition),
   };

@@ -1,6 +1,7 @@
 /**
- * Runs a controller: watches report changed objects, their keys wait in a queue, and workers reconcile one key at a time. Each
- * watched kind is a source. The first source, the primary one, is the kind that the controller reconciles.
+ * Runs a controller: watches report changed objects, their keys (`namespace/name`) wait in a queue, and each worker reconciles
+ * one key at a time. Each watched kind is a source. The first source, the primary one, is the kind that the controller
+ * reconciles.
  */
 import type { Logger, Random } from "../../src/base/ports.ts";
 import type { Time } from "../../src/process/time.ts";
@@ -13,10 +14,14 @@ import { Reflector } from "./reflector.ts";
 export interface Source {
   readonly resource: Resource;
   readonly labelSelector?: string;
+  /** Reduces an object to the part that is kept in memory. By default, the whole object is kept. */
   readonly trim?: (object: KubeObject) => KubeObject;
   /** Returns the relevant parts of an object as text. A change starts a reconcile only if this text changes. */
   readonly digest?: (object: KubeObject) => string;
-  /** Returns the keys to reconcile after `object` has changed. `primary` has the known objects of the first source. Pure. */
+  /**
+   * Returns the keys to reconcile after `object` has changed. `primary` has the known objects of the first source. Must have no
+   * side effects.
+   */
   readonly keysOf: (object: KubeObject, primary?: Iterable<KubeObject>) => readonly string[];
 }
 
@@ -80,7 +85,7 @@ export class Runner {
     this.#reflectors = options.sources.flatMap((source) =>
       (source.resource.namespaced ? namespaces : [null]).map((namespace) => ({
         resource: source.resource,
-        reflector: this.#reflect(source, namespace),
+        reflector: this.#createReflector(source, namespace),
       })),
     );
   }
@@ -101,7 +106,9 @@ export class Runner {
     const primaries = this.#reflectors.filter(
       ({ resource }) => resource === this.#options.sources[0]?.resource,
     );
-    return primaries.flatMap(({ reflector }) => reflector.objects.get(key) ?? [])[0] ?? null;
+    // The first source has one reflector for each watched namespace.
+    const matches = primaries.flatMap(({ reflector }) => reflector.objects.get(key) ?? []);
+    return matches[0] ?? null;
   }
 
   /** Starts the watches. Nothing is reconciled before `work` is called. */
@@ -125,7 +132,7 @@ export class Runner {
     await this.#queue.stop();
   }
 
-  #reflect(source: Source, namespace: string | null): Reflector {
+  #createReflector(source: Source, namespace: string | null): Reflector {
     const { api, time, random, logger, observe } = this.#options;
     const { keysOf, ...watched } = source;
     return new Reflector({

@@ -31,8 +31,8 @@ export interface MemberState {
   readonly dbSizeQuota: number;
   readonly errors: readonly string[];
   /**
-   * `disk` and `reachedLimits` need additional calls. Each is absent if the member was not asked or did not answer. Members of
-   * earlier releases do not answer these calls.
+   * `disk` and `reachedLimits` are not part of the response to Status, and each needs a call of its own. Each is absent if the
+   * member was not asked or did not answer. Members of earlier releases do not answer these calls.
    */
   readonly disk?: DiskState;
   readonly reachedLimits?: readonly ReachedLimit[];
@@ -175,7 +175,7 @@ export interface Admin {
   /** Creates the user root or changes its password, grants it the role root, and enables authentication. */
   enableAuth(password: string): Promise<void>;
   /**
-   * Creates the user, or changes the user to have exactly these roles and permissions. An existing user keeps its credential
+   * Creates the user, or changes the user to have exactly these roles and permissions. An existing user keeps its password
    * unless `renewsCredential` is true. Rejects if one of `roles` does not exist.
    */
   setUser(user: StoreUser, renewsCredential: boolean): Promise<void>;
@@ -188,8 +188,8 @@ export interface Admin {
   /** What the leader says about the cluster that this one follows. */
   following(): Promise<FollowReport>;
   /**
-   * Makes a frozen cluster follow the cluster that its members' flags name. Rejects unless the other cluster has taken over from
-   * the frozen cluster, and has the same history.
+   * Makes a frozen cluster follow the cluster at its --follow-endpoints. Rejects unless that cluster has taken over from the
+   * frozen cluster, and has the same history.
    */
   beginFollowing(): Promise<void>;
   /**
@@ -202,7 +202,7 @@ export interface Admin {
   boot(member: string): Promise<BootReport>;
 }
 
-/** Keeps connections to the members of each cluster between reconciles. */
+/** Keeps connections to the members of each cluster between reconciles. `cluster` is its `namespace/name`. */
 export interface AdminPool {
   connect(cluster: string, access: AdminAccess): Admin;
   /** Closes the connections to a cluster that was deleted or has no members. */

@@ -9,6 +9,7 @@ const PRIVATE_KEY =
 /** Matches text such as `password=…` or `"token": "…"`. The group is the part before the value, which is kept. */
 const CREDENTIAL =
   /((?:password|passwd|secret|token|access_?key(?:_?id)?|authorization)["']?\s*[:=]\s*["']?(?:Bearer |Basic )?)[^\s"',;&}]+/gi;
+/** This annotation holds a copy of the whole object, including the values of its environment variables. */
 const LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration";
 
 export function redactText(text: string): string {
@@ -24,13 +25,14 @@ export function redactObject(value: unknown): unknown {
     ([key]) => key !== "managedFields" && key !== LAST_APPLIED,
   );
   return Object.fromEntries(
-    kept.map(([key, child]) => [key, key === "env" ? variables(child) : redactObject(child)]),
+    kept.map(([key, child]) => [key, key === "env" ? redactEnv(child) : redactObject(child)]),
   );
 }
 
-function variables(child: unknown): unknown {
-  if (!Array.isArray(child)) return redactObject(child);
-  return child.map((each: unknown) => {
+/** Removes each literal `value` from a container's `env`. References such as `valueFrom` stay. */
+function redactEnv(env: unknown): unknown {
+  if (!Array.isArray(env)) return redactObject(env);
+  return env.map((each: unknown) => {
     if (each === null || typeof each !== "object" || !("value" in each)) return redactObject(each);
     return { ...each, value: REMOVED };
   });

@@ -1,6 +1,7 @@
 /**
  * Keeps the stored record of a role (authpb.Role), which is the role's name followed by its permissions. A change replaces only
  * the bytes of the affected permissions, because encoding the whole role each time would get slower with every permission.
+ * This works because protobuf encodes a repeated field as its items, one after the other, without a count or a total length.
  */
 import { EMPTY } from "../base/bytes.ts";
 import type { Permission } from "./permission.ts";
@@ -39,18 +40,18 @@ export class RoleRecord {
     return this.#buffer.subarray(0, this.#size);
   }
 
-  /** Replaces the permissions from position `from` up to `end`. */
+  /** Replaces the permissions from position `from` up to, but not including, `end`. */
   replace(from: number, end: number, permissions: readonly Permission[]): void {
     const added = permissions.map((each) => Buffer.from(this.#encode(each)));
     let at = this.#nameSize;
     for (let index = 0; index < from; index++) at += this.#sizes[index] ?? 0;
-    const removed = this.#sizes.splice(from, end - from, ...added.map(({ length }) => length));
-    // The bytes after the replaced permissions move from the offset `rest` to the offset `restTo`.
-    const rest = at + sum(removed);
-    const restTo = at + sum(added.map(({ length }) => length));
-    this.#reserve(this.#size + restTo - rest);
-    this.#buffer.copyWithin(restTo, rest, this.#size);
-    this.#size += restTo - rest;
+    const removedSizes = this.#sizes.splice(from, end - from, ...added.map(({ length }) => length));
+    // The tail, which is the bytes after the replaced permissions, moves to where the added ones will end.
+    const oldTailAt = at + sum(removedSizes);
+    const newTailAt = at + sum(added.map(({ length }) => length));
+    this.#reserve(this.#size + newTailAt - oldTailAt);
+    this.#buffer.copyWithin(newTailAt, oldTailAt, this.#size);
+    this.#size += newTailAt - oldTailAt;
     for (const bytes of added) at += bytes.copy(this.#buffer, at);
   }
 

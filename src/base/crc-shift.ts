@@ -1,8 +1,10 @@
 /**
  * Combines the CRCs of two parts without their bytes, for any reflected polynomial of 32 bits. To shift a CRC means to compute
  * what it contributes after a number of further bytes. The CRC of `a` followed by `b` is `shift(crc(a), b.length) ^ crc(b)`.
+ * `checksum.ts` uses this for CRC-32C, and `src/backend/crc.ts` for zlib's CRC-32.
  */
-/** The tables cover shifts by fewer than 2^24 bytes in one step. */
+
+/** There is one table for each shift by 2^0 to 2^23 bytes. Together they cover any shift by fewer than 2^24 bytes. */
 const POWERS = 24;
 const SHIFT_BYTES_MAX = 2 ** POWERS - 1;
 /** The number of entries in the table for one power of two: 256 for each of the four bytes of a CRC. */
@@ -14,6 +16,7 @@ export const TABLE: number = 4 * 256;
  */
 export function buildShiftTables(polynomial: number): Int32Array {
   const built = new Int32Array(POWERS * TABLE);
+  // The first table shifts by one byte, and is computed bit by bit.
   for (let at = 0; at < TABLE; at++) {
     let crc = (at & 0xff) << (8 * (at >> 8));
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ polynomial : crc >>> 1;

@@ -16,6 +16,7 @@ export interface Route {
 }
 
 const DEFAULT_PORT = 2379;
+/** The groups are the `s` of `unixs`, which asks for TLS, and the path of the socket. */
 const UNIX = /^unix(s?):(?:\/\/)?(.+)$/;
 /** An endpoint without a scheme may contain only a host and a port. */
 const BARE = /^[\w.:%[\]~-]+\/?$/;
@@ -27,8 +28,8 @@ const HOST = /^(?:\[.+\]|[\w.-]+)$/;
  * for any other.
  */
 export function routeTo(endpoint: string, useHttpsProxy: boolean): Route {
-  const [, withTls, path] = UNIX.exec(endpoint) ?? [];
-  if (path !== undefined) return routeToSocket(path, withTls === "s");
+  const [, schemeSuffix, socketPath] = UNIX.exec(endpoint) ?? [];
+  if (socketPath !== undefined) return routeToSocket(socketPath, schemeSuffix === "s");
   const found = hostAndPort(endpoint);
   if (found === null) {
     const message = `'${endpoint}' is not an endpoint: use host:port or a URL`;
@@ -62,21 +63,26 @@ export function hostAndPort(endpoint: string): { host: string; port: number } | 
   const [scheme = ""] = /^https?:\/\//i.exec(endpoint) ?? [];
   const rest = endpoint.slice(scheme.length).replace(/^:/, "localhost:");
   if (scheme === "" && !BARE.test(rest)) return null;
-  // The zone of an IPv6 address may follow a plain `%`, which a URL must write as `%25`.
-  const url = parseHostUrl(`http://${rest.replace(/^(\[[^%\]]*)%(?!25[^\]])/, "$1%25")}`);
+  // A URL must escape the `%` before the zone of an IPv6 address, so `[fe80::1%eth0]` becomes `[fe80::1%25eth0]`.
+  const escaped = rest.replace(/^(\[[^%\]]*)%(?!25[^\]])/, "$1%25");
+  const url = parseHostUrl(`http://${escaped}`);
   if (url === null || !HOST.test(url.hostname)) return null;
   return { host: url.hostname, port: Number(url.port || DEFAULT_PORT) };
 }
 
 /** Whether the endpoint's scheme asks for TLS; null if it has no scheme. */
 export function namesTls(endpoint: string): boolean | null {
-  const [, withTls] = UNIX.exec(endpoint) ?? /^http(s?):\/\//.exec(endpoint.toLowerCase()) ?? [];
-  return withTls === undefined ? null : withTls === "s";
+  const [, schemeSuffix] =
+    UNIX.exec(endpoint) ?? /^http(s?):\/\//.exec(endpoint.toLowerCase()) ?? [];
+  return schemeSuffix === undefined ? null : schemeSuffix === "s";
 }
 
-/** As in etcd, the certificate is for the name of the socket's file, without what follows a colon. */
+/**
+ * Returns the route to a Unix socket. As in etcd, the server's certificate must be valid for the socket's file name up to the
+ * first colon: for `/run/localhost:2379`, that is `localhost`.
+ */
 function routeToSocket(path: string, secure: boolean): Route {
   const name = path.slice(path.lastIndexOf("/") + 1).replace(/:.*/, "");
-  const named = secure ? { "grpc.ssl_target_name_override": name } : {};
-  return { address: `unix:${path}`, options: { ...DIRECT, ...named }, secure, proxy: null };
+  const tlsOptions = secure ? { "grpc.ssl_target_name_override": name } : {};
+  return { address: `unix:${path}`, options: { ...DIRECT, ...tlsOptions }, secure, proxy: null };
 }

@@ -1,15 +1,20 @@
 /**
- * The results ("rows") of a range whose records are in value files. Their sizes are known without reading them, so each record is
- * read only once its place in a message is known.
+ * Tracks those results ("rows") of a Range request whose records are in value files ("filed"). The size of such a record is known
+ * without reading it. So the read is put off until the response is sent, and goes directly into the response's buffer:
+ *
+ * 1. While the range is collected, `push` notes the revision of each filed row.
+ * 2. For each part of the response, `read` is called for its filed rows in the same order, and `finish` then fills the buffer.
+ * 3. `release` is called when no more rows are needed.
  */
 import type { ValueRead } from "../backend/backend.ts";
 import type { Core } from "./core.ts";
 import type { Pin, Position } from "./pins.ts";
 
-/** "Filed" means in a value file. Pins the revision of the range until `release`, so that no compaction removes the records. */
+/** Pins the revision of the range until `release`, so that no compaction removes the records. */
 export class FiledRows {
   readonly #core: Core;
   readonly #pin: Pin;
+  /** The revision of each row, as its main and sub parts. */
   readonly #mains: number[] = [];
   readonly #subs: number[] = [];
   /** The row that is read next. */
@@ -22,12 +27,12 @@ export class FiledRows {
     this.#pin = core.pins.pin(main, sub);
   }
 
-  /** Whether a compaction waits for these rows to be read. */
+  /** Whether a compaction waits for these rows, because it would remove revisions that the pin protects. */
   get delaysCompaction(): boolean {
     return this.#pin.floor < this.#core.compactRevision;
   }
 
-  /** Whether the store was closed, so that the rest cannot be read any more. */
+  /** Whether the store was closed, for example because a snapshot has replaced it. The remaining rows cannot be read then. */
   get isLost(): boolean {
     return this.#core.closed;
   }
@@ -49,8 +54,8 @@ export class FiledRows {
     const reads = this.#reads;
     this.#reads = [];
     try {
-      const done = this.#core.backend.values.readWhileCached(reads);
-      return done === reads.length ? null : this.#readLate(reads.slice(done));
+      const cachedCount = this.#core.backend.values.readWhileCached(reads);
+      return cachedCount === reads.length ? null : this.#readFromDisk(reads.slice(cachedCount));
     } catch (error) {
       this.#core.onDamage(error);
       throw error;
@@ -61,12 +66,12 @@ export class FiledRows {
     this.#pin.release();
   }
 
-  async #readLate(late: readonly ValueRead[]): Promise<void> {
+  async #readFromDisk(reads: readonly ValueRead[]): Promise<void> {
     const core = this.#core;
     // These reads need a pin of their own, because `release` may be called before they have ended.
     const pin = core.pins.pin(this.#pin.main, this.#pin.sub);
     try {
-      await core.backend.values.readMany(late);
+      await core.backend.values.readMany(reads);
     } catch (error) {
       core.onDamage(error);
       throw error;

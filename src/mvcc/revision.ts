@@ -32,7 +32,8 @@ export function toRevisionKey(main: Revision, sub: number, tombstone: boolean): 
 }
 
 /**
- * Writes the stored key of a revision at the offset `at`. If `bytes` has room for a 17th byte, writes the tombstone mark there.
+ * Writes the stored key of a revision at the offset `at`. The length of `bytes` decides whether it is a tombstone: if `bytes`
+ * continues after the 16 bytes of the revision, the next byte is set to the tombstone mark.
  */
 export function writeRevisionKey(bytes: Uint8Array, main: number, sub: number, at = 0): void {
   writeU64(bytes, at, main);

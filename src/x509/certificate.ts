@@ -1,4 +1,4 @@
-/** Encodes X.509 certificates, version 3 (RFC 5280). */
+/** Encodes X.509 certificates, version 3 (RFC 5280), for the operator's CA and for members' self-signed certificates. */
 import { createHash, createPublicKey, type KeyObject } from "node:crypto";
 import {
   bitString,
@@ -47,7 +47,7 @@ const NOT_CRITICAL = false;
 const DIGITAL_SIGNATURE = 0x80;
 const KEY_ENCIPHERMENT = 0x20;
 const CERTIFICATE_SIGN = 0x04;
-const LIST_SIGN = 0x02;
+const CRL_SIGN = 0x02;
 
 /** Issues a certificate for `publicKey`, signed with the issuer's private key. Returns DER. */
 export function issueCertificate(
@@ -74,27 +74,32 @@ function extensions(
   issuerKey: KeyObject,
 ): Uint8Array[] {
   const isAuthority = uses.includes("authority");
-  const extended = uses.flatMap((use) => (use === "authority" ? [] : [oid(EXTENDED_USE[use])]));
+  const extendedUses = uses.flatMap((use) => (use === "authority" ? [] : [oid(EXTENDED_USE[use])]));
   const list = [
     extension(BASIC_CONSTRAINTS, CRITICAL, sequence(...(isAuthority ? [boolean(true)] : []))),
-    extension(KEY_USAGE, CRITICAL, keyUsage(isAuthority, extended.length > 0, publicKey)),
+    extension(KEY_USAGE, CRITICAL, keyUsage(isAuthority, extendedUses.length > 0, publicKey)),
     extension(SUBJECT_KEY_ID, NOT_CRITICAL, octetString(keyIdentifier(publicKey))),
     extension(AUTHORITY_KEY_ID, NOT_CRITICAL, authorityKeyIdentifier(issuerKey)),
   ];
-  if (extended.length > 0)
-    list.push(extension(EXTENDED_KEY_USAGE, NOT_CRITICAL, sequence(...extended)));
+  if (extendedUses.length > 0)
+    list.push(extension(EXTENDED_KEY_USAGE, NOT_CRITICAL, sequence(...extendedUses)));
   // The extension subjectAltName must be critical if the subject is empty (RFC 5280 section 4.2.1.6).
-  const nameless = subject.length === sequence().length;
+  const isSubjectEmpty = subject.length === sequence().length;
+  const criticality = isSubjectEmpty ? CRITICAL : NOT_CRITICAL;
   if (names.length > 0)
-    list.push(extension(SUBJECT_ALT_NAME, nameless, encodeAlternativeNames(names)));
+    list.push(extension(SUBJECT_ALT_NAME, criticality, encodeAlternativeNames(names)));
   return list;
 }
 
-function keyUsage(isAuthority: boolean, isEndpoint: boolean, publicKey: KeyObject): Uint8Array {
+function keyUsage(
+  isAuthority: boolean,
+  isServerOrClient: boolean,
+  publicKey: KeyObject,
+): Uint8Array {
   let bits = 0;
-  if (isAuthority) bits |= CERTIFICATE_SIGN | LIST_SIGN;
-  if (isEndpoint) bits |= DIGITAL_SIGNATURE;
-  if (isEndpoint && publicKey.asymmetricKeyType === "rsa") bits |= KEY_ENCIPHERMENT;
+  if (isAuthority) bits |= CERTIFICATE_SIGN | CRL_SIGN;
+  if (isServerOrClient) bits |= DIGITAL_SIGNATURE;
+  if (isServerOrClient && publicKey.asymmetricKeyType === "rsa") bits |= KEY_ENCIPHERMENT;
   // DER requires the trailing zero bits to be marked as unused. `bits & -bits` is the lowest bit that is set.
   const unused = bits === 0 ? 0 : 31 - Math.clz32(bits & -bits);
   return bitString(Buffer.from([bits]), unused);

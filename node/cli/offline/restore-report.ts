@@ -1,4 +1,7 @@
-/** The report after a restore: the settings of the new member, which of them are defaults, and how to start it. */
+/**
+ * The report that `quorate snapshot restore` prints: the settings of the new member, which of them are defaults, and how to start
+ * it.
+ */
 import { type HostUrl, hostUrl, portOf } from "../../../src/base/urls.ts";
 import type { Config } from "../../config/config.ts";
 import { commandLine } from "../base/greeting.ts";
@@ -11,7 +14,7 @@ export interface Restored {
   readonly memberId: string;
 }
 
-type Reported =
+type ReportedFlag =
   | "name"
   | "data-dir"
   | "wal-dir"
@@ -22,23 +25,24 @@ type Reported =
 
 const LABEL_COLUMNS = 17;
 /** By default, clients use port 2379 and peers use port 2380. */
-const CLIENT_PORT_DISTANCE = 1;
+const PEER_PORT_MINUS_CLIENT_PORT = 1;
 const CERTIFICATE_FLAGS = ["", "peer-"].flatMap((side) => [
   `--${side}cert-file=CERT`,
   `--${side}key-file=KEY`,
   `--${side}trusted-ca-file=CA`,
 ]);
 
+/** `flags` has the values that the user gave, and null for each flag that was left out. */
 export function restoreReport(
   restored: Restored,
-  flags: Readonly<Record<Reported, string | null>>,
+  flags: Readonly<Record<ReportedFlag, string | null>>,
 ): string {
   const { config, revision, clusterId, memberId } = restored;
   const isFollowing = flags.follow !== null;
   const members = [...config.initialCluster].flatMap(([name, urls]) =>
     urls.map((url) => `${name}=${url}`),
   );
-  const line = (label: string, value: string, flag: Reported): string =>
+  const line = (label: string, value: string, flag: ReportedFlag): string =>
     `  ${label.padEnd(LABEL_COLUMNS)}${value}${flags[flag] === null ? " (default)" : ""}\n`;
   return [
     `Restored revision ${revision} for member ${memberId} of the new cluster ${clusterId}:\n\n`,
@@ -48,7 +52,7 @@ export function restoreReport(
     line("peer URLs", config.advertisePeerUrls.join(","), "initial-advertise-peer-urls"),
     line("cluster", members.join(","), "initial-cluster"),
     line("cluster's token", config.initialClusterToken, "initial-cluster-token"),
-    othersText(config),
+    otherMembersReminder(config),
     `Start this member:\n\n  ${startCommand(config, isFollowing)}\n`,
     hasTls(config)
       ? "\nReplace CERT, KEY, and CA with the files of the member's certificate, its key, and your CA.\n"
@@ -57,7 +61,7 @@ export function restoreReport(
   ].join("");
 }
 
-function othersText({ name, initialCluster }: Config): string {
+function otherMembersReminder({ name, initialCluster }: Config): string {
   const others = [...initialCluster.keys()].filter((each) => each !== name);
   if (others.length === 0) return "\n";
   return `\nRestore the same file for ${others.join(" and ")}, with the same --initial-cluster, if you have not already.\n`;
@@ -76,7 +80,7 @@ function startCommand(config: Config, isFollowing: boolean): string {
   const peers = config.advertisePeerUrls.map(hostUrl);
   const scheme = hasTls(config) ? "https" : "http";
   const clients = peers.map((url) => {
-    const port = portOf(url) - CLIENT_PORT_DISTANCE;
+    const port = portOf(url) - PEER_PORT_MINUS_CLIENT_PORT;
     return `${scheme}://${url.hostname}:${port}`;
   });
   return commandLine([
@@ -93,6 +97,8 @@ function startCommand(config: Config, isFollowing: boolean): string {
 
 /** Returns the URL to listen on. A member cannot listen on a DNS name, so such a name is replaced by 0.0.0.0. */
 function listenUrl(url: HostUrl): string {
-  const isAddress = url.hostname === "localhost" || /^[\d.]+$|^\[/.test(url.hostname);
-  return `${url.protocol}//${isAddress ? url.hostname : "0.0.0.0"}:${portOf(url)}`;
+  // An IPv4 address has only digits and dots, and an IPv6 address is in brackets.
+  const isIpAddress = /^[\d.]+$|^\[/.test(url.hostname);
+  const canListen = url.hostname === "localhost" || isIpAddress;
+  return `${url.protocol}//${canListen ? url.hostname : "0.0.0.0"}:${portOf(url)}`;
 }

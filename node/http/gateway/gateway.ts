@@ -15,7 +15,7 @@ import { StreamRequest } from "./stream-request.ts";
 import { UnaryRequest } from "./unary-request.ts";
 
 const NOT_FOUND: Failure = { code: GRPC_STATUS.notFound, text: "Not Found" };
-const TOO_LATE: Failure = {
+const DEADLINE_EXCEEDED: Failure = {
   code: GRPC_STATUS[API_ERRORS.deadlineExceeded.code],
   text: API_ERRORS.deadlineExceeded.text,
 };
@@ -30,7 +30,7 @@ export class Gateway {
     this.#bodies = new BodyBudget(options.heldBytesMax);
   }
 
-  /** Serves a request for a path under `/v3/`. `headers` are added to the response. */
+  /** Serves a request for a path under `/v3/`, or under its alias `/v3beta/`. `headers` are added to the response. */
   open(
     head: HttpHead,
     stream: HttpStream,
@@ -41,6 +41,7 @@ export class Gateway {
     if (method === undefined) return reject(stream, NOT_FOUND, headers);
     if (head.method !== "POST") return reject(stream, NOT_POST, headers);
     const timeout = head.headers.get("grpc-timeout");
+    // Null means no timeout, and NaN an invalid header.
     const timeoutMs = timeout === undefined ? null : parseTimeout(timeout);
     if (Number.isNaN(timeoutMs)) {
       const failure = {
@@ -50,7 +51,7 @@ export class Gateway {
       return reject(stream, failure, headers);
     }
     // Less than a millisecond is too short for any call.
-    if (timeoutMs !== null && timeoutMs < 1) return reject(stream, TOO_LATE, headers);
+    if (timeoutMs !== null && timeoutMs < 1) return reject(stream, DEADLINE_EXCEEDED, headers);
     const exchange = {
       options: this.#options,
       caller: callerOf(head, stream),
@@ -77,8 +78,8 @@ function reject(
   return IGNORED;
 }
 
-const METADATA = "grpc-metadata-";
-/** The headers that become gRPC metadata even without the prefix `METADATA`. */
+const METADATA_PREFIX = "grpc-metadata-";
+/** The headers that become gRPC metadata even without `METADATA_PREFIX`. */
 const UNPREFIXED: ReadonlySet<string> = new Set([
   "authorization",
   "traceparent",
@@ -93,11 +94,11 @@ const UNPREFIXED: ReadonlySet<string> = new Set([
 function callerOf({ headers, remoteAddress }: HttpHead, stream: HttpStream): Caller {
   return {
     header: (name) => {
-      const value = headers.get(METADATA + name);
+      const value = headers.get(METADATA_PREFIX + name);
       return UNPREFIXED.has(name) ? (headers.get(name) ?? value) : value;
     },
     remoteAddress,
     certificate: null,
-    reconnect: (ageMsLeast) => stream.reconnect(ageMsLeast),
+    reconnect: (ageMsMin) => stream.reconnect(ageMsMin),
   };
 }

@@ -1,11 +1,12 @@
 /**
- * Creates and deletes the objects of a restore. A restore fills only the first member's volume, and the other members then join.
- * The objects are:
+ * Carries out the actions that create and delete the objects of a restore. A restore fills only the first member's volume, and
+ * the other members then join. The objects are:
  *
  * - the check Job, which verifies the snapshot before the members stop
  * - the first member's claim
- * - the restore Job, which fills that claim
- * - the relay Job, which serves a claim with backups to Jobs on other nodes
+ * - the restore Job, which fills that claim. A restore in place has two such Jobs, called stages: `Build` writes the new data
+ *   beside the old data, and `Replace` exchanges the two
+ * - the relay Job, for backups that are stored on a claim. It mounts that claim, and serves its files to Jobs on other nodes
  */
 import { assertDefined } from "../../../src/base/assert.ts";
 import { quantityOf } from "../../api/quantity.ts";
@@ -46,24 +47,33 @@ import { incarnationOf } from "../plan/restore-job.ts";
 import { type Actor, type Handler, type Handlers, refTo } from "./actor.ts";
 
 export const RESTORE_HANDLERS = {
-  createClaim: restoring(({ kube, observed: { cluster } }, { ordinal, copy }, { accepted }) => {
+  createClaim: duringRestore(({ kube, observed: { cluster } }, { ordinal, copy }, { accepted }) => {
     const { name, namespace = "" } = cluster.metadata;
     const { size, volumeAttributesClassName } = accepted.spec.storage;
     const claim = buildClaim(cluster, accepted.spec, size, volumeAttributesClassName);
     claim.metadata = { ...claim.metadata, namespace, name: claimName(name, ordinal) };
-    return kube.create(PERSISTENT_VOLUME_CLAIM, copy === null ? claim : copied(claim, size, copy));
+    return kube.create(
+      PERSISTENT_VOLUME_CLAIM,
+      copy === null ? claim : withSnapshotSource(claim, size, copy),
+    );
   }),
-  checkJob: restoring(async (actor, { origin, node }, journal, operation) => {
-    const reach = node === undefined ? null : await firstVolumeReach(actor, node);
-    await actor.restores.check(checkRequestOf(actor.observed, journal, operation, origin, reach));
+  checkJob: duringRestore(async (actor, { origin, node }, journal, operation) => {
+    const allowedNodes = node === undefined ? null : await nodesOfFirstVolume(actor, node);
+    await actor.restores.check(
+      checkRequestOf(actor.observed, journal, operation, origin, allowedNodes),
+    );
   }),
-  restoreJob: restoring(({ restores, observed }, { origin }, journal, operation) =>
+  restoreJob: duringRestore(({ restores, observed }, { origin }, journal, operation) =>
     restores.start(restoreRequestOf(observed, journal, operation, origin)),
   ),
-  relayJob: restoring(({ restores, observed }, { place }, journal, operation) => {
+  relayJob: duringRestore(({ restores, observed }, { place }, journal, operation) => {
     const { cluster } = observed;
     const { podTemplate } = templateSource(journal).spec;
-    const { programImage: image, programPull: pull } = readerOf(observed, journal, operation);
+    const { programImage: image, programPull: pull } = snapshotAccessOf(
+      observed,
+      journal,
+      operation,
+    );
     const job = relayJobName(cluster.metadata.name, operation.nonce);
     const base = jobBaseOf(observed, journal, job, jobTemplateOf(cluster, podTemplate));
     const hasNetworkPolicy = journal.accepted.spec.networkPolicy === "Enabled";
@@ -71,19 +81,20 @@ export const RESTORE_HANDLERS = {
   }),
   deleteCheckJob: deletingJob(checkJobName),
   deleteRestoreJob: deletingJob(restoreJobName),
-  // A held Job has ended its transfer, but its pod keeps running or blocks the deletion of a claim.
+  // Deletes any Job by its name, also when no restore is in progress. A Job is called held if its transfer has ended, but its pod
+  // keeps running or blocks the deletion of a claim.
   deleteHeldJob: ({ restores, observed }, { job }) => restores.drop(refTo(observed, job)),
 } satisfies Partial<Handlers>;
 
 /** Wraps a handler so that it gets the journal and the restore operation. The handler is skipped if no restore is in progress. */
-function restoring<One>(
+function duringRestore<HandledAction>(
   handle: (
     actor: Actor,
-    action: One,
+    action: HandledAction,
     journal: Journal,
     operation: Operation<"Restore">,
   ) => Promise<unknown>,
-): Handler<One> {
+): Handler<HandledAction> {
   return async (actor, action) => {
     const { document } = assertDefined(actor.observed.journal, "a restore has a journal");
     const { operation } = document;
@@ -91,8 +102,9 @@ function restoring<One>(
   };
 }
 
+/** Returns a handler that deletes the Job of the current restore whose name `nameOf` computes. */
 function deletingJob(nameOf: typeof restoreJobName): Handler<unknown> {
-  return restoring(({ restores, observed }, _action, _journal, { nonce, stage }) =>
+  return duringRestore(({ restores, observed }, _action, _journal, { nonce, stage }) =>
     restores.drop(refTo(observed, nameOf(observed.cluster.metadata.name, nonce, stage))),
   );
 }
@@ -101,7 +113,11 @@ function deletingJob(nameOf: typeof restoreJobName): Handler<unknown> {
  * Returns the claim with a VolumeSnapshot as its data source. The claim grows to the snapshot's size if necessary, because
  * storage providers create no smaller volume from it.
  */
-function copied(claim: Claim, size: string | number, { name, bytes }: VolumeCopy): Claim {
+function withSnapshotSource(
+  claim: Claim,
+  size: string | number,
+  { name, bytes }: VolumeCopy,
+): Claim {
   const storage = bytes !== null && bytes > quantityOf(size) ? String(bytes) : String(size);
   const { group: apiGroup, kind } = VOLUME_SNAPSHOT;
   const annotations = { ...claim.metadata.annotations, [COPY_ANNOTATION]: name };
@@ -120,32 +136,34 @@ function copied(claim: Claim, size: string | number, { name, bytes }: VolumeCopy
  * Returns the nodes that can mount the first member's volume. If the PersistentVolume cannot be read, only the member's current
  * node is known to qualify.
  */
-async function firstVolumeReach(
+async function nodesOfFirstVolume(
   { kube, observed }: Actor,
   node: string,
 ): Promise<readonly NodeTerm[]> {
-  const volume = observed.claims.get(claimName(observed.cluster.metadata.name, 0))?.spec
-    ?.volumeName;
-  return (volume === undefined ? null : await readReach(kube, volume)) ?? onlyNode(node);
+  const claim = observed.claims.get(claimName(observed.cluster.metadata.name, 0));
+  const volume = claim?.spec?.volumeName;
+  const nodeTerms = volume === undefined ? null : await readReach(kube, volume);
+  return nodeTerms ?? onlyNode(node);
 }
 
+/** Describes the check Job. `allowedNodes` restricts where it runs; null adds no restriction. */
 function checkRequestOf(
   observed: ObservedState,
   journal: Journal,
   operation: Operation<"Restore">,
   origin: SnapshotLocation,
-  reach: readonly NodeTerm[] | null,
+  allowedNodes: readonly NodeTerm[] | null,
 ): CheckRequest {
   const job = checkJobName(observed.cluster.metadata.name, operation.nonce);
   const { podTemplate } = templateSource(journal).spec;
   const { cluster } = observed;
   const template =
-    reach !== null
-      ? nodeJobTemplateOf(cluster, podTemplate, reach)
+    allowedNodes !== null
+      ? nodeJobTemplateOf(cluster, podTemplate, allowedNodes)
       : jobTemplateOf(cluster, podTemplate);
   return {
     ...jobBaseOf(observed, journal, job, template),
-    ...readerOf(observed, journal, operation),
+    ...snapshotAccessOf(observed, journal, operation),
     origin,
   };
 }
@@ -166,7 +184,7 @@ function jobBaseOf(
  * Returns how a Job reads the snapshot: with which images, and through which relay. `programImage` has the `quorate-operator`
  * program that runs the Job, and `image` has the members' program, which writes the data.
  */
-function readerOf(
+function snapshotAccessOf(
   observed: ObservedState,
   journal: Journal,
   { nonce, stage, isRelayed, lacksOperatorImage }: Operation<"Restore">,
@@ -174,13 +192,13 @@ function readerOf(
   const { cluster, defaults } = observed;
   const { image, programImage } = restoreImagesOf(observed, journal, lacksOperatorImage);
   // The stage `Replace` only renames directories, so it does not need the members' image.
-  const main = stage === "Replace" ? programImage : image;
+  const mainImage = stage === "Replace" ? programImage : image;
   return {
-    image: main,
+    image: mainImage,
     programImage,
     isOwnProgram: programImage === defaults.image,
     clusterId: journal.clusterId,
-    pull: pullSettingsOf(observed, journal, main),
+    pull: pullSettingsOf(observed, journal, mainImage),
     programPull: pullSettingsOf(observed, journal, programImage),
     relay: isRelayed === true ? relayJobName(cluster.metadata.name, nonce) : undefined,
   };
@@ -202,7 +220,7 @@ function restoreRequestOf(
       restoreJobName(name, operation.nonce, operation.stage),
       template,
     ),
-    ...readerOf(observed, journal, operation),
+    ...snapshotAccessOf(observed, journal, operation),
     stage: operation.stage,
     origin,
     claimName: claimName(name, 0),

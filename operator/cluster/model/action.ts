@@ -12,16 +12,18 @@ import type { Container } from "./kube-types.ts";
 import type { BackupStorage, SnapshotLocation, VolumeCopy } from "./backup-port.ts";
 import type { ClaimChange } from "./volumes.ts";
 
+/** An object as the operator wants it to be. */
 export interface AppliedObject {
   readonly resource: Resource;
   readonly object: KubeObject;
   /**
-   * The field of the live object that has changed since the operator applied `object`. Absent if the operator last applied
-   * another version of the object.
+   * Set if the operator has applied this same `object` before, and something else has since changed the live object. It is the
+   * path of the first field that differs.
    */
   readonly changedField?: string;
 }
 
+/** A change to the labels, annotations, or owners of one object. */
 export interface ObjectMetadata {
   readonly resource: Resource;
   readonly name: string;
@@ -51,13 +53,15 @@ export type Action =
    */
   | { readonly kind: "checkJob"; readonly origin: SnapshotLocation; readonly node?: string }
   | { readonly kind: "deleteCheckJob" }
-  /** Creates the Job that serves a claim with backups to Jobs on other nodes. */
+  /**
+   * Creates the relay Job, which mounts the claim that holds the backups (`place`), and serves its files to Jobs on other nodes.
+   */
   | { readonly kind: "relayJob"; readonly place: BackupStorage }
   /** Creates the Job that restores a snapshot to the first member's claim. `origin` is null if the claim already has the data. */
   | { readonly kind: "restoreJob"; readonly origin: SnapshotLocation | null }
   /** Deletes a Job that has ended with an unknown result. */
   | { readonly kind: "deleteRestoreJob" }
-  /** Deletes a Job that is no longer needed, and whose pod may not end. */
+  /** Deletes the Job with this name, which is no longer needed. Its pod might otherwise keep running, or keep a claim in use. */
   | { readonly kind: "deleteHeldJob"; readonly job: string }
   /** Creates the Secret of the operator's CA. */
   | { readonly kind: "createCa" }
@@ -75,7 +79,10 @@ export type Action =
       readonly labels: Readonly<Record<string, string | null>>;
       readonly annotations: Readonly<Record<string, string | null>>;
     }
-  /** Sets the owner, or the labels and annotations from the spec, on objects that are not applied again for such a change. */
+  /**
+   * Changes only the owners, labels, or annotations of objects, such as pods, claims, and Secrets, that `apply` does not update
+   * for such a change.
+   */
   | { readonly kind: "metadata"; readonly changes: readonly ObjectMetadata[] }
   /** Changes CPU and memory of a running pod. */
   | {
@@ -104,8 +111,9 @@ export type Action =
       readonly vacated?: string;
     }
   /**
-   * Deletes a claim. The action fails while the current member list has a member at the peer URL `vacated`. `vacated` is null if
-   * no check is needed, for example because the administrator has acknowledged the loss.
+   * Deletes a claim. `vacated` is the peer URL of the member that used it, and the action fails while the current member list
+   * still has a member at this URL. It is null if no check is needed, for example because the administrator has acknowledged the
+   * loss.
    */
   | {
       readonly kind: "deleteClaim";
@@ -124,15 +132,15 @@ export type Action =
   /** Makes a frozen cluster follow the cluster that has taken over. */
   | { readonly kind: "beginFollowing" }
   /**
-   * The next three actions leave no trace in the cluster, so the journal records them afterwards. If that write fails, the action
-   * is repeated, which does no harm.
+   * The next reconcile cannot tell from the cluster whether one of the next three actions was done. So each action writes the
+   * journal `afterwards` once it has succeeded. If that write fails, the action is repeated, which does no harm.
    */
   | { readonly kind: "compact"; readonly revision: number; readonly afterwards: Journal }
   | { readonly kind: "defragment"; readonly member: string; readonly afterwards: Journal }
   | { readonly kind: "enableAuth"; readonly afterwards: Journal }
   /**
-   * The bytes in the user's Secret can mean several passwords, for example with and without a line ending. Keeps the password
-   * that root has, or else the most likely one.
+   * Decides which password the user's Secret for root means. Its bytes can be read in several ways, for example with and without
+   * a line ending. Of these candidates, only one stays saved: the one that root has, or else the most likely one.
    */
   | { readonly kind: "choosePassword" }
   /** Saves the passwords that root may have, for later logins of the operator. */

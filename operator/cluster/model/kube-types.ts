@@ -23,7 +23,7 @@ export interface ContainerState {
   terminated?: { exitCode: number; reason?: string; message?: string; finishedAt?: string };
 }
 
-/** By resource, such as `memory`. */
+/** Amounts by the name of the resource, such as `{ memory: "1Gi" }`. */
 export type Quantities = Readonly<Record<string, string | number>>;
 
 export interface Container {
@@ -66,6 +66,7 @@ export interface NodeSelector {
   readonly nodeSelectorTerms?: readonly NodeTerm[];
 }
 
+/** A PersistentVolumeClaim. */
 export interface Claim extends KubeObject {
   spec?: {
     accessModes?: readonly string[];
@@ -81,7 +82,7 @@ export interface Claim extends KubeObject {
   status?: {
     phase?: string;
     capacity?: { storage?: string };
-    /** The size that a resize is for. */
+    /** The size to which the volume is being resized. */
     allocatedResources?: { storage?: string };
     allocatedResourceStatuses?: { storage?: string };
     currentVolumeAttributesClassName?: string;
@@ -106,6 +107,7 @@ export interface StatefulSet extends KubeObject {
   };
 }
 
+/** A PodDisruptionBudget. */
 export interface Budget extends KubeObject {
   spec?: { minAvailable?: number | string; unhealthyPodEvictionPolicy?: string };
   status?: {
@@ -152,10 +154,11 @@ export function unreadySince(pod: Pod): number | null {
  * incomplete.
  */
 export function isBeingRestored({ spec, status }: Pod): boolean {
-  const isWaiter = ({ name }: { readonly name: string }): boolean => name === "restore-wait";
+  // Velero adds this init container, which runs until the copy is complete.
+  const isRestoreWait = ({ name }: { readonly name: string }): boolean => name === "restore-wait";
   return (
-    spec?.initContainers?.some(isWaiter) === true &&
-    status?.initContainerStatuses?.find(isWaiter)?.state?.terminated === undefined
+    spec?.initContainers?.some(isRestoreWait) === true &&
+    status?.initContainerStatuses?.find(isRestoreWait)?.state?.terminated === undefined
   );
 }
 
@@ -172,12 +175,12 @@ const CONFIRMATION_MS = 60_000;
 
 /** Whether a deleted pod should be gone by now. If it is still there, its node does not answer, or a finalizer keeps it. */
 export function isOverdue({ metadata }: KubeObject, now: number): boolean {
-  // The grace period is part of the timestamp.
+  // Kubernetes sets `deletionTimestamp` to the end of the grace period, not to the time of the request.
   const { deletionTimestamp } = metadata;
   return deletionTimestamp !== undefined && now >= Date.parse(deletionTimestamp) + CONFIRMATION_MS;
 }
 
-/** Whether a deleted pod remains until a person acts, even if its deletion is forced. */
+/** Whether a finalizer keeps an overdue pod. Such a pod remains until a person acts, even if its deletion is forced. */
 export function isKept(pod: Pod, now: number): boolean {
   return isOverdue(pod, now) && (pod.metadata.finalizers ?? []).length > 0;
 }

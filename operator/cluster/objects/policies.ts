@@ -1,4 +1,4 @@
-/** The disruption budget, the network policy and the service account. */
+/** Builds the PodDisruptionBudget, the NetworkPolicy, and the ServiceAccount that the operator applies for a cluster's pods. */
 import { NETWORK_POLICY, POD_DISRUPTION_BUDGET, SERVICE_ACCOUNT } from "../../kube/resources.ts";
 import type { DefaultedClusterSpec, QuorateCluster } from "../../api/gen/types.ts";
 import type { AppliedObject } from "../model/action.ts";
@@ -13,11 +13,12 @@ export function buildServiceAccount(cluster: QuorateCluster): AppliedObject {
 }
 
 /**
- * Builds the disruption budget. Its selector matches the pods of all members, whatever their role, because Kubernetes keeps
- * counting a pod that leaves a selector. A learner is never ready, so it does not count.
+ * Builds the disruption budget. Its selector matches the pods of all members, not only those of voters. With a selector by role,
+ * a pod would stop matching when its role changes, and Kubernetes would keep counting that pod as healthy. Matching a learner
+ * does no harm: it is never ready, so it does not count.
  *
- * Pods that are not ready are protected too. Without a leader no member is ready. With `AlwaysAllow`, drains could evict all
- * members at that moment, and delete the nodes with the last copies of the data.
+ * `IfHealthyBudget` also protects pods that are not ready. Without a leader no member is ready. With `AlwaysAllow`, drains could
+ * evict all members at that moment, and delete the nodes with the last copies of the data.
  */
 export function buildBudget(cluster: QuorateCluster, minAvailable: number): AppliedObject {
   const { name } = cluster.metadata;
@@ -31,9 +32,12 @@ export function buildBudget(cluster: QuorateCluster, minAvailable: number): Appl
 }
 
 /**
- * Builds the network policy. Only members may reach the peer port. Any pod may reach the port of probes and metrics. Any pod may
- * also reach the client port, unless the spec has `allowedClients`. Members always count as clients, because a member with a
- * damaged disk asks the others for the data.
+ * Builds the network policy, which admits:
+ *
+ * - to the peer port, only members;
+ * - to the port of probes and metrics, any pod;
+ * - to the client port, any pod, unless the spec has `allowedClients`. Then it admits those clients, the pods that transfer
+ *   backups, the operator's namespace, and the members, because a member with a damaged disk asks the others for the data.
  */
 export function buildNetworkPolicy(
   cluster: QuorateCluster,
@@ -42,22 +46,24 @@ export function buildNetworkPolicy(
 ): AppliedObject {
   const { name } = cluster.metadata;
   const selector = { matchLabels: selectorOf(name) };
-  const own = [
+  const builtInClients = [
     { podSelector: selector },
     { podSelector: { matchLabels: { "app.kubernetes.io/name": TRANSFER_NAME } } },
     { namespaceSelector: { matchLabels: { "kubernetes.io/metadata.name": operatorNamespace } } },
   ];
+  const clientAndProbeRules =
+    allowedClients === undefined
+      ? [{ ports: [tcp(CLIENT_PORT), tcp(PROBE_PORT)] }]
+      : [
+          { ports: [tcp(PROBE_PORT)] },
+          { from: [...allowedClients, ...builtInClients], ports: [tcp(CLIENT_PORT)] },
+        ];
   return owned(cluster, NETWORK_POLICY, name, {
     spec: {
       podSelector: selector,
       policyTypes: ["Ingress"],
       ingress: [
-        ...(allowedClients === undefined
-          ? [{ ports: [tcp(CLIENT_PORT), tcp(PROBE_PORT)] }]
-          : [
-              { ports: [tcp(PROBE_PORT)] },
-              { from: [...allowedClients, ...own], ports: [tcp(CLIENT_PORT)] },
-            ]),
+        ...clientAndProbeRules,
         { from: [{ podSelector: selector }], ports: [tcp(PEER_PORT)] },
       ],
     },

@@ -1,4 +1,7 @@
-/** Emits a module for each `.proto` file, and the modules `methods.ts` and `registry.ts` over all of them. */
+/**
+ * Emits the TypeScript source that `npm run generate` writes to `src/api/gen`: a module with the codecs of each `.proto` file,
+ * `methods.ts` with all RPCs, and `registry.ts` with descriptions of all messages and enums.
+ */
 import { emitDoc, emitMessage } from "./emit-message.ts";
 import { factory, planField } from "./field.ts";
 import { camel, camelUpper } from "./model.ts";
@@ -15,10 +18,11 @@ export function emitFile(schema: Schema, file: ProtoFile): string {
   }
   const text = body.join("\n");
   const head = [...emitDoc(file.doc, ""), NOTICE];
+  // The helpers `EMPTY` and `appended` are imported only if the emitted code uses them.
   if (/\bEMPTY\b/.test(text)) head.push('import { EMPTY } from "../../base/bytes.ts";');
   if (messages.length > 0) {
-    const appended = /\bappended\(/.test(text) ? "appended, " : "";
-    head.push(`import { ${appended}openReader } from "../reader.ts";`);
+    const appendedImport = /\bappended\(/.test(text) ? "appended, " : "";
+    head.push(`import { ${appendedImport}openReader } from "../reader.ts";`);
     head.push('import type { Reader } from "../reader.ts";');
     head.push('import { openWriter } from "../writer.ts";');
     head.push('import type { Writer } from "../writer.ts";');
@@ -26,6 +30,7 @@ export function emitFile(schema: Schema, file: ProtoFile): string {
   return [...head, ...emitImports(schema, file, messages), "", text].join("\n");
 }
 
+/** Emits the imports for fields whose message type is declared in another `.proto` file. */
 function emitImports(schema: Schema, file: ProtoFile, messages: readonly MessageType[]): string[] {
   const byFile = new Map<string, Set<string>>();
   for (const message of messages) {
@@ -110,14 +115,15 @@ function emitMethod(
   rpc: Rpc,
   usedTypesByFile: Map<string, Set<string>>,
 ): { readonly type: string; readonly value: string } {
-  const use = (type: string): string => {
+  const importType = (type: string): string => {
     const { file, type: found } = resolve(schema, type, "");
     const used = usedTypesByFile.get(file) ?? new Set();
     usedTypesByFile.set(file, used.add(found.name));
     return found.name;
   };
-  const request = use(rpc.request);
-  const response = use(rpc.response);
+  const request = importType(rpc.request);
+  const response = importType(rpc.response);
+  // An RPC that streams only its requests is not supported.
   if (rpc.requestStream && !rpc.responseStream) throw new Error(`${rpc.name}: client streams`);
   const kind = methodKindOf(rpc);
   const value = [
@@ -156,7 +162,7 @@ export function emitRegistry(schema: Schema): string {
     const values = names.flatMap((name) => [factory(name), `encode${name}`, `decode${name}`]);
     imports.push(`import { ${values.join(", ")} } from "./${file.name}.ts";`);
     for (const type of file.types) {
-      if (type.kind === "message") messages.push(emitSpec(schema, type));
+      if (type.kind === "message") messages.push(emitRegistryEntry(schema, type));
       else {
         const pairs = type.values.map(({ name, number }) => `${name}: ${number}`);
         enums.push(`  ${type.name}: { ${pairs.join(", ")} },`);
@@ -187,7 +193,8 @@ export function emitRegistry(schema: Schema): string {
   ].join("\n");
 }
 
-function emitSpec(schema: Schema, type: MessageType): string {
+/** Emits the entry of one message in `MESSAGES`: its codec, and a description of each field. */
+function emitRegistryEntry(schema: Schema, type: MessageType): string {
   const fields = type.fields.map((field) => {
     const { property, message, enumeration } = planField(schema, type, field);
     let kind: string = field.type;

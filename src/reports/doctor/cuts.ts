@@ -1,9 +1,17 @@
 /**
- * Turns the members' records of unreachable peers into cuts, which are network partitions. Each record is a spell, as one member
- * saw it. The spells of a link are first joined into outages, and the outages of all links are then combined into cuts.
+ * Finds the network partitions for the report of `doctor`, from the members' records of unreachable peers. There are three
+ * levels:
  *
- * At any moment, the working links divide the members into groups. A member that is alone in its group is cut off. The other
- * links that are down form one more cut, which names no member. If no link works at all, the cut names no member either.
+ * - A spell is one member's record that it could not reach one peer for a while.
+ * - An outage joins the consecutive spells of one link, from both of its members.
+ * - A cut is a partition, and consists of the outages that overlap in time.
+ *
+ * At any moment, the working links divide the members into groups. Each member that is alone in its group is cut off, and has a
+ * cut of its own. The other links that are down form one more cut, which names no member. If no link works at all, there is only
+ * one cut, which names no member either.
+ *
+ * For example, among the members A, B, and C, the link A-B is down from minute 0 to 9, and A-C from minute 3 to 6. That makes
+ * three cuts: the link A-B from 0 to 3, the member A from 3 to 6, and the link A-B again from 6 to 9.
  */
 import { assertDefined } from "../../base/assert.ts";
 import { joined, type Period, runsOf } from "./fault.ts";
@@ -28,26 +36,33 @@ export interface Spell extends Period {
 }
 
 export interface DatedPeriod extends Period {
+  /** The start is unknown, so the trouble may have begun long before `fromMs`. */
   readonly isUndated: boolean;
 }
 
 export interface Cut extends DatedPeriod {
   /** The member that was cut off, or null. */
   readonly member: string | null;
-  /** Whether the links that still worked left the members in several groups. */
+  /**
+   * Whether some members could not reach each other even through other members. Always true if `member` is set. Otherwise,
+   * members that were cut off do not count.
+   */
   readonly isSplit: boolean;
   /** All spells of the outages of the cut's links. These outages may have begun before the cut, and may have outlasted it. */
   readonly spells: readonly Spell[];
 }
 
 /**
- * A period in which one link was down without interruption, as either end saw it. An unknown start or an open end is infinite.
+ * A period in which one link was down without interruption, as either of its members saw it. `fromMs` is -Infinity if the start
+ * is unknown, and `untilMs` is Infinity if the link is still down.
  */
 interface Outage extends Period {
+  /** The names of the two members that the link connects, sorted. */
   readonly ends: readonly string[];
   readonly spells: readonly Spell[];
 }
 
+/** A cut whose end `cutsOf` has not reached yet. */
 interface OpenCut extends Pick<Cut, "member" | "isSplit" | "fromMs"> {
   readonly outages: readonly Outage[];
 }
@@ -58,27 +73,31 @@ interface OpenCut extends Pick<Cut, "member" | "isSplit" | "fromMs"> {
  */
 export function cutsOf(spells: readonly Spell[], members: readonly string[]): Cut[] {
   const outages = outagesOf(spells);
-  const beginning = Map.groupBy(outages, ({ fromMs }) => fromMs);
+  const outagesByStart = Map.groupBy(outages, ({ fromMs }) => fromMs);
   const times = new Set(outages.flatMap(({ fromMs, untilMs }) => [fromMs, untilMs]));
   const cuts: Cut[] = [];
   let down: Outage[] = [];
   let open = new Map<string, OpenCut>();
   for (const atMs of [...times].toSorted((a, b) => a - b)) {
-    down = [...down, ...(beginning.get(atMs) ?? [])].filter(({ untilMs }) => untilMs > atMs);
+    down = [...down, ...(outagesByStart.get(atMs) ?? [])].filter(({ untilMs }) => untilMs > atMs);
     const current = cutsAt(atMs, down, members);
     for (const [key, cut] of open) {
       const continued = current.get(key);
-      if (continued === undefined) cuts.push(closed(cut, atMs));
+      if (continued === undefined) cuts.push(closeCut(cut, atMs));
       else
         current.set(key, { ...cut, outages: [...new Set([...cut.outages, ...continued.outages])] });
     }
     open = current;
   }
-  // A link that is only known to be down now may have worked at any earlier time. So an undated cut that has ended is dropped.
+  // An undated outage says only that its link is down now. Its start at -Infinity also produces cuts in the past, for which there
+  // is no evidence. Those are the undated cuts that have ended, so they are dropped.
   return cuts.filter(({ isUndated, isOngoing }) => isOngoing || !isUndated);
 }
 
-/** Returns the cuts of one moment, each under a key that stays the same for as long as the cut lasts. */
+/**
+ * Returns the cuts at the moment `fromMs`, at which the outages `down` are in progress. Each cut has a key that stays the same
+ * for as long as the cut lasts.
+ */
 function cutsAt(
   fromMs: number,
   down: readonly Outage[],
@@ -110,7 +129,7 @@ function cutsAt(
 }
 
 /** Ends a cut at `atMs`, and replaces an infinite start or end with a real time and `isUndated` or `isOngoing`. */
-function closed({ outages, ...cut }: OpenCut, atMs: number): Cut {
+function closeCut({ outages, ...cut }: OpenCut, atMs: number): Cut {
   const spells = outages.flatMap((outage) => outage.spells);
   const [isUndated, isOngoing] = [cut.fromMs === -Infinity, atMs === Infinity];
   const untilMs = isOngoing ? joined(spells).untilMs : atMs;
@@ -118,6 +137,7 @@ function closed({ outages, ...cut }: OpenCut, atMs: number): Cut {
   return { ...cut, spells, fromMs, untilMs, isOngoing, isUndated };
 }
 
+/** Groups the spells by link, and joins those of one link that follow each other into an outage. */
 function outagesOf(all: readonly Spell[]): Outage[] {
   const endsOf = ({ observer, peer }: Spell): string[] => [observer, peer].toSorted();
   return [...Map.groupBy(all, (spell) => endsOf(spell).join()).values()]
@@ -134,6 +154,7 @@ function outagesOf(all: readonly Spell[]): Outage[] {
     });
 }
 
+/** Returns the period that covers all spells. It is undated only if every spell is. */
 export function datedPeriod(spells: readonly Spell[]): DatedPeriod {
   const { fromMs, untilMs, isOngoing } = joined(spells);
   return { fromMs, untilMs, isOngoing, isUndated: spells.every(({ isUndated }) => isUndated) };

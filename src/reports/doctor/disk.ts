@@ -1,4 +1,4 @@
-/** Judges a disk before a member is installed on it, by writing to it as the WAL does. */
+/** Implements `doctor --disk`, which judges a disk before a member is installed on it, by writing to it as the WAL does. */
 import { randomBytes } from "node:crypto";
 import { constants } from "node:fs";
 import { type FileHandle, open, statfs, unlink } from "node:fs/promises";
@@ -15,32 +15,35 @@ import { counted } from "./words.ts";
 
 const MIB = 1024 * 1024;
 const BLOCK_BYTES = 4096;
-/** Each of the two measurements ends after `writes` writes or `ms` milliseconds, whichever comes first. */
-const LARGE = { writes: 32, ms: 2_000 };
-const SMALL = { writes: 2_000, ms: 5_000 };
+/**
+ * Large writes measure the throughput, and small ones the latency. Each measurement ends after `writes` writes or `ms`
+ * milliseconds, whichever comes first.
+ */
+const LARGE_WRITES_BOUND = { writes: 32, ms: 2_000 };
+const SMALL_WRITES_BOUND = { writes: 2_000, ms: 5_000 };
 const BYTES_PER_SECOND_MIN = 10 * MIB;
 /** The free space that the default quota needs: see docs/disk-space.md. */
 const FREE_BYTES_MIN = 5 * 1024 * MIB;
 /** The free space without which the test does not run. Far more than it writes, since a running member may use the same disk. */
 const TEST_FREE_BYTES_MIN = 256 * MIB;
-/** The types of statfs(2) on Linux. */
+/** The file systems that are unfit for a member, by their type in statfs(2) on Linux. */
 const FILE_SYSTEMS: ReadonlyMap<number, DiskFigures["storage"]> = new Map([
-  [0x01021994, "memory"],
-  [0x858458f6, "memory"],
-  [0x6969, "network"],
-  [0xff534d42, "network"],
-  [0xfe534d42, "network"],
+  [0x01021994, "memory"], // tmpfs
+  [0x858458f6, "memory"], // ramfs
+  [0x6969, "network"], // NFS
+  [0xff534d42, "network"], // CIFS
+  [0xfe534d42, "network"], // SMB2
 ]);
 
 export interface DiskFigures {
   readonly storage: "memory" | "network" | "other";
   readonly freeBytes: number;
-  /** Durable writes of 4 KiB, one after the other. */
+  /** The number of durable writes of 4 KiB that were made, one after the other. The next three fields are their durations. */
   readonly writes: number;
   readonly medianMs: number;
   readonly percentile99Ms: number;
   readonly worstMs: number;
-  /** With durable writes of 1 MiB. */
+  /** The throughput of durable writes of 1 MiB. */
   readonly bytesPerSecond: number;
 }
 
@@ -75,19 +78,32 @@ async function measure(directory: string, signal: AbortSignal): Promise<DiskFigu
   // Without a name, the file goes away even if this process is killed.
   await unlink(path);
   // Random bytes, since a file system may compress or skip zeros.
-  const large = await timeWrites(file, randomBytes(MIB), LARGE, Number.POSITIVE_INFINITY, signal);
+  const largeWriteMs = await timeWrites(
+    file,
+    randomBytes(MIB),
+    LARGE_WRITES_BOUND,
+    Number.POSITIVE_INFINITY,
+    signal,
+  );
+  const fileBytes = largeWriteMs.length * MIB;
   // The small writes overwrite existing blocks, as the WAL does. That needs no commit of the file system's journal.
-  const small = await timeWrites(file, randomBytes(BLOCK_BYTES), SMALL, large.length * MIB, signal);
-  const sorted = small.toSorted((a, b) => a - b);
+  const smallWriteMs = await timeWrites(
+    file,
+    randomBytes(BLOCK_BYTES),
+    SMALL_WRITES_BOUND,
+    fileBytes,
+    signal,
+  );
+  const sorted = smallWriteMs.toSorted((a, b) => a - b);
   const quantile = (share: number): number => sorted[Math.ceil(share * sorted.length) - 1] ?? 0;
   return {
     storage: FILE_SYSTEMS.get(stats.type) ?? "other",
     freeBytes,
-    writes: small.length,
+    writes: smallWriteMs.length,
     medianMs: quantile(0.5),
     percentile99Ms: quantile(0.99),
     worstMs: quantile(1),
-    bytesPerSecond: Math.round((1000 * large.length * MIB) / large.reduce((a, b) => a + b)),
+    bytesPerSecond: Math.round((1000 * fileBytes) / largeWriteMs.reduce((a, b) => a + b)),
   };
 }
 
@@ -141,8 +157,8 @@ export function judgeDisk(disk: DiskFigures): Finding[] {
   const free = `${size(freeBytes)} is free.`;
   if (freeBytes < FREE_BYTES_MIN) {
     const effect = `The default quota needs ${size(FREE_BYTES_MIN)}.`;
-    const more = "Use a larger disk, or lower --quota-backend-bytes (docs/disk-space.md).";
-    add({ severity: "warning", kind: "diskFull", cause: free, effect, remedy: more });
+    const spaceRemedy = "Use a larger disk, or lower --quota-backend-bytes (docs/disk-space.md).";
+    add({ severity: "warning", kind: "diskFull", cause: free, effect, remedy: spaceRemedy });
   }
   // The measurements that caused no finding are listed in one last finding, with the severity "ok".
   const fine = [latency, rate, free].filter((text) =>
