@@ -29,6 +29,7 @@ export async function main(args: readonly string[]): Promise<void> {
     return;
   }
   if (args.some((each) => /^--?version(=(1|t|true))?$/i.test(each))) {
+    // The program can also be started under the name `etcd`.
     process.stdout.write(programOf() === "etcd" ? etcdVersionText() : versionText());
     return;
   }
@@ -60,15 +61,16 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
   ensurePromptExit();
   let running: Running | null = null;
   let stopping = false;
-  const fatal = (error: unknown): never => {
-    // A finding is damage to this member's data. `restartToRebuild` returns only if the member cannot be rebuilt from its peers.
+  const onFatal = (error: unknown): never => {
+    // A finding describes damage to this member's data. It is null for any other error.
     const finding = findingOf(error);
-    // A member that is being stopped is not rebuilt. The next start finds the damage again.
+    // `restartToRebuild` restarts the process, and returns only if the member cannot be rebuilt from its peers. A member that is
+    // being stopped is not rebuilt: its next start finds the damage again.
     if (finding !== null && !stopping) restartToRebuild(config, logger, finding);
     return die(logger, finding === null ? error : withRemedy(config, finding, error));
   };
-  process.on("uncaughtException", fatal);
-  process.on("unhandledRejection", fatal);
+  process.on("uncaughtException", onFatal);
+  process.on("unhandledRejection", onFatal);
   const stop = (reason: string): void => {
     if (stopping) return;
     stopping = true;
@@ -81,27 +83,32 @@ async function run(config: Config, logger: MemberLogger): Promise<void> {
       logger.info({}, "stopped");
       logger.flush();
       process.exit(0);
-    }, fatal);
+    }, onFatal);
   };
   onEndSignal(stop);
   const onReady = (): void => greet(config, logger);
   try {
-    running = await serve({ config, logger, onEnd: stop, onReady, onFatal: fatal });
+    running = await serve({ config, logger, onEnd: stop, onReady, onFatal });
   } catch (error) {
-    const finding = findingOf(error);
-    if (finding !== null) restartToRebuild(config, logger, finding);
-    const known =
-      finding === null
-        ? QuorateError.from(explainDisk(error, config.dataDir))
-        : withRemedy(config, finding, error);
-    logger.error(
-      { code: known.code, reason: known.message, cause: causeOf(known) },
-      "cannot start",
-    );
-    logger.flush();
-    process.stderr.write(`${programOf()}: ${known.message}\n`);
-    process.exit(known.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE);
+    onStartFailed(config, logger, error);
   }
+}
+
+/** Restarts the process to rebuild damaged data, if that is possible. Otherwise reports the error and ends the process. */
+function onStartFailed(config: Config, logger: MemberLogger, error: unknown): void {
+  const finding = findingOf(error);
+  if (finding !== null) restartToRebuild(config, logger, finding);
+  const failure =
+    finding === null
+      ? QuorateError.from(explainDisk(error, config.dataDir))
+      : withRemedy(config, finding, error);
+  logger.error(
+    { code: failure.code, reason: failure.message, cause: causeOf(failure) },
+    "cannot start",
+  );
+  logger.flush();
+  process.stderr.write(`${programOf()}: ${failure.message}\n`);
+  process.exit(failure.code === "configuration" ? EXIT_USAGE : EXIT_FAILURE);
 }
 
 /** Prints a greeting, but only on a terminal, since other readers of the standard error expect log events. */
@@ -129,11 +136,11 @@ function withRemedy(config: Config, finding: Finding, error: unknown): QuorateEr
 
 /** Logs the error and ends the process at once. This is safe at every moment, because the data on disk is always consistent. */
 function die(logger: MemberLogger, error: unknown): never {
-  const known = QuorateError.from(error);
-  const kind = known.cause instanceof AssertionError ? "broken invariant" : "fatal error";
+  const failure = QuorateError.from(error);
+  const kind = failure.cause instanceof AssertionError ? "broken invariant" : "fatal error";
   const stack = error instanceof Error ? error.stack : undefined;
   logger.error(
-    { reason: known.message, cause: causeOf(known), stack },
+    { reason: failure.message, cause: causeOf(failure), stack },
     `${kind}: the process ends`,
   );
   logger.flush();

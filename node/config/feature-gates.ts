@@ -1,4 +1,4 @@
-/** `--feature-gates=Name=true,Name=false`: etcd's switches for new or optional features. */
+/** Parses a member's flag `--feature-gates=Name=true,Name=false`, which has etcd's switches for new or optional features. */
 import { readFlags } from "../../src/process/flag-parser.ts";
 import { GATE_FLAGS, GATES } from "./gate-flags.ts";
 import { parseBoolean } from "../../src/process/go-values.ts";
@@ -17,21 +17,28 @@ const STAGES: Readonly<Record<string, "alpha" | "beta">> = { AllAlpha: "alpha", 
 
 /**
  * Parses the value of --feature-gates. Throws "configuration" for a name that etcd does not know, or a value that is no boolean.
+ * The first of these that applies decides whether a gate is on:
+ *
+ * 1. Its fixed value (`always`), if Quorate ignores the gate.
+ * 2. Its entry in `text`.
+ * 3. The flag of etcd 3.5 that the gate replaced, if `settings` has that flag.
+ * 4. `AllAlpha` or `AllBeta`, whichever covers its stage. Both are off by default.
  */
 export function readFeatureGates(text: string, settings: Settings): FeatureGates {
-  const named = parseGates(text);
-  const older = readFlags(GATE_FLAGS, settings.values, DIALECT);
-  const enabled = new Map(Object.keys(STAGES).map((name) => [name, named.get(name) ?? false]));
+  const listedGates = parseGates(text);
+  const legacyFlags = readFlags(GATE_FLAGS, settings.values, DIALECT);
+  const enabled = new Map(
+    Object.keys(STAGES).map((name) => [name, listedGates.get(name) ?? false]),
+  );
   const warnings: string[] = [];
   for (const [name, { stage, flag, always }] of GATES) {
-    // A gate is set by its name, or else by the flag of etcd 3.5 that it replaced. `always` is the fixed value of a gate that
-    // Quorate ignores, and overrides both. A gate that nothing sets follows `AllAlpha` or `AllBeta`.
-    const own = named.get(name) ?? (older.isSet(flag) ? older.values[flag] : undefined);
-    if (own !== undefined && always !== null && own !== always) {
-      warnings.push(`--feature-gates: ${name}=${own} is accepted, but has no effect`);
+    const requested =
+      listedGates.get(name) ?? (legacyFlags.isSet(flag) ? legacyFlags.values[flag] : undefined);
+    if (requested !== undefined && always !== null && requested !== always) {
+      warnings.push(`--feature-gates: ${name}=${requested} is accepted, but has no effect`);
     }
-    const all = Object.entries(STAGES).find(([, of]) => of === stage)?.[0] ?? "";
-    enabled.set(name, always ?? own ?? enabled.get(all) ?? false);
+    const stageGate = Object.entries(STAGES).find(([, itsStage]) => itsStage === stage)?.[0] ?? "";
+    enabled.set(name, always ?? requested ?? enabled.get(stageGate) ?? false);
   }
   return { enabled, warnings };
 }
@@ -42,9 +49,9 @@ function parseGates(text: string): ReadonlyMap<string, boolean> {
     if (part === "") continue;
     const [name = "", ...rest] = part.split("=").map((each) => each.trim());
     if (!GATES.has(name) && !Object.hasOwn(STAGES, name)) {
-      const known = nearest(name, [...GATES.keys(), ...Object.keys(STAGES)]);
+      const suggestion = nearest(name, [...GATES.keys(), ...Object.keys(STAGES)]);
       throwConfigError(
-        `--feature-gates: unrecognized feature gate: ${name}: did you mean ${known}?`,
+        `--feature-gates: unrecognized feature gate: ${name}: did you mean ${suggestion}?`,
       );
     }
     const value = parseBoolean(rest.join("="));

@@ -2,6 +2,9 @@
  * Sends a snapshot of the store to one peer, no faster than the peer can write it to disk. The peer acknowledges the offset that
  * it has written, and the sender keeps each chunk until then. If the stream breaks, the sender opens another one, and repeats the
  * chunks that the peer lacks.
+ *
+ * `SnapshotSender` implements the protocol on any stream. The leader uses it through `sendSnapshot`, which opens the streams to a
+ * member that is far behind. A member that rebuilds damaged data opens the stream itself (`rpc/rebuild-service.ts`).
  */
 import { createHash, type Hash } from "node:crypto";
 import type { Client, ClientDuplexStream } from "@grpc/grpc-js";
@@ -20,7 +23,7 @@ import { TransferPace } from "./transfer-pace.ts";
 
 /** The size limit of one read of the store. `TransferPace` limits the number of rows. */
 const READ_BYTES = 128 * 1024;
-/** About a millisecond of work. With its other fields, a chunk fits a buffer of 256 KiB. */
+/** The data of one chunk, which takes about a millisecond to send. With its other fields, the chunk fits into 256 KiB. */
 const CHUNK_BYTES = 255 * 1024;
 /** The most bytes that may be sent, but not yet acknowledged by the peer. */
 const IN_FLIGHT_BYTES_MAX = 4 * 1024 * 1024;
@@ -99,14 +102,16 @@ export class SnapshotSender {
   readonly #lastReplySeconds: number;
   readonly #hash: Hash = createHash("sha256");
   readonly #deadline = new ProgressDeadline((error) => this.fail(error));
-  readonly #group = new ControlGroup();
-  readonly #pace = new TransferPace(() => this.#group.runQueueMs());
+  readonly #controlGroup = new ControlGroup();
+  /** Slows the transfer down by how long this thread has waited for a processor, so that clients still get their share. */
+  readonly #pace = new TransferPace(() => this.#controlGroup.runQueueMs());
   #pipe: SnapshotPipe = () => {};
   #unacknowledged: Unacknowledged[] = [];
-  #offset = 0;
-  #acknowledged = 0;
-  /** Buffers of chunks before this offset must not be reused: a broken stream may still refer to them. */
-  #reusableFrom = 0;
+  /** The position of the next chunk in the snapshot, in bytes. */
+  #nextOffset = 0;
+  #acknowledgedOffset = 0;
+  /** Chunks before this offset may still be queued in a broken stream, so their buffers must not return to the pool. */
+  #reusableFromOffset = 0;
   /** Whether the peer has said that it can resume on another stream. Older releases cannot. */
   #isResumable = false;
   /** True from the break of a stream until the peer has said where the next stream continues. */
@@ -115,7 +120,7 @@ export class SnapshotSender {
   /** Whether the peer has reported that it has the whole snapshot on disk. */
   #complete = false;
   #failure: Error | null = null;
-  /** Resolved and replaced by `#wake`, so that `#until` checks its condition again. */
+  /** Resolved and replaced by `#wake`, so that `#waitUntil` checks its condition again. */
   #progress = deferred<void>();
 
   /** `lastReplySeconds`: how long the peer may take once everything was sent. */
@@ -132,6 +137,7 @@ export class SnapshotSender {
 
   /** Resolves with the bytes sent, once the peer has all of them on disk. */
   async run(view: BackendView): Promise<number> {
+    // For a record in a value file, this returns only a summary. `packRows` reads the whole record later.
     const rows = view.iterate(Buffer.alloc(0), null, { summaries: true });
     try {
       for (;;) {
@@ -139,10 +145,12 @@ export class SnapshotSender {
         if (slice.length === 0) break;
         for (const chunk of chunksOf(slice)) await this.#sendRows(chunk, view);
       }
-      this.#send(snapshotChunk({ offset: this.#offset, last: true, digest: this.#hash.digest() }));
+      this.#send(
+        snapshotChunk({ offset: this.#nextOffset, last: true, digest: this.#hash.digest() }),
+      );
       this.#hasSentAll = true;
-      await this.#until(() => this.#complete);
-      return this.#offset;
+      await this.#waitUntil(() => this.#complete);
+      return this.#nextOffset;
     } finally {
       await rows.close();
     }
@@ -155,7 +163,7 @@ export class SnapshotSender {
       );
       return;
     }
-    this.#acknowledged = Math.max(this.#acknowledged, reply.offset);
+    this.#acknowledgedOffset = Math.max(this.#acknowledgedOffset, reply.offset);
     this.#dropChunksBefore(reply.offset);
     this.#isResumable = reply.resumable;
     this.#complete ||= reply.complete;
@@ -172,7 +180,7 @@ export class SnapshotSender {
     // Waking restarts the deadline. Do that only at the first break, because further attempts that fail are no progress.
     else if (!this.#isBroken) this.#wake();
     this.#isBroken = true;
-    this.#reusableFrom = this.#offset;
+    this.#reusableFromOffset = this.#nextOffset;
     return this.#failure === null;
   }
 
@@ -184,18 +192,18 @@ export class SnapshotSender {
   /** Forgets the chunks that the peer has acknowledged, and returns their buffers to the pool where that is safe. */
   #dropChunksBefore(end: number): void {
     for (const { offset, bytes } of this.#unacknowledged)
-      if (offset < end && offset >= this.#reusableFrom) giveBuffer(bytes);
+      if (offset < end && offset >= this.#reusableFromOffset) giveBuffer(bytes);
     this.#unacknowledged = this.#unacknowledged.filter(({ offset }) => offset >= end);
   }
 
   async #sendRows(rows: readonly BackendRow[], view: BackendView): Promise<void> {
     const data = await packRows(rows, (reads) => view.readMany(reads));
     this.#hash.update(data);
-    this.#send(snapshotChunk({ offset: this.#offset, data, checksum: crc32(data) }));
-    this.#offset += data.length;
+    this.#send(snapshotChunk({ offset: this.#nextOffset, data, checksum: crc32(data) }));
+    this.#nextOffset += data.length;
     giveBuffer(data);
     await this.#pace.pause();
-    await this.#until(() => this.#offset - this.#acknowledged <= IN_FLIGHT_BYTES_MAX);
+    await this.#waitUntil(() => this.#nextOffset - this.#acknowledgedOffset <= IN_FLIGHT_BYTES_MAX);
   }
 
   #send(chunk: SnapshotChunk): void {
@@ -205,7 +213,7 @@ export class SnapshotSender {
   }
 
   /** Waits until `holds` returns true. Rejects if the transfer fails, or if the peer makes no progress in time. */
-  async #until(holds: () => boolean): Promise<void> {
+  async #waitUntil(holds: () => boolean): Promise<void> {
     while (!holds()) {
       if (this.#failure !== null) throw this.#failure;
       const awaitsLastReply = this.#hasSentAll && !this.#isBroken;
@@ -227,12 +235,12 @@ export class SnapshotSender {
 function* chunksOf(slice: readonly BackendRow[]): Generator<readonly BackendRow[]> {
   let [from, bytes] = [0, 0];
   for (const [at, row] of slice.entries()) {
-    const more = packedBytesOf(row);
-    if (at > from && bytes + more > CHUNK_BYTES) {
+    const rowBytes = packedBytesOf(row);
+    if (at > from && bytes + rowBytes > CHUNK_BYTES) {
       yield slice.slice(from, at);
       [from, bytes] = [at, 0];
     }
-    bytes += more;
+    bytes += rowBytes;
   }
   yield slice.slice(from);
 }

@@ -1,4 +1,7 @@
-/** The Cluster service: lists and changes the members of the cluster. */
+/**
+ * The Cluster service: lists and changes the members of the cluster. Each change has a `validate` function, which `changeMembers`
+ * calls before every attempt to propose it. The state machine makes checks of its own when it applies the change.
+ */
 import { API_ERRORS, type ApiError } from "../../src/api/api-errors.ts";
 import {
   decodeMemberAddRequest,
@@ -40,15 +43,16 @@ const NO_REVISION = 0;
 export const memberList: Unary = (context, call, message, principal) => {
   const { linearizable } = decodeMemberListRequest(message);
   const answer = (): void => {
-    const error = outdated(context, principal);
+    // Users or roles may have changed since the call was authorized.
+    const authError = outdated(context, principal);
     const header = headerOf(context, NO_REVISION);
-    if (error !== null) fail(call, error);
+    if (authError !== null) fail(call, authError);
     else call.reply(encodeMemberListResponse({ header, members: apiMembers(context) }));
   };
-  // A member whose data cannot be trusted, such as one with another history, gives no linearizable answer.
-  const problem = withheld(context);
+  // A member that runs on a wrong disk, which has lost data or has another history, gives no linearizable answer.
+  const wrongDiskError = withheld(context);
   if (!linearizable) answer();
-  else if (problem !== null) failWith(call, problem);
+  else if (wrongDiskError !== null) failWith(call, wrongDiskError);
   else linearize(context).then(answer, (error: unknown) => failWith(call, error));
 };
 
@@ -80,6 +84,7 @@ export function memberRemove(context: ClusterContext, call: UnaryCall, message: 
   const id = decodeMemberRemoveRequest(message).id as MemberId;
   const change = { kind: MembershipChangeKind.remove, member: storedMember({ id }) };
   const validate = (): ApiError | null => strictReconfigError(context, "remove", id);
+  // Validate once in advance, so that a removal that is rejected does not move the leadership.
   validateUpToDate(context, validate)
     .then(() => transferBeforeRemoval(context, id))
     .then(() => changeMembers(context, change, validate))
@@ -102,6 +107,7 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
     return;
   }
   const change = { kind: MembershipChangeKind.update, member: storedMember({ id, peerUrls }) };
+  // An unknown member passes here, so that the state machine reports it as not found.
   const validate = (): ApiError | null =>
     context.machine.members.get(id) === null ? null : takenUrlError(context, change.member);
   changeMembers(context, change, validate).then(
@@ -115,7 +121,8 @@ export function memberUpdate(context: ClusterContext, call: UnaryCall, message: 
 
 /**
  * Promotes a learner. The leader runs this, because only the leader knows how much of the log the learner has. The member list in
- * the response is also the leader's, since other members may lag.
+ * the response is also the leader's, since other members may lag. The member that the client has called adds the header, in
+ * `finish`.
  */
 export const memberPromote: LeaderCall<typeof Peer.memberPromote> = {
   via: Peer.memberPromote,

@@ -21,7 +21,7 @@ import { failWith } from "../consensus/fail.ts";
 import { Descriptors } from "./descriptors.ts";
 
 const V1 = ServerReflection.serverReflectionInfo;
-/** For older tools. The messages are encoded like those of v1. */
+/** The method of v1alpha, for older tools. Its messages are encoded like those of v1. */
 export const ALPHA: AnyMethod = {
   ...V1,
   service: "grpc.reflection.v1alpha.ServerReflection",
@@ -43,7 +43,7 @@ export class Reflection {
     return {
       onMessage: (message) => {
         try {
-          this.#answer(call, decodeServerReflectionRequest(copyBytes(message)));
+          this.#respond(call, decodeServerReflectionRequest(copyBytes(message)));
         } catch (error) {
           failWith(call, error);
         }
@@ -53,8 +53,8 @@ export class Reflection {
     };
   }
 
-  #answer(call: StreamCall, request: ServerReflectionRequest): void {
-    const messageResponse = this.#find(request.messageRequest);
+  #respond(call: StreamCall, request: ServerReflectionRequest): void {
+    const messageResponse = this.#answerTo(request.messageRequest);
     if (messageResponse === null) {
       call.end(Status.invalidArgument, "the reflection request is empty");
       return;
@@ -64,10 +64,16 @@ export class Reflection {
     call.send(encodeServerReflectionResponse(serverReflectionResponse(response)));
   }
 
-  #find(request: ServerReflectionRequest["messageRequest"]): Answer {
-    const descriptors = (this.#descriptors ??= new Descriptors(
+  /** Returns the definitions of only those methods that this listener serves. */
+  #servedDescriptors(): Descriptors {
+    return (this.#descriptors ??= new Descriptors(
       [...METHODS, ALPHA].filter(({ path }) => this.#router.has(path)),
     ));
+  }
+
+  /** Returns null if the request is empty. */
+  #answerTo(request: ServerReflectionRequest["messageRequest"]): Answer {
+    const descriptors = this.#servedDescriptors();
     switch (request?.kind) {
       case "listServices": {
         const service = descriptors.services.map((name) => ({ name }));

@@ -1,6 +1,6 @@
 /**
- * Turns errors of the file system into a sentence with the path, the cause and a remedy. Node reports the cause as a
- * code, LevelDB as the text of the C library, after the path.
+ * Turns errors of the file system into a sentence with the path, the cause, and a remedy. Node reports the cause as an errno
+ * name, such as "ENOSPC". LevelDB has only a message, such as "IO error: PATH: No space left on device".
  */
 import { statfsSync } from "node:fs";
 import { dirname } from "node:path";
@@ -8,6 +8,7 @@ import { type ErrorCode, QuorateError } from "../../src/base/errors.ts";
 
 export class DiskError extends QuorateError {}
 
+/** The code of the `DiskError`, and a function that returns its message. */
 type Explanation = readonly [ErrorCode, (path: string) => string];
 
 const noPermission: Explanation = [
@@ -25,7 +26,7 @@ const noLocks: Explanation = [
   (path) =>
     `the file system of ${path} cannot lock files: use a local disk, or mount it with locks`,
 ];
-const failed: Explanation = [
+const ioFailure: Explanation = [
   "storage",
   (path) =>
     `the disk failed to read or write ${path}: check the kernel log, and replace the disk if it fails again`,
@@ -83,16 +84,16 @@ const EXPLANATIONS: Readonly<Record<string, Explanation>> = {
   ENOLCK: noLocks,
   ENOSYS: noLocks,
   ENOTSUP: noLocks,
-  EIO: failed,
-  EUCLEAN: failed,
+  EIO: ioFailure,
+  EUCLEAN: ioFailure,
   ESTALE: unreachable,
   ENOTCONN: unreachable,
   ENODEV: unreachable,
   ENXIO: unreachable,
 };
 
-/** Error codes by the text that glibc or musl has for them, in lower case. */
-const CODES_BY_TEXT: Readonly<Record<string, string>> = {
+/** Errno names by the text that glibc or musl has for them, in lower case. */
+const ERRNO_BY_TEXT: Readonly<Record<string, string>> = {
   "no space left on device": "ENOSPC",
   "disk quota exceeded": "EDQUOT",
   "quota exceeded": "EDQUOT",
@@ -123,26 +124,28 @@ const CODES_BY_TEXT: Readonly<Record<string, string>> = {
   "no such device": "ENODEV",
   "no such device or address": "ENXIO",
 };
+/** With fewer free inodes or blocks than this, they count as used up. */
 const FREE_INODES_MIN = 16;
+const FREE_BLOCKS_MIN = 16;
 const LEVELDB_ERROR = /^IO error: (?:lock )?(.*): ([^:]+)$/s;
 /** Errors with these codes name a remedy already, or report damage, which must stay recognizable as damage. */
-const CLEAR_CODES: ReadonlySet<ErrorCode> = new Set([
+const PASSED_THROUGH_CODES: ReadonlySet<ErrorCode> = new Set([
   "configuration",
   "corruption",
   "logCorruption",
 ]);
 
 /**
- * Returns a `DiskError` if a file system error caused `thrown`, and otherwise `thrown` itself. `place` is the path to report if
+ * Returns a `DiskError` if a file system error caused `thrown`, and otherwise `thrown` itself. `fallbackPath` is reported if
  * the error names none.
  */
-export function explainDisk(thrown: unknown, place: string): unknown {
+export function explainDisk(thrown: unknown, fallbackPath: string): unknown {
   if (thrown instanceof DiskError) return thrown;
-  if (thrown instanceof QuorateError && CLEAR_CODES.has(thrown.code)) return thrown;
+  if (thrown instanceof QuorateError && PASSED_THROUGH_CODES.has(thrown.code)) return thrown;
   let found: DiskError | null = null;
   // The innermost error names the cause most exactly.
   for (let at = thrown; at instanceof Error; at = at.cause) {
-    found = diskErrorOf(at, place, thrown) ?? found;
+    found = diskErrorOf(at, fallbackPath, thrown) ?? found;
   }
   return found ?? thrown;
 }
@@ -155,23 +158,23 @@ export function isDiskFull(error: unknown): boolean {
 }
 
 /** Returns the error for a full disk, for callers that know that the disk is full but have no error code. */
-export function fullDisk(place: string, cause: unknown): DiskError {
-  return toDiskError("ENOSPC", place, cause);
+export function fullDisk(path: string, cause: unknown): DiskError {
+  return toDiskError("ENOSPC", path, cause);
 }
 
-function diskErrorOf(error: Error, place: string, thrown: unknown): DiskError | null {
+function diskErrorOf(error: Error, fallbackPath: string, thrown: unknown): DiskError | null {
   const [, levelPath, text = ""] = LEVELDB_ERROR.exec(error.message) ?? [];
-  const known = CODES_BY_TEXT[text.toLowerCase()];
-  if (known !== undefined) return toDiskError(known, levelPath ?? place, thrown);
+  const levelErrno = ERRNO_BY_TEXT[text.toLowerCase()];
+  if (levelErrno !== undefined) return toDiskError(levelErrno, levelPath ?? fallbackPath, thrown);
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   if (!Object.hasOwn(EXPLANATIONS, code)) return null;
-  const path = "path" in error && typeof error.path === "string" ? error.path : place;
+  const path = "path" in error && typeof error.path === "string" ? error.path : fallbackPath;
   return toDiskError(code, path, thrown);
 }
 
-function toDiskError(name: string, path: string, cause: unknown): DiskError {
-  const [code, sentence] = EXPLANATIONS[name] ?? failed;
-  return new DiskError(code, `${sentence(path)} (${name})`, cause);
+function toDiskError(errno: string, path: string, cause: unknown): DiskError {
+  const [code, sentence] = EXPLANATIONS[errno] ?? ioFailure;
+  return new DiskError(code, `${sentence(path)} (${errno})`, cause);
 }
 
 /**
@@ -183,7 +186,7 @@ function hasInodes(path: string): boolean {
     try {
       const { files, ffree, bavail } = statfsSync(at);
       // A file system that reports no inodes has no limit. If the blocks have run out too, the lack of space is reported.
-      return files === 0 || ffree >= FREE_INODES_MIN || bavail < FREE_INODES_MIN;
+      return files === 0 || ffree >= FREE_INODES_MIN || bavail < FREE_BLOCKS_MIN;
     } catch {
       if (at === dirname(at)) return true;
     }

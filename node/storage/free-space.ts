@@ -1,4 +1,7 @@
-/** Measures how much this process can still write to a file system, including the blocks that ext4 reserves for it. */
+/**
+ * Measures how much this process can still write to a file system, so that a member does not run into a full disk. ext4 reserves
+ * some blocks for one user, usually root. They count as free if this process may use them.
+ */
 import {
   closeSync,
   constants,
@@ -22,7 +25,7 @@ const O_TMPFILE = 0o20_000_000;
 const TRIAL_BYTES = 64 * 1024;
 
 /** The result of `ownsReserve` for each directory. */
-const owned = new Map<string, boolean>();
+const ownsReserveByDirectory = new Map<string, boolean>();
 
 /** In bytes. */
 export interface DiskSize {
@@ -44,13 +47,19 @@ function toDiskSize(directory: string, stats: StatsFs): DiskSize {
   const { type, blocks, bfree, bavail } = stats;
   const blockBytes = blockBytesOf(stats);
   // `bfree` counts all free blocks, and `bavail` only those that every user may take. The difference is reserved.
-  const withReserve = bfree - Math.min(Math.ceil(blocks * METADATA_SHARE), METADATA_BLOCKS_MAX);
-  const hasReserve = type === EXT4 && withReserve > bavail;
-  if (hasReserve && !owned.has(directory)) owned.set(directory, ownsReserve(directory));
-  // A group or a capability can grant the reserved blocks too. A trial write proves that, but only when no other block is free.
-  const isUsable =
-    hasReserve && (owned.get(directory) === true || (bavail === 0 && canWrite(directory)));
-  return { free: (isUsable ? withReserve : bavail) * blockBytes, total: blocks * blockBytes };
+  const freeWithReserve = bfree - Math.min(Math.ceil(blocks * METADATA_SHARE), METADATA_BLOCKS_MAX);
+  const hasReserve = type === EXT4 && freeWithReserve > bavail;
+  if (hasReserve && !ownsReserveByDirectory.has(directory))
+    ownsReserveByDirectory.set(directory, ownsReserve(directory));
+  // A group or a capability can grant the reserved blocks too. Only a trial write shows that, and only once all other blocks are
+  // taken, because the write would otherwise succeed anyway.
+  const mayUseReserve =
+    hasReserve &&
+    (ownsReserveByDirectory.get(directory) === true || (bavail === 0 && canWrite(directory)));
+  return {
+    free: (mayUseReserve ? freeWithReserve : bavail) * blockBytes,
+    total: blocks * blockBytes,
+  };
 }
 
 /**
@@ -58,7 +67,8 @@ function toDiskSize(directory: string, stats: StatsFs): DiskSize {
  */
 function ownsReserve(directory: string): boolean {
   try {
-    // In a user namespace, as in a rootless container, the file system sees another user.
+    // In a user namespace, as in a rootless container, the file system sees another user. Outside of one, the map has a single
+    // line, which maps every user ID to itself.
     if (!/^\s*0\s+0\s+4294967295$/m.test(readFileSync("/proc/self/uid_map", "utf8"))) return false;
     const { dev } = statSync(directory);
     // mountinfo names a device as "major:minor". Linux packs both numbers into `dev`.

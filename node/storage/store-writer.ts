@@ -1,4 +1,4 @@
-/** Writes the initial data of a new member into an empty store. */
+/** Fills an empty store with the initial data of a new member, in a restore or when etcd's data directory is adopted. */
 import type { Backend, BackendOperation } from "../../src/backend/backend.ts";
 import { Bucket } from "../../src/backend/buckets.ts";
 import { crcOf, hashRecordKey, toRecordKey, toRecordValue } from "../../src/backend/record.ts";
@@ -10,9 +10,10 @@ const BATCH_RECORDS = 2_000;
 
 export class StoreWriter {
   readonly #backend: Backend;
+  /** The count, size, and digest of the records in each bucket, which `finish` stores with them. */
   readonly #totals = emptyTotals();
   #batch: BackendOperation[] = [];
-  #bytes = 0;
+  #batchBytes = 0;
 
   /** The caller closes the backend. */
   constructor(backend: Backend) {
@@ -23,19 +24,16 @@ export class StoreWriter {
   add(recordKey: Uint8Array, payload: Uint8Array): void {
     const value = toRecordValue(recordKey, payload);
     const size = recordKey.length + value.length;
-    totalsOf(this.#totals, (recordKey[0] ?? 0) as Bucket).apply(
-      1,
-      hashRecordKey(recordKey),
-      crcOf(value),
-      size,
-    );
+    const bucketTotals = totalsOf(this.#totals, (recordKey[0] ?? 0) as Bucket);
+    // The sign 1 adds the record to the totals.
+    bucketTotals.apply(1, hashRecordKey(recordKey), crcOf(value), size);
     this.#batch.push({ type: "put", key: recordKey, value });
-    this.#bytes += size;
+    this.#batchBytes += size;
   }
 
   /** Writes the added records if a batch is full. */
   async drain(): Promise<void> {
-    if (this.#bytes >= BATCH_BYTES || this.#batch.length >= BATCH_RECORDS) await this.#write();
+    if (this.#batchBytes >= BATCH_BYTES || this.#batch.length >= BATCH_RECORDS) await this.#write();
   }
 
   /** Completes the store, with (`index`, `term`) as the last applied entry. It is durable when this resolves. */
@@ -50,7 +48,7 @@ export class StoreWriter {
   async #write(): Promise<void> {
     const batch = this.#batch;
     this.#batch = [];
-    this.#bytes = 0;
+    this.#batchBytes = 0;
     await this.#backend.commit(batch);
   }
 }

@@ -1,7 +1,12 @@
 /**
  * Lists all alerts about members, and builds two sets of rules from that list. The general rules are a file for any Prometheus,
  * and cover all clusters. The rules for a single cluster go into the PrometheusRule that the operator creates for that cluster.
- * The field `inCluster` of an alert says whether the second set has the alert, and how its rule differs there.
+ * The field `inCluster` of an alert says which sets have it:
+ *
+ * - absent: only the general rules
+ * - "only": only the rules for a cluster
+ * - true: both
+ * - a function: both, and it returns the fields that differ for a given cluster, or null to leave the alert out there
  */
 import { type Alert, MEMBERS, type MonitoredCluster, type Rule } from "./alert.ts";
 import { MEMBER_ALERTS } from "./members.ts";
@@ -53,11 +58,13 @@ export function clusterRules(cluster: MonitoredCluster): AlertingRule[] {
       if (inCluster === undefined) return [];
       const overrides = typeof inCluster === "function" ? inCluster(cluster) : {};
       if (overrides === null) return [];
-      const selected = expr.replaceAll(MEMBERS, cluster.pods).replaceAll(/\s+/g, " ").trim();
-      return [ruleOf(alert, { ...alert, expr: `max(${selected})`, ...overrides })];
+      // `MEMBERS` is the label matcher for the members of all clusters. It is replaced with that of this cluster.
+      const clusterExpr = expr.replaceAll(MEMBERS, cluster.pods).replaceAll(/\s+/g, " ").trim();
+      return [ruleOf(alert, { ...alert, expr: `max(${clusterExpr})`, ...overrides })];
     });
 }
 
+/** Combines the name and severity of an alert with the expression, duration, and summary of `rule`. */
 function ruleOf({ alert, severity }: Alert, rule: Rule): AlertingRule {
   return {
     alert,

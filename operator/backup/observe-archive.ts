@@ -1,6 +1,8 @@
 /**
- * Reads the state of a cluster's archive, which is its continuous backup: the Kubernetes objects, the report of the archiver's
- * pod, and the result of the last proof. A proof is a Job that tests the archive by restoring it.
+ * Reads the state of a cluster's archive, from which the operator reconciles the archive's objects and computes its status.
+ *
+ * The archive is a continuous backup. The archiver, a Deployment, writes it to a bucket or a claim, and reports its progress over
+ * HTTP. A proof is a Job that tests the archive by restoring it.
  */
 import { withDefaults } from "../api/apply-defaults.ts";
 import type { DefaultedArchiveSpec, QuorateBackupStore, QuorateCluster } from "../api/gen/types.ts";
@@ -60,22 +62,22 @@ export async function observeArchive(
   if (spec === undefined) return null;
   const { name, namespace = "" } = cluster.metadata;
   const refTo = (object: string): ObjectRef => ({ namespace, name: object });
-  const place = await findPlace(kube, namespace, spec);
+  const storage = await findStorage(kube, namespace, spec);
   const deployment = await kube.get(DEPLOYMENT, refTo(archiveName(name)));
   const proof = await readProof(kube, refTo(proofName(name)), now);
-  const created = Date.parse(deployment?.metadata.creationTimestamp ?? "");
+  const deployedAt = Date.parse(deployment?.metadata.creationTimestamp ?? "");
   return {
     now,
     cluster,
     spec,
-    place: place.known ? place.value : null,
-    obstacle: obstacleOf(cluster, deployment, place),
-    rest: restOf(cluster, place),
+    place: storage.known ? storage.value : null,
+    obstacle: findObstacle(cluster, deployment, storage),
+    rest: whyArchiverPauses(cluster, storage),
     report: await readReport(kube, ask, refTo(name)),
     deployment,
     proof,
     proofFailure: proof === null ? null : proofFailureOf(proof, now),
-    since: Number.isNaN(created) ? now : created,
+    since: Number.isNaN(deployedAt) ? now : deployedAt,
     before: cluster.status?.archive,
   };
 }
@@ -84,8 +86,8 @@ export async function observeArchive(
 const PROOF_START_MS = 900_000;
 
 /**
- * Returns why the proof has failed, or null. A pod that does not start is reported before the Job's deadline, because Kubernetes
- * then deletes the pod, and the cause is lost.
+ * Returns why the proof has failed, or null. A pod that has not started after `PROOF_START_MS` already counts as a failure. At
+ * the Job's own deadline, Kubernetes would delete the pod, and with it the reason why it did not start.
  */
 function proofFailureOf(
   { job, pods, outcome, beganAt }: ObservedProof,
@@ -97,12 +99,13 @@ function proofFailureOf(
 }
 
 /** Returns why the archiver should be stopped for now, or null if it should run. */
-function restOf(
+function whyArchiverPauses(
   { spec, status }: QuorateCluster,
-  place: Read<BackupStorage>,
+  storage: Read<BackupStorage>,
 ): ArchiveFacts["rest"] {
   if (spec.replicas === 0) return "Hibernating";
-  if (spec.follow !== undefined && status?.follow?.phase !== "Done") return "Following";
+  const followsAnotherCluster = spec.follow !== undefined && status?.follow?.phase !== "Done";
+  if (followsAnotherCluster) return "Following";
   const { type, step } = status?.operation ?? {};
   // A cluster can be created from volumes that were copied from another namespace. Until its Bootstrap or RecoverQuorum ends,
   // such a cluster has the ID of the original, and would write into the original's archive.
@@ -110,26 +113,26 @@ function restOf(
   // The restore Job runs on the node of the first member's volume, and may need to mount the archive's claim there. If only one
   // node can mount that claim, the archiver releases it while the members stop and the Job writes the data ("MakeDisk").
   const isOnOneNode =
-    place.known && place.value.kind === "claim" && place.value.isOnOneNode === true;
+    storage.known && storage.value.kind === "claim" && storage.value.isOnOneNode === true;
   const isRestoring = type === "Restore" && (step === "StopMembers" || step === "MakeDisk");
   return isOnOneNode && isRestoring ? "Restoring" : null;
 }
 
 /** Returns the problem that the user must correct before the archiver can run, or null if there is none. */
-function obstacleOf(
+function findObstacle(
   cluster: QuorateCluster,
   deployment: KubeObject | null,
-  place: Read<BackupStorage>,
+  storage: Read<BackupStorage>,
 ): ArchiveFacts["obstacle"] {
   if (deployment !== null && !belongsTo(deployment, cluster, ARCHIVE_LABEL)) {
     const { name } = deployment.metadata;
     const message = `the Deployment ${name} belongs to another owner: delete or rename it`;
     return { reason: "ForeignObject", message };
   }
-  return place.known ? null : { reason: "StoreFails", message: place.why };
+  return storage.known ? null : { reason: "StoreFails", message: storage.why };
 }
 
-async function findPlace(
+async function findStorage(
   kube: KubeApi,
   namespace: string,
   { storeRef, pvc }: DefaultedArchiveSpec,
@@ -176,7 +179,7 @@ async function readReport(
   let why = "its pod does not exist yet";
   for (const pod of items.filter((each) => !isTerminating(each))) {
     const ip = pod.status?.podIP ?? "";
-    const problem = problemOf(pod);
+    const problem = whyPodIsNotRunning(pod);
     why = problem ?? `the pod ${pod.metadata.name} has not started yet`;
     if (problem !== null || ip === "") continue;
     try {
@@ -193,7 +196,7 @@ async function readReport(
 const OUTPUT_LENGTH_MAX = 600;
 
 /** Why the container does not run, with its last output; null if it runs or has only just been created. */
-function problemOf({ metadata, status }: Pod): string | null {
+function whyPodIsNotRunning({ metadata, status }: Pod): string | null {
   const unscheduled = status?.conditions?.find(
     (each) => each.type === "PodScheduled" && each.status === "False",
   );

@@ -1,6 +1,7 @@
 /**
- * Implements `archive`, which shows the moments to which a cluster can be restored. The command asks the archiver, the pod that
- * writes the cluster's archive, because the copy of its answer in the cluster's status can be a minute old.
+ * Implements `kubectl quorate archive`, which shows the moments to which a cluster can be restored. The command asks the
+ * archiver, the pod that writes the cluster's archive, because the copy of its answer in the cluster's status can be a minute
+ * old.
  */
 import { Timer } from "../../src/base/timer.ts";
 import type { ArchiveStatus, MomentSpec, QuorateCluster, RestoreSource } from "../api/gen/types.ts";
@@ -24,8 +25,8 @@ export const ARCHIVE_COMMAND = command({
   help: "shows the points in time that the cluster can be restored to",
   async run(session, flags, [name]) {
     const cluster = await clusterOf(session, name);
-    if (cluster.spec.archive === undefined) throw missing(name);
-    const status = await askPod(session, name, Math.min(flags.timeout, ANSWER_MS_MAX)).catch(
+    if (cluster.spec.archive === undefined) throw noArchiveError(name);
+    const status = await askArchiver(session, name, Math.min(flags.timeout, ANSWER_MS_MAX)).catch(
       (thrown: unknown) => {
         const reason = thrown instanceof Error ? thrown.message : String(thrown);
         session.note(
@@ -40,8 +41,9 @@ export const ARCHIVE_COMMAND = command({
     }
     session.out(`${archiveText(status, session.time.wall())}\n`);
     for (const { from, to } of status.gaps ?? []) session.out(`not restorable ${from} to ${to}\n`);
-    const problem = findCondition(cluster.status?.conditions, "ArchiveReady");
-    if (problem?.status === "False") session.out(`${problem.reason}: ${problem.message}\n`);
+    const readyCondition = findCondition(cluster.status?.conditions, "ArchiveReady");
+    if (readyCondition?.status === "False")
+      session.out(`${readyCondition.reason}: ${readyCondition.message}\n`);
   },
 });
 
@@ -59,12 +61,12 @@ export function archiveText(
   return `restorable ${restorableFrom} to ${restorableTo} (${ago} ago), revision ${revision ?? 0}, ${proof}`;
 }
 
-/** Returns the source for a restore to a moment in the cluster's own archive. */
+/** Returns the source for a restore to the time or revision `at`, from the archive that the cluster's spec names. */
 export function archivedMoment(
   { metadata: { name }, spec: { archive } }: QuorateCluster,
   at: MomentSpec,
 ): RestoreSource {
-  if (archive === undefined) throw missing(name);
+  if (archive === undefined) throw noArchiveError(name);
   const { storeRef, pvc, path, encryptionKeySecretRef } = archive;
   return {
     archive: {
@@ -77,11 +79,11 @@ export function archivedMoment(
   };
 }
 
-function missing(cluster: string): Error {
+function noArchiveError(cluster: string): Error {
   return usageError(`${cluster} has no archive: add spec.archive, or restore a backup`);
 }
 
-async function askPod(
+async function askArchiver(
   session: Session,
   cluster: string,
   timeoutMs: number,

@@ -41,7 +41,7 @@ export const GLOBAL_FLAGS = {
 };
 export type Globals = flag.FlagValues<typeof GLOBAL_FLAGS>;
 
-/** The flags that name a target cluster, or the data to restore. */
+/** The flags that name a target cluster, or the data to restore. A command can reject these flags: see `rejects`. */
 export const NAMING_FLAGS = {
   to: flag.text(null, "the cluster to follow; defaults to the cluster in spec.follow"),
   backup: flag.text(null, "the QuorateBackup to restore", { placeholder: "BACKUP" }),
@@ -55,19 +55,19 @@ export const DATA_LOSS_FLAG = {
   "acknowledge-data-loss": flag.boolean(false, "confirm that writes may be lost"),
 };
 
+/** `Own` is the table of the flags that the command has besides `GLOBAL_FLAGS`. `Usage` is the text that names its operands. */
 interface Declaration<Own extends flag.FlagTable, Usage extends string> extends Command<
   Own,
   Usage
 > {
   /**
-   * The flags of other commands that are errors for this command. Ignoring such a flag would mislead the user, because the
-   * command would act on another target, or with other data, than the flag names. Any other flag of another command is ignored
-   * with a warning.
+   * Normally, a flag that belongs to another command is ignored with a warning. The flags in this list are errors instead,
+   * because the command would act on another target, or with other data, than the flag names.
    */
   readonly rejects?: readonly (keyof typeof NAMING_FLAGS)[];
   /**
-   * Set if the words after the cluster are passed to the `quorate ctl` command with the same name, which checks them. `run` gets
-   * those words in its operands.
+   * Set if the command wraps the `quorate ctl` command with the same name. The arguments after the cluster's name are then left
+   * for that command to check, and `run` gets them as operands.
    */
   readonly isPassed?: true;
   /** Runs the command. If the usage has `--`, the words after `--` are appended to the operands. */

@@ -6,7 +6,7 @@
  *     0 u32 magic       "QLOG"
  *     4 u32 version     1
  *     8 u64 cluster id
- *    16 u64 count       of entries; may be 0, and then the segment only tells times
+ *    16 u64 count       of entries; may be 0, and then the segment has only marks
  *    24 48 bytes        the entry before the first: u64 index | u64 term | hash
  *    72 48 bytes        the last entry, in the same form
  *   120 u64 revision    of the store at the last mark \
@@ -19,7 +19,8 @@
  *   mark:  u64 index | u64 revision | u64 time     at this time, this entry was the last one of the cluster
  *   entry: u64 term | u32 length | data
  *
- * A mark whose time is unknown (`Mark.isUntimed`) is written three times in a row. Older readers treat that as one ordinary mark.
+ * The format has no field for `Mark.isUntimed`. Instead, such a mark is written three times in a row, which older readers treat
+ * as one ordinary mark.
  *
  * Several archivers may write the same log, and each may end its segments at different entries. The hash of an entry is the
  * SHA-256 of its index, its term, and its data, so it does not depend on the segment. A reader can therefore check that any two
@@ -59,9 +60,12 @@ export interface SegmentHead {
   /** The entry before the first. */
   readonly previous: LogPosition;
   readonly last: LogPosition;
+  /** The revision of the store at the last mark; 0 without marks. */
   readonly revision: number;
+  /** The times of the first and the last mark; 0 without marks. */
   readonly firstMs: number;
   readonly lastMs: number;
+  /** The size of the entries and marks before compression. */
   readonly contentBytes: number;
 }
 
@@ -186,7 +190,7 @@ export function decodeContent(head: SegmentHead, content: Buffer): Segment {
   if (count > content.length / ENTRY_HEAD_BYTES) throw damaged("it is too short for its entries");
   const entries: LogRecord[] = [];
   let at = 0;
-  for (let place = 0; place < count; place++) {
+  for (let decoded = 0; decoded < count; decoded++) {
     const from = at + ENTRY_HEAD_BYTES;
     if (from > content.length) throw damaged("it ends within an entry");
     const length = content.readUInt32BE(at + 8);
@@ -246,12 +250,14 @@ function checkOrder(
     if (entry.term < term) throw damaged("its terms decrease");
     term = entry.term;
   }
-  let before: Mark = { index: previous.index, revision: 0, unixMs: 0 };
+  let previousMark: Mark = { index: previous.index, revision: 0, unixMs: 0 };
   for (const mark of marks) {
-    const isBack =
-      mark.index < before.index || mark.revision < before.revision || mark.unixMs < before.unixMs;
-    if (isBack || mark.index > last.index) throw damaged("its times are out of order");
-    before = mark;
+    const goesBackward =
+      mark.index < previousMark.index ||
+      mark.revision < previousMark.revision ||
+      mark.unixMs < previousMark.unixMs;
+    if (goesBackward || mark.index > last.index) throw damaged("its times are out of order");
+    previousMark = mark;
   }
 }
 

@@ -1,4 +1,7 @@
-/** Users, roles and permissions. */
+/**
+ * Implements `client.auth`, which manages users, roles, and permissions. Callers may use plain JavaScript, so each method checks
+ * its arguments at run time, before it sends anything.
+ */
 import { type Permission, PermissionType } from "../api/gen/auth.ts";
 import { Auth as AuthService } from "../api/gen/methods.ts";
 import type { MethodSpec } from "../api/method.ts";

@@ -18,19 +18,19 @@ interface RenewedLease {
   readonly id: bigint;
   readonly onLost: (error: ClientError) => void;
   ttlMs: number;
-  /** Monotonic milliseconds. */
+  /** This time and the following ones are values of `performance.now()`. */
   expiresAt: number;
   renewAt: number;
   /** When the unanswered renewals were sent, the oldest first. A stream answers in order. */
-  sent: number[];
+  unansweredSentAt: number[];
 }
 
-/** Maximum time between two checks for leases that are due. */
+/** Maximum time between two checks for leases that are due. It also limits an attempt to open a stream. */
 const CHECK_MAX_MS = 1_000;
-/** The same while there is no stream. It is short, so that the next attempt to open one begins soon after it is due. */
+/** Maximum time between two checks without a stream. It is short, so that the next attempt to open one begins on time. */
 const CHECK_WITHOUT_STREAM_MS = 50;
 /** A lease is renewed after this fraction of its time to live. That time varies by the fraction `JITTER` in both directions. */
-const RENEW_AT = 1 / 3;
+const RENEW_AFTER_SHARE = 1 / 3;
 const JITTER = 0.1;
 
 export class KeepAlive {
@@ -65,7 +65,7 @@ export class KeepAlive {
       ttlMs,
       expiresAt: grantedAtMs + ttlMs,
       renewAt,
-      sent: [],
+      unansweredSentAt: [],
     });
     this.#wakeLoop();
     if (!this.#running) void this.#run();
@@ -84,16 +84,17 @@ export class KeepAlive {
   /** Keeps a stream open and sends the renewals that are due, as long as there are leases. */
   async #run(): Promise<void> {
     this.#running = true;
-    const { closed } = this.#calls;
+    const { closed: closeSignal } = this.#calls;
+    // This deadline never passes. It only ends a wait early when the client is closed.
     const deadline = this.#calls.deadline({ timeoutMs: Number.POSITIVE_INFINITY });
-    let round = 0;
-    let openAt = 0;
-    while (this.#leases.size > 0 && !closed.aborted) {
-      if (this.#stream === null && this.#opening === null && performance.now() >= openAt) {
-        openAt = performance.now() + retryPauseMs(round++);
+    let openAttempts = 0;
+    let nextOpenAt = 0;
+    while (this.#leases.size > 0 && !closeSignal.aborted) {
+      if (this.#stream === null && this.#opening === null && performance.now() >= nextOpenAt) {
+        nextOpenAt = performance.now() + retryPauseMs(openAttempts++);
         this.#opening = this.#open().finally(() => {
           this.#opening = null;
-          if (this.#stream !== null) round = 0;
+          if (this.#stream !== null) openAttempts = 0;
         });
       }
       this.#renewDue();
@@ -103,17 +104,18 @@ export class KeepAlive {
     }
     this.#running = false;
     this.#stream?.cancel();
-    if (closed.aborted) this.#loseAll(abortedError(closed));
+    if (closeSignal.aborted) this.#loseAll(abortedError(closeSignal));
   }
 
   async #open(): Promise<void> {
     let ended = false;
-    // The new stream, once it has become `#stream`.
+    // The new stream, once it has become `#stream`. If it ends earlier, both are null, so `#onEnd` still records the error.
     let adopted: OpenStream<LeaseKeepAliveRequest> | null = null;
+    const firstRequest = null;
     try {
       const stream = await this.#calls.stream(
         LeaseService.leaseKeepAlive,
-        null,
+        firstRequest,
         "read",
         {
           onMessage: (message) => this.#onMessage(message),
@@ -133,8 +135,8 @@ export class KeepAlive {
       this.#stream = stream;
       // The previous stream may have left renewals unanswered. A `renewAt` of 0 repeats them at once.
       for (const lease of this.#leases.values()) {
-        if (lease.sent.length > 0) lease.renewAt = 0;
-        lease.sent = [];
+        if (lease.unansweredSentAt.length > 0) lease.renewAt = 0;
+        lease.unansweredSentAt = [];
       }
       this.#wakeLoop();
     } catch (thrown) {
@@ -142,6 +144,7 @@ export class KeepAlive {
     }
   }
 
+  /** Gives up the leases that have expired, and sends the renewals that are due. */
   #renewDue(): void {
     const now = performance.now();
     for (const lease of Array.from(this.#leases.values())) {
@@ -150,7 +153,7 @@ export class KeepAlive {
         const text = `the lease was not renewed in time${this.#lastError === null ? "" : `: ${this.#lastError.message}`}`;
         lease.onLost(new ClientError("deadlineExceeded", text, { cause: this.#lastError }));
       } else if (now >= lease.renewAt && this.#stream !== null) {
-        lease.sent.push(now);
+        lease.unansweredSentAt.push(now);
         lease.renewAt = now + renewalMs(lease.ttlMs);
         this.#stream.send({ id: lease.id });
       }
@@ -168,7 +171,7 @@ export class KeepAlive {
 
   #onMessage({ id, ttl }: LeaseKeepAliveResponse): void {
     const lease = this.#leases.get(id);
-    const sentAt = lease?.sent.shift();
+    const sentAt = lease?.unansweredSentAt.shift();
     if (lease === undefined || sentAt === undefined) return;
     if (ttl <= 0) {
       this.#leases.delete(id);
@@ -193,5 +196,5 @@ export class KeepAlive {
 }
 
 function renewalMs(ttlMs: number): number {
-  return ttlMs * RENEW_AT * (1 - JITTER + 2 * JITTER * Math.random());
+  return ttlMs * RENEW_AFTER_SHARE * (1 - JITTER + 2 * JITTER * Math.random());
 }

@@ -4,6 +4,17 @@
  *
  * A reply consists of headers, any amount of data, and an ending, which is usually trailers. A large reply may come from a
  * `ReplySource`, which produces the next part only when the queue is empty and the client has window for it.
+ *
+ * These methods write a gRPC message:
+ *
+ * ```
+ * method              the message is              ends the stream
+ * writeMessage        copied                      no
+ * writeUnary          copied                      yes
+ * writeMessageParts   a list of parts, uncopied   no
+ * writeWhole          a list of parts, uncopied   yes
+ * writeParts          produced by a ReplySource   yes
+ * ```
  */
 import { assertDefined } from "../base/assert.ts";
 import type { Backlog } from "./send/backlog.ts";
@@ -61,7 +72,7 @@ export interface StreamHost {
   onFinished(stream: Stream, reset: ErrorCode | null): void;
 }
 
-/** The output refers to a DATA payload of at least this size. A smaller payload is copied into the output. */
+/** A DATA payload of at least this size is added to the output by reference. A smaller one is copied. */
 const UNCOPIED_BYTES_MIN = 4_096;
 /** Offset of the stream id in a frame header. It is filled in after a ready-made frame is copied. */
 const STREAM_ID_AT = 5;
@@ -75,7 +86,10 @@ export class Stream {
   consumer: StreamConsumer | null = null;
   /** Negative if the client has reduced its window below what was sent already. */
   sendWindow: number;
-  /** Bytes received minus those returned by WINDOW_UPDATE. Negative if a message got its window in advance. */
+  /**
+   * How much of the receive window is used: the bytes received, minus those granted by WINDOW_UPDATE. Negative if a large message
+   * was granted its window in advance.
+   */
   receivedBytes = 0;
   /** The request's content-length; null if it has none. */
   contentLength: number | null = null;
@@ -83,6 +97,7 @@ export class Stream {
   bodyBytes = 0;
   /** Memory that counts against the connection's limit for unfinished requests. */
   heldBytes = 0;
+  /** Whether the client has ended its half of the stream. */
   remoteEnded: boolean;
   /** Whether END_STREAM was written, or the stream was reset or lost. Then nothing may be written any more. */
   gone = false;
@@ -93,13 +108,13 @@ export class Stream {
   /** Whether the source has returned a promise of its next part that is still pending. */
   #awaitsPart = false;
   /** Bytes that the source has still to return. At 0 it is not called again, so that the trailers do not wait for window. */
-  #sourceBytes = 0;
+  #sourceBytesLeft = 0;
   /** Total bytes that have moved from the queue to the output. */
-  #takenBytes = 0;
-  /** The value of `#takenBytes` at the consumer's last `onQueueShrunk`. */
+  #dequeuedBytes = 0;
+  /** The value of `#dequeuedBytes` at the consumer's last `onQueueShrunk`. */
   #reportedBytes = 0;
-  /** Callbacks of `onSent`, each waiting for a value of `#takenBytes`. Null until there is one. */
-  #unsent: ByteMarks | null = null;
+  /** Callbacks of `onSent`, each waiting for a value of `#dequeuedBytes`. Null until there is one. */
+  #sentCallbacks: ByteMarks | null = null;
   /** How the reply ends: with a block of trailers, or with an empty DATA frame; null until `finish`. */
   #ending: Uint8Array | "data" | null = null;
 
@@ -115,7 +130,7 @@ export class Stream {
     return this.#queue?.bytes ?? 0;
   }
 
-  /** Whether a large reply has parts left to make: see `writeParts`. */
+  /** Whether the `ReplySource` of a large reply has parts left to produce. */
   get isInParts(): boolean {
     return this.#source !== null;
   }
@@ -137,12 +152,12 @@ export class Stream {
     // The whole reply fits now, so it is written without the queue.
     const { host, id } = this;
     const { output } = host;
-    const headers = HEADERS_FRAME.length;
-    let at = output.reserve(headers + FRAME_HEADER_BYTES + size);
+    const headersBytes = HEADERS_FRAME.length;
+    let at = output.reserve(headersBytes + FRAME_HEADER_BYTES + size);
     const { bytes } = output;
     bytes.set(HEADERS_FRAME, at);
     writeUint32(bytes, at + STREAM_ID_AT, id);
-    at += headers;
+    at += headersBytes;
     writeFrameHeader(bytes, at, size, FrameType.data, 0, id);
     // The gRPC prefix is a 0 for "not compressed", and the message's length in 4 bytes.
     const prefixAt = at + FRAME_HEADER_BYTES;
@@ -152,9 +167,9 @@ export class Stream {
     this.sendWindow -= size;
     host.sendWindow -= size;
     this.headersSent = true;
-    const tail = output.reserve(TRAILERS_OK_FRAME.length);
-    output.bytes.set(TRAILERS_OK_FRAME, tail);
-    writeUint32(output.bytes, tail + STREAM_ID_AT, id);
+    const trailersAt = output.reserve(TRAILERS_OK_FRAME.length);
+    output.bytes.set(TRAILERS_OK_FRAME, trailersAt);
+    writeUint32(output.bytes, trailersAt + STREAM_ID_AT, id);
     this.#end();
   }
 
@@ -207,11 +222,11 @@ export class Stream {
     prefix[0] = 0;
     writeUint32(prefix, 1, size);
     this.#source = size > 0 ? source : null;
-    this.#sourceBytes = size;
+    this.#sourceBytesLeft = size;
     this.#ending = TRAILERS_OK_BLOCK;
     (this.#queue ??= new SendQueue()).push(prefix);
     this.#countQueued(MESSAGE_PREFIX_BYTES);
-    // The reply waits for its turn. If it began at once, new replies could keep an older one waiting forever.
+    // The connection decides when the reply begins. If it began at once, new replies could keep an older one waiting forever.
     this.host.onBlocked(this);
   }
 
@@ -219,7 +234,7 @@ export class Stream {
   onSent(callback: () => void): void {
     if (this.queuedBytes === 0) this.host.onSent(callback);
     else
-      (this.#unsent ??= new ByteMarks()).add(this.#takenBytes + this.queuedBytes, () =>
+      (this.#sentCallbacks ??= new ByteMarks()).add(this.#dequeuedBytes + this.queuedBytes, () =>
         this.host.onSent(callback),
       );
   }
@@ -260,7 +275,7 @@ export class Stream {
     this.gone = true;
     this.#countQueued(-this.queuedBytes);
     this.#queue = null;
-    this.#unsent = null;
+    this.#sentCallbacks = null;
     const source = this.#source;
     this.#source = null;
     this.#ending = null;
@@ -271,8 +286,8 @@ export class Stream {
   resume(quantum: number): boolean {
     const done = this.pump(quantum);
     // Compare with the last report, not with the start of this call: writing a new message also sends what was queued.
-    const hasShrunk = this.#takenBytes > this.#reportedBytes;
-    this.#reportedBytes = this.#takenBytes;
+    const hasShrunk = this.#dequeuedBytes > this.#reportedBytes;
+    this.#reportedBytes = this.#dequeuedBytes;
     if (hasShrunk) this.consumer?.onQueueShrunk();
     return done;
   }
@@ -281,15 +296,20 @@ export class Stream {
   pump(quantum: number): boolean {
     let written = 0;
     while (!this.gone) {
-      const piece = this.#nextPiece();
-      if (piece === 0) {
+      const pieceBytes = this.#nextPieceBytes();
+      if (pieceBytes === 0) {
         // The source has more parts, but the next one is not ready or cannot be sent yet.
         if (this.#source !== null) return false;
         if (this.#ending !== null) this.#writeEnding(this.#ending);
         break;
       }
       if (written >= quantum) return false;
-      const count = Math.min(piece, this.sendWindow, this.host.sendWindow, this.host.frameBytesMax);
+      const count = Math.min(
+        pieceBytes,
+        this.sendWindow,
+        this.host.sendWindow,
+        this.host.frameBytesMax,
+      );
       if (count <= 0 || this.host.congested) return false;
       this.#writeFrame(count);
       written += count;
@@ -311,19 +331,19 @@ export class Stream {
    * Returns how many contiguous bytes are next in the queue, or 0 if it is empty. Refills an empty queue from the source, but
    * only if the new part can be sent.
    */
-  #nextPiece(): number {
-    let piece = this.#queue?.pieceBytes ?? 0;
-    while (piece === 0 && this.#source !== null && !this.#awaitsPart) {
+  #nextPieceBytes(): number {
+    let pieceBytes = this.#queue?.pieceBytes ?? 0;
+    while (pieceBytes === 0 && this.#source !== null && !this.#awaitsPart) {
       if (this.sendWindow <= 0 || this.host.sendWindow <= 0 || this.host.congested) return 0;
       try {
         const part = this.#source.next();
         if (part instanceof Promise) void this.#awaitPart(part);
-        else piece = this.#queuePart(part);
+        else pieceBytes = this.#queuePart(part);
       } catch {
         this.reset(ErrorCode.internalError);
       }
     }
-    return piece;
+    return pieceBytes;
   }
 
   async #awaitPart(promised: Promise<Uint8Array | null>): Promise<void> {
@@ -334,7 +354,8 @@ export class Stream {
       this.reset(ErrorCode.internalError);
     }
     this.#awaitsPart = false;
-    // Write only one frame. That makes the connection flush, and the flush sends the rest within its limit for a turn.
+    // A quantum of 1 writes only one frame. That makes the connection flush, and the flush sends the rest within its
+    // limit for one turn of the event loop.
     if (!this.pump(1)) this.host.onBlocked(this);
   }
 
@@ -350,8 +371,8 @@ export class Stream {
     }
     const { length } = part;
     if (length === 0) return 0;
-    this.#sourceBytes -= length;
-    if (this.#sourceBytes <= 0) this.#source = null;
+    this.#sourceBytesLeft -= length;
+    if (this.#sourceBytesLeft <= 0) this.#source = null;
     (this.#queue ??= new SendQueue()).push(part);
     this.#countQueued(length);
     this.onSent(() => source.onSent(part));
@@ -373,8 +394,8 @@ export class Stream {
     this.sendWindow -= count;
     host.sendWindow -= count;
     this.#countQueued(-count);
-    this.#takenBytes += count;
-    this.#unsent?.reach(this.#takenBytes);
+    this.#dequeuedBytes += count;
+    this.#sentCallbacks?.reach(this.#dequeuedBytes);
     host.onWrote();
   }
 

@@ -1,4 +1,4 @@
-/** What `readHistory` reports. */
+/** The result of `readHistory`: one page of the versions of a key, which `quorate ctl history` and the console show. */
 import type { Report, ShownKey } from "./report.ts";
 import type { ShownValue } from "./shown-value.ts";
 
@@ -6,7 +6,7 @@ export interface HistoryReport extends Report {
   readonly key: ShownKey;
   /** The newest first. */
   readonly versions: readonly KeyVersion[];
-  /** The `beforeRevision` of the next page; null if this is the last. */
+  /** To get the next page, pass this to `readHistory` as `beforeRevision`. Null on the last page. */
   readonly nextBeforeRevision: number | null;
 }
 
@@ -27,12 +27,16 @@ export interface KeyVersion {
   readonly user: string | null;
   /** Null if unknown. */
   readonly cause: "request" | "rangeDelete" | "leaseRevoked" | "leaseExpired" | null;
-  /** User and cause for people, such as "alice", "alice, with a range of keys", "its lease expired" or "unknown". */
+  /** `user` and `cause` as display text, such as "alice", "alice, with a range of keys", "its lease expired" or "unknown". */
   readonly by: string;
+  /** Where the version was read. An archive may still have versions that a compaction has deleted from the store. */
   readonly source: "store" | "archive";
   /** Null for a deletion. */
   readonly value: ShownValue | null;
-  /** Null unless the key was changed, and both this value and the one right before it are known and not hidden. */
+  /**
+   * The difference from the previous value. Null unless `kind` is "changed". Also null if either value is unknown, is encrypted,
+   * or holds a Kubernetes Secret whose content is hidden.
+   */
   readonly diff: ValueDiff | null;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The members of the cluster. Changes are validated when they are applied, so that all members come to the same result. The ids
- * of removed members are stored too, because they must never be used again.
+ * The member list, as part of the replicated state. Changes are validated when their log entries are applied, so that all members
+ * come to the same result. The ids of removed members are stored too, because they must never be used again.
  */
 import { Bucket } from "../backend/buckets.ts";
 import type { BucketWriter } from "../backend/backend.ts";
@@ -15,6 +15,7 @@ import type { MembershipChange, StoredMember } from "../api/gen/command.ts";
 
 export type Member = Readonly<StoredMember>;
 
+/** The ids of the members, by their role in Raft. */
 export interface Roles {
   readonly voters: readonly bigint[];
   readonly learners: readonly bigint[];
@@ -34,7 +35,7 @@ export class Members {
 
   /** Loads a stored record. */
   load(payload: Uint8Array): void {
-    this.#index(decodeStoredMember(payload));
+    this.#updateInMemory(decodeStoredMember(payload));
   }
 
   /** Returns the current members, sorted by id. */
@@ -68,7 +69,7 @@ export class Members {
 
   /**
    * Makes `members` the only members, and makes them voters, even if they were removed before. No log entry does this: it is only
-   * for a new cluster with the data of an old one.
+   * for a new cluster with the data of an old one, as after a restore or with --force-new-cluster.
    */
   keepOnly(members: readonly Member[]): void {
     const kept = new Set(members.map(({ id }) => id));
@@ -85,26 +86,26 @@ export class Members {
   change(change: MembershipChange): ApiError | null {
     const { kind, member } = change;
     if (member === null) return API_ERRORS.memberNotFound;
-    const present = this.#byId.get(member.id);
+    const existing = this.#byId.get(member.id);
     switch (kind) {
       case MembershipChangeKind.addVoter:
       case MembershipChangeKind.addLearner:
         return this.#add(member, kind === MembershipChangeKind.addLearner);
       case MembershipChangeKind.promote:
-        if (present === undefined) return API_ERRORS.memberNotFound;
-        if (!present.isLearner) return API_ERRORS.memberNotLearner;
-        this.#store({ ...present, isLearner: false });
+        if (existing === undefined) return API_ERRORS.memberNotFound;
+        if (!existing.isLearner) return API_ERRORS.memberNotLearner;
+        this.#store({ ...existing, isLearner: false });
         return null;
       case MembershipChangeKind.remove:
-        if (present === undefined) return API_ERRORS.memberNotFound;
+        if (existing === undefined) return API_ERRORS.memberNotFound;
         // Without a voter the cluster could never recover. Checked here too, since the check before the proposal can be disabled.
-        if (this.#isLastVoter(present)) return API_ERRORS.notEnoughStarted;
-        this.#store({ ...present, removed: true });
+        if (this.#isLastVoter(existing)) return API_ERRORS.notEnoughStarted;
+        this.#store({ ...existing, removed: true });
         return null;
       case MembershipChangeKind.update:
-        if (present === undefined) return API_ERRORS.memberNotFound;
+        if (existing === undefined) return API_ERRORS.memberNotFound;
         if (this.#hasUrlOfOther(member)) return API_ERRORS.peerUrlExists;
-        this.#store({ ...present, peerUrls: member.peerUrls });
+        this.#store({ ...existing, peerUrls: member.peerUrls });
         return null;
       default:
         return API_ERRORS.memberNotFound;
@@ -113,8 +114,8 @@ export class Members {
 
   /** Stores the name and the client URLs that a member has published. Does nothing if the member was removed. */
   publish(id: bigint, name: string, clientUrls: readonly string[]): void {
-    const present = this.#byId.get(id);
-    if (present !== undefined) this.#store({ ...present, name, clientUrls });
+    const existing = this.#byId.get(id);
+    if (existing !== undefined) this.#store({ ...existing, name, clientUrls });
   }
 
   #add(member: Member, isLearner: boolean): ApiError | null {
@@ -139,10 +140,10 @@ export class Members {
     const key = Buffer.alloc(8);
     key.writeBigUInt64BE(member.id);
     this.#writer.put(Bucket.members, key, encodeStoredMember(member));
-    this.#index(member);
+    this.#updateInMemory(member);
   }
 
-  #index(member: Member): void {
+  #updateInMemory(member: Member): void {
     this.#list = null;
     this.#roles = null;
     if (member.removed) {

@@ -1,4 +1,7 @@
-/** The commands of the groups auth and user. */
+/**
+ * The commands `quorate ctl auth ...` and `quorate ctl user ...`, which behave like those of etcdctl. `misuse` is etcdctl's error
+ * message for a wrong number of arguments.
+ */
 import type { AuthUserGetResponse } from "../../../src/api/gen/auth-service.ts";
 import { Auth } from "../../../src/api/gen/methods.ts";
 import { ClientError } from "../../../src/client/client.ts";
@@ -15,7 +18,7 @@ const INTERACTIVE = {
   ),
 };
 
-async function newPassword(ctl: Context<typeof INTERACTIVE>, user: string): Promise<string> {
+async function readNewPassword(ctl: Context<typeof INTERACTIVE>, user: string): Promise<string> {
   if (!ctl.flags.interactive) return await ctl.input.word();
   const first = await ctl.input.password(`Password of ${user}: `, "new");
   if (first === "") throw badArgs("empty password");
@@ -36,6 +39,7 @@ export const AUTH_COMMANDS = [
         await auth.enable();
       } catch (thrown) {
         if (!(thrown instanceof ClientError && thrown.is("rootRoleNotExist"))) throw thrown;
+        // The user root exists, but lacks the role root. Create and grant that role, and try again.
         await auth.addRole("root");
         await auth.grantRole("root", "root");
         await auth.enable();
@@ -86,9 +90,10 @@ export const AUTH_COMMANDS = [
       const colon = given.indexOf(":");
       let name = given;
       let password = "";
+      // The argument is split into NAME:PASSWORD only if no flag decides the password. Otherwise a colon is part of the name.
       if (!noPassword) {
         if (fromFlag !== "") password = fromFlag;
-        else if (colon < 0) password = await newPassword(ctl, given);
+        else if (colon < 0) password = await readNewPassword(ctl, given);
         else {
           [name, password] = [given.slice(0, colon), given.slice(colon + 1)];
           if (name === "") throw badArgs("empty user name is not allowed");
@@ -164,7 +169,7 @@ export const AUTH_COMMANDS = [
     formats: FIELD_FORMATS,
     misuse: "user passwd command requires user name as its argument",
     async run(ctl, [name]) {
-      const password = await newPassword(ctl, name);
+      const password = await readNewPassword(ctl, name);
       const request = { name, password, hashedPassword: "" };
       const answer = await (await ctl.client()).call(Auth.userChangePassword, request, "write");
       ctl.show({

@@ -1,7 +1,7 @@
 /**
- * Copies the labels and annotations that the spec gives for the cluster's objects to the existing ConfigMaps, Secrets, volume
- * claims, and pods. Other objects get them when the operator applies those objects, but these four kinds are not applied again.
- * Pods are updated in place, because a changed template would restart the members.
+ * Keeps the labels and annotations of `spec.inheritedMetadata` up to date on existing ConfigMaps, Secrets, volume claims, and
+ * pods. The operator applies its other objects again when the spec changes, which updates their metadata too. It does not do that
+ * with these four kinds, so they are patched here. Changing the pod template instead would restart the members.
  */
 import { CONFIG_MAP, PERSISTENT_VOLUME_CLAIM, POD, SECRET } from "../../kube/resources.ts";
 import type { KubeObject, Resource } from "../../kube/api.ts";
@@ -16,15 +16,15 @@ import { NOT_PRUNED } from "../model/pruning.ts";
 export function planInheritedMetadata({ observed }: ClusterView): Action | null {
   const { cluster, configMaps, secrets, claims, pods } = observed;
   const { spec } = cluster;
-  const general = inheritedFrom(spec.inheritedMetadata);
-  const secretsMade = [...secrets.values()].filter((secret) => isOwned(secret, cluster));
+  const fromSpec = inheritedFrom(spec.inheritedMetadata);
+  const ownedSecrets = [...secrets.values()].filter((secret) => isOwned(secret, cluster));
   const changes = [
-    ...changesTo(CONFIG_MAP, configMaps, general),
-    ...changesTo(SECRET, secretsMade, general),
+    ...changesTo(CONFIG_MAP, configMaps, fromSpec),
+    ...changesTo(SECRET, ownedSecrets, fromSpec),
     ...[...claims.values()].flatMap((claim) =>
-      changesTo(PERSISTENT_VOLUME_CLAIM, [claim], forClaim(spec, claim)),
+      changesTo(PERSISTENT_VOLUME_CLAIM, [claim], metadataForClaim(spec, claim)),
     ),
-    ...changesTo(POD, pods.values(), inheritedFrom(forPods(spec))),
+    ...changesTo(POD, pods.values(), inheritedFrom(metadataForPods(spec))),
   ];
   return changes.length === 0 ? null : { kind: "metadata", changes };
 }
@@ -33,25 +33,31 @@ export function planInheritedMetadata({ observed }: ClusterView): Action | null 
  * Returns the metadata for a claim. It includes the annotations that keep GitOps tools from pruning the claim, which the claim
  * template of an existing StatefulSet may lack. Values that a user has set for those annotations stay.
  */
-function forClaim(spec: QuorateCluster["spec"], { metadata }: Claim): Inherited {
+function metadataForClaim(spec: QuorateCluster["spec"], { metadata }: Claim): Inherited {
   const { labels, annotations } = inheritedFrom(spec.inheritedMetadata, spec.storage);
-  return { labels, annotations: { ...without(NOT_PRUNED, metadata.annotations), ...annotations } };
+  return {
+    labels,
+    annotations: { ...withoutKeys(NOT_PRUNED, metadata.annotations), ...annotations },
+  };
 }
 
 /** Returns the inherited labels and annotations that the pod template does not set itself. */
-function forPods({ inheritedMetadata, podTemplate }: QuorateCluster["spec"]): AddedMetadata {
+function metadataForPods({
+  inheritedMetadata,
+  podTemplate,
+}: QuorateCluster["spec"]): AddedMetadata {
   const { labels, annotations } = inheritedMetadata ?? {};
-  const own = podTemplate?.metadata;
+  const ofTemplate = podTemplate?.metadata;
   return {
-    labels: without(labels, own?.labels),
-    annotations: without(annotations, own?.annotations),
+    labels: withoutKeys(labels, ofTemplate?.labels),
+    annotations: withoutKeys(annotations, ofTemplate?.annotations),
   };
 }
 
 type Entries = Readonly<Record<string, string>>;
 
-function without(entries: Entries = {}, taken: Entries = {}): Entries {
-  return Object.fromEntries(Object.entries(entries).filter(([key]) => !(key in taken)));
+function withoutKeys(entries: Entries = {}, excluded: Entries = {}): Entries {
+  return Object.fromEntries(Object.entries(entries).filter(([key]) => !(key in excluded)));
 }
 
 function changesTo(

@@ -1,6 +1,8 @@
 /**
- * Removes the member with the highest ordinal: transfers its leadership, removes it from the member list, stops its pod, and
- * deletes its disk if the retention policy says so.
+ * Plans the operation RemoveMember, which shrinks a cluster by the member with the highest ordinal. It transfers the member's
+ * leadership, removes it from the member list, stops its pod, and deletes its disk if the retention policy says so. Each
+ * reconcile asks for the next action. A "slot" is one ordinal of the StatefulSet, with its pod, its claim, and its entry in the
+ * member list (`slot.member`).
  */
 import { type Action, stalled, awaitMemberList, wait } from "../model/action.ts";
 import type { RaisedAlarm } from "../../members/port.ts";
@@ -34,9 +36,11 @@ export function planRemoveMemberStep(
 }
 
 /**
- * Returns how a removal is interrupted. While the member is in the member list, the removal yields to any other work. After that,
- * the removal cannot be undone, and yields only at a dead end, which means that it cannot continue. Only a pod and a claim remain
- * then, and they block nothing.
+ * Returns what may interrupt a removal:
+ *
+ * - While the member is in the member list, any other work that is waiting, such as a repair or a newer spec.
+ * - After that, the removal cannot be undone, so only an outage or a step that cannot continue (a "dead end") interrupts it. That
+ *   leaves only a pod and a claim behind, which block nothing.
  */
 export function exitOfRemoval(view: ClusterView, { member }: { readonly member: string }): Exit {
   const isInMemberList = slotOf(view, member)?.member != null;
@@ -50,10 +54,11 @@ function leaveMemberList(
   operation: Operation<"RemoveMember">,
   slot: MemberSlot,
 ): Action {
-  const wanted = view.observed.cluster.spec.replicas ?? view.spec.replicas;
-  if (wanted > slot.ordinal)
-    return finish(view, "Abandoned", `the spec asks for ${wanted} members now`);
+  const wantedReplicas = view.observed.cluster.spec.replicas ?? view.spec.replicas;
+  if (wantedReplicas > slot.ordinal)
+    return finish(view, "Abandoned", `the spec asks for ${wantedReplicas} members now`);
   const { member } = slot;
+  // A learner does not vote, so it needs none of the checks below. The caller has already ruled out null.
   if (member === null || member.isLearner) return { kind: "memberRemove", id: member?.id ?? "" };
   const { alarms } = view.observed;
   if (!alarms.known) return wait("AwaitAlarms", `the alarms cannot be read: ${alarms.why}`);
@@ -73,11 +78,13 @@ function leaveMemberList(
 }
 
 /**
- * Returns the alarm that prevents a removal, or null if there is none. Every alarm does, except NOSPACE if there are two voters
- * and a larger quota is waiting for its rollout. That rollout will end the alarm, but the removal goes first, because two
- * voters lose their quorum whenever one restarts.
+ * Returns the alarm that prevents a removal, or null if there is none.
+ *
+ * Every alarm prevents it, with one exception: the cluster has two voters, NOSPACE is the only alarm, and a pending rollout will
+ * end that alarm by raising the quota. Two voters lose their quorum whenever one restarts, so the removal must go first.
  */
 export function alarmAgainstRemoval(view: ClusterView): RaisedAlarm | null {
+  // `isQuotaRaised` is false if there is any alarm other than NOSPACE.
   if (view.voters.length === 2 && isQuotaRaised(view)) return null;
   return valueOf(view.observed.alarms)?.[0] ?? null;
 }
@@ -113,8 +120,8 @@ function deletePodAndDisk(
   if (journal.size > ordinal)
     return proceed(view, operation, { step: "StopPod" }, { size: ordinal });
   const pod = slot?.pod ?? null;
-  // `isKept` means that a finalizer keeps the deleted pod.
-  const isDoneWaiting = isLate(view, operation) || (pod !== null && isKept(pod, view.observed.now));
+  const isPodHeldByFinalizer = pod !== null && isKept(pod, view.observed.now);
+  const isDoneWaiting = isLate(view, operation) || isPodHeldByFinalizer;
   if (slot !== null && pod !== null && !isDoneWaiting)
     return wait(
       "AwaitPodGone",
@@ -124,6 +131,7 @@ function deletePodAndDisk(
   // `claimUid` is null if the retention policy keeps the claim.
   if (claim !== null && claim.metadata.uid === operation.claimUid) {
     const { name, uid } = claim.metadata;
+    // As a safeguard, the deletion fails if the member list still has a member at the peer URL `vacated`.
     if (!isTerminating(claim))
       return { kind: "deleteClaim", name, uid, vacated: slot?.peerUrl ?? null };
     if (!isDoneWaiting) return wait("AwaitDiskGone", `the claim ${name} is still being deleted`);

@@ -1,4 +1,7 @@
-/** Reads update windows, such as "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", or "* 03:00-04:00". */
+/**
+ * Evaluates `spec.update.windows`, the weekly times at which the operator may restart pods to apply a change. Examples are
+ * "Sat 02:00-05:00", "Mon-Fri 22:00-24:00", and "* 03:00-04:00".
+ */
 import { isTimeZone } from "../../api/time-zone.ts";
 
 const DAYS: readonly string[] = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"];
@@ -7,12 +10,13 @@ const MINUTES_A_DAY = 1_440;
 interface LocalTime {
   /** 0 is Sunday. */
   readonly day: number;
+  /** Minutes since midnight. */
   readonly minute: number;
 }
 
 /**
  * Whether a rollout is allowed at `now`, as it always is without windows. A window whose end is not after its start continues
- * into the next day. With an unknown time zone no window opens, and the status says so.
+ * into the next day: "Sat 22:00-02:00" ends on Sunday. With an unknown time zone no window opens, and the status says so.
  */
 export function isWindowOpen(windows: readonly string[], timeZone: string, now: number): boolean {
   if (windows.length === 0) return true;
@@ -26,16 +30,19 @@ function contains(window: string, { day, minute }: LocalTime): boolean {
     /^(\S+) (\d\d):(\d\d)-(\d\d):(\d\d)$/.exec(window) ?? [];
   const from = Number(fromHour) * 60 + Number(fromMinute);
   const end = Number(endHour) * 60 + Number(endMinute);
-  if (from < end) return matches(days, day) && minute >= from && minute < end;
-  return (matches(days, day) && minute >= from) || (matches(days, (day + 6) % 7) && minute < end);
+  if (from < end) return includesDay(days, day) && minute >= from && minute < end;
+  const yesterday = (day + 6) % 7;
+  const hasOpenedToday = includesDay(days, day) && minute >= from;
+  return hasOpenedToday || (includesDay(days, yesterday) && minute < end);
 }
 
-function matches(days: string, day: number): boolean {
+/** `days` is "*", one day, or a range that includes both ends. A range may wrap around the end of the week, as "Fri-Mon" does. */
+function includesDay(days: string, day: number): boolean {
   if (days === "*") return true;
-  const [first = "", last = first] = days.split("-");
-  const [from, end] = [DAYS.indexOf(first), DAYS.indexOf(last)];
-  if (from < 0 || end < 0) return false;
-  return from <= end ? day >= from && day <= end : day >= from || day <= end;
+  const [firstName = "", lastName = firstName] = days.split("-");
+  const [first, last] = [DAYS.indexOf(firstName), DAYS.indexOf(lastName)];
+  if (first < 0 || last < 0) return false;
+  return first <= last ? day >= first && day <= last : day >= first || day <= last;
 }
 
 function localTime(now: number, timeZone: string): LocalTime {

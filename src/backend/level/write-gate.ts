@@ -1,10 +1,16 @@
 /**
- * Keeps LevelDB from merging tables while a snapshot is open that is older than one of their records. Such a merge keeps several
- * records of a key, and a bug in LevelDB 1.20 can later bring back the outdated one (backend-10 in DESIGN.md).
+ * Works around a bug in LevelDB 1.20 that can bring back an outdated record (backend-10 in DESIGN.md). The bug needs a merge of
+ * tables that keeps several records of one key. A merge does that only while a LevelDB snapshot (a read view) is open that
+ * is older than one of them. So each snapshot must be released before a newer record reaches a table.
  *
- * A write stays in the memtable, where no merge sees it, until a later write or `compactRange` replaces the memtable. So these
- * calls run one at a time, and each first releases the snapshots that were taken before the previous call ended. Reads never
- * wait.
+ * A write stays in the memtable, where no merge sees it, until a later write or `compactRange` replaces the memtable. The gate
+ * runs these calls one at a time, and lets a snapshot outlive only one of them:
+ *
+ * 1. A snapshot is taken.
+ * 2. A write ends. Its records are newer than the snapshot, but are only in the memtable, so the snapshot stays open.
+ * 3. The next call may move those records to a table, so it first releases the snapshot.
+ *
+ * Reads never wait.
  */
 import { TaskQueue } from "../../base/task-queue.ts";
 
@@ -15,28 +21,30 @@ export class WriteGate {
   readonly #queue = new TaskQueue();
   /** The open snapshots, each with the number of writes that had ended when it was taken. */
   readonly #snapshots = new Map<Release, number>();
-  #writes = 0;
+  #endedWrites = 0;
 
   /** The number of writes that have ended. */
   get writes(): number {
-    return this.#writes;
+    return this.#endedWrites;
   }
 
   /** Registers a snapshot that was just taken. Call the returned function once it is released. */
   register(release: Release): () => void {
-    this.#snapshots.set(release, this.#writes);
+    this.#snapshots.set(release, this.#endedWrites);
     return () => this.#snapshots.delete(release);
   }
 
   /** Runs a call that may write to the memtable or replace it. */
   async write<T>(call: () => Promise<T>): Promise<T> {
     return await this.#queue.run(async () => {
-      const outdated = [...this.#snapshots].filter(([, writes]) => writes < this.#writes);
-      await Promise.all(outdated.map(async ([release]) => release()));
+      const toRelease = [...this.#snapshots].filter(
+        ([, writesWhenTaken]) => writesWhenTaken < this.#endedWrites,
+      );
+      await Promise.all(toRelease.map(async ([release]) => release()));
       try {
         return await call();
       } finally {
-        this.#writes++;
+        this.#endedWrites++;
       }
     });
   }

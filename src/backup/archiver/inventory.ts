@@ -37,7 +37,10 @@ export interface History {
   readonly folder: string;
   /** Hexadecimal. */
   readonly clusterId: string;
-  /** Numbers the histories with this cluster id, from 1. A cluster gets another history if its log goes back. */
+  /**
+   * Numbers the histories with this cluster id, from 1. A cluster gets another history if its log goes back, because its
+   * members got older disks.
+   */
   readonly number: number;
   /** When it was last written, by the clock of the object store; null if that is unknown. */
   readonly modifiedMs: number | null;
@@ -60,21 +63,28 @@ export interface Run extends IndexRange {
   readonly bases: readonly StoredBase[];
 }
 
-/** Reads all histories whose folder begins with `prefix`, such as the folder of the archive and a slash. */
+/**
+ * Builds the histories from the objects whose keys begin with `prefix`. `archiveFolder` is the folder that contains all
+ * histories, so that folder with a slash is the prefix that reads everything.
+ */
 export async function readInventory(
   store: ObjectStore,
-  archive: string,
+  archiveFolder: string,
   prefix: string,
   signal: AbortSignal,
 ): Promise<readonly History[]> {
   const found = new Map<string, HistoryBuilder>();
   for await (const object of store.list(prefix, signal)) {
-    const [name = "", ...rest] = object.key.slice(archive.length + 1).split("/");
-    const id = parseHistoryName(name);
+    const [historyName = "", ...pathInHistory] = object.key
+      .slice(archiveFolder.length + 1)
+      .split("/");
+    const id = parseHistoryName(historyName);
     if (id === null) continue;
-    const history = found.get(name) ?? new HistoryBuilder({ folder: `${archive}/${name}`, ...id });
-    found.set(name, history);
-    history.add(object, rest.join("/"));
+    const history =
+      found.get(historyName) ??
+      new HistoryBuilder({ folder: `${archiveFolder}/${historyName}`, ...id });
+    found.set(historyName, history);
+    history.add(object, pathInHistory.join("/"));
   }
   return [...found.values()]
     .map((history) => history.build())
@@ -95,18 +105,19 @@ class HistoryBuilder {
     this.#name = name;
   }
 
-  add({ key, bytes, modifiedMs }: ObjectInfo, rest: string): void {
-    const name = parseArchiveKey(this.#name.folder, rest);
+  add({ key, bytes, modifiedMs }: ObjectInfo, pathInHistory: string): void {
+    const parsed = parseArchiveKey(this.#name.folder, pathInHistory);
     // Objects that no archiver has written are ignored, so they are not deleted with the history.
-    if (name.kind === "other") return;
+    if (parsed.kind === "other") return;
     const file = { key, modifiedMs };
     this.#files.push(file);
-    if (name.kind === "segment") this.#segments.push({ first: name.first, last: name.last, bytes });
-    if (name.kind === "tail") this.#tails.push({ ...file, index: name.index });
-    if (name.kind === "proof") this.#proofs.push(file);
-    if (name.kind !== "base") return;
-    const base = this.#bases.get(name.folder) ?? { index: name.index, files: [] };
-    this.#bases.set(name.folder, base);
+    if (parsed.kind === "segment")
+      this.#segments.push({ first: parsed.first, last: parsed.last, bytes });
+    if (parsed.kind === "tail") this.#tails.push({ ...file, index: parsed.index });
+    if (parsed.kind === "proof") this.#proofs.push(file);
+    if (parsed.kind !== "base") return;
+    const base = this.#bases.get(parsed.folder) ?? { index: parsed.index, files: [] };
+    this.#bases.set(parsed.folder, base);
     base.files.push(file);
   }
 

@@ -32,19 +32,21 @@ export interface ConnectionWriterOwner {
 /** Bytes that a blocked stream may write before `pump` moves on to the next one. */
 const QUANTUM_BYTES = 65_536;
 /**
- * Among the large replies, one has the "lead" and sends this many bytes while the others wait. A client can use a reply only when
- * it has all of it. This way it decodes one reply while the next is sent, instead of getting all at the end.
+ * Only one large reply sends at a time. It has the "lead", and keeps it for this many bytes while the others wait. A client can
+ * use a reply only when it has all of it, so this lets it decode one reply while the next is sent. If the replies were
+ * interleaved evenly, all would be complete only at the end.
  */
 const LEAD_BYTES = 2_097_152;
 /**
- * A lead also ends after this time. On a slow link, a service might otherwise give up on another reply that makes no progress.
+ * A lead also ends after this time. On a slow link, the other large replies would otherwise stand still for so long that the
+ * services that produce them might give up.
  */
 const LEAD_MS = 100;
 /** Bytes that one connection may send in a turn. */
 const TURN_BYTES = 1_835_008;
 /**
  * Bytes that a connection's blocked streams may send in one turn. Large replies are read and encoded while they are sent, which
- * makes turns long. A client's write to the store needs several turns, and would be delayed in each of them.
+ * makes turns long. That would delay other requests: a put, for example, needs several turns, and would wait in each of them.
  */
 const PUMP_BYTES = 262_144;
 /** Output beyond this size is pushed before the turn ends. Each push wakes the client, so this is more than `PUMP_BYTES`. */
@@ -66,7 +68,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   frameBytesMax: number = FRAME_PAYLOAD_BYTES_MAX;
   /** Whether streams must stop writing: the socket's queue is full, or the connection has sent `TURN_BYTES` in this turn. */
   congested = false;
-  /** Frames sent for which no WINDOW_UPDATE has arrived yet. More WINDOW_UPDATEs than this count as abuse. */
+  /** How many more WINDOW_UPDATEs the client may send before they count as abuse. Each frame sent to it allows one more. */
   updateCredit = 0;
   readonly #engine: Engine;
   readonly #socket: ServerSocket;
@@ -77,20 +79,22 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
    * `onWidened` adds it again.
    */
   readonly #blocked: Set<Stream> = new Set();
-  /** The id of the stream whose large reply has the lead, or 0, and what it has sent since it took the lead. */
+  /** The id of the stream whose large reply has the lead (see `LEAD_BYTES`), or 0 if none has. */
   #leadId = 0;
+  /** What that stream has sent since it took the lead. */
   #leadBytes = 0;
   #leadUntilMs = 0;
-  #dirty = false;
+  #isFlushScheduled = false;
   /** Whether a `WINDOW_PING` is not answered yet. */
   #owesPong = false;
-  #isDelayScheduled = false;
+  #isPongScheduled = false;
   #isTurnEndScheduled = false;
   /** Total bytes given to the socket. */
   #pushedBytes = 0;
-  /** How many of those had left the socket at `#takenAtMs`, which is when `sweep` last saw progress or a short queue. */
-  #takenBytes = 0;
-  #takenAtMs: number;
+  /** How many of those had left the socket at `#progressAtMs`. */
+  #progressBytes = 0;
+  /** When `sweep` last saw that the client had read something, or that little was queued. */
+  #progressAtMs: number;
   /** Callbacks of `onSent`. Each waits until the socket has sent everything up to a value of `#pushedBytes`. */
   readonly #sentCallbacks = new ByteMarks();
   /** Bytes given to the socket in this turn. The clock is read once a turn, so its time, `#turnMs`, identifies the turn. */
@@ -115,7 +119,7 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#socket = socket;
     this.#owner = owner;
     this.#pings = pings;
-    this.#takenAtMs = engine.clock.now();
+    this.#progressAtMs = engine.clock.now();
     socket.on("drain", () => {
       this.#reportSent();
       this.congested = false;
@@ -125,8 +129,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
 
   /** Flushes at the end of the turn. Call this after a write into `output`. */
   touch(): void {
-    if (this.#dirty || this.#closed) return;
-    this.#dirty = true;
+    if (this.#isFlushScheduled || this.#closed) return;
+    this.#isFlushScheduled = true;
     this.#engine.markDirty(this);
   }
 
@@ -144,13 +148,14 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     }
     this.#owesPong = true;
     if (this.#blocked.size > 0) this.touch();
-    if (this.#isDelayScheduled) return;
-    this.#isDelayScheduled = true;
+    if (this.#isPongScheduled) return;
+    this.#isPongScheduled = true;
     this.#engine.flushLater(this);
   }
 
+  /** Called by the engine some time after `flushLater`. */
   onDelayPassed(): void {
-    this.#isDelayScheduled = false;
+    this.#isPongScheduled = false;
     this.#writePong();
     if (this.output.size > 0) this.touch();
   }
@@ -160,8 +165,9 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     this.#owesPong = false;
   }
 
+  /** Called by the engine at the end of a turn in which `touch` was called. */
   flush(): void {
-    this.#dirty = false;
+    this.#isFlushScheduled = false;
     if (this.#closed) return;
     if (this.#blocked.size > 0) {
       this.pump();
@@ -169,7 +175,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
     }
     this.#push();
     const { connectionQueueBytesMax } = this.#engine.limits;
-    if (this.#unsentBytes() > QUEUE_LEEWAY * connectionQueueBytesMax) this.#owner.onSlowReader();
+    const isFarOverLimit = this.#unsentBytes() > QUEUE_LEEWAY * connectionQueueBytesMax;
+    if (isFarOverLimit) this.#owner.onSlowReader();
     else if (this.#endAfterFlush) this.#socket.end();
   }
 
@@ -208,32 +215,39 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   pump(): void {
     let hasProgressed = this.#pumpBytesLeft > 0;
     while (hasProgressed && this.#blocked.size > 0 && !this.congested) {
-      hasProgressed = false;
-      let hasLargeReplySent = false;
-      const toMoveBack: Stream[] = [];
-      for (const stream of this.#blocked) {
-        const isLargeReply = stream.isInParts;
-        // Only one large reply sends in each round: the first that can, which thereby takes or keeps the lead.
-        if (isLargeReply && hasLargeReplySent) continue;
-        const windowBefore = this.sendWindow;
-        const done = stream.gone || stream.resume(QUANTUM_BYTES);
-        const sent = windowBefore - this.sendWindow;
-        if (done || stream.sendWindow <= 0) this.#blocked.delete(stream);
-        if (done || sent > 0) hasProgressed = true;
-        this.#pumpBytesLeft -= sent;
-        if (sent === 0) continue;
-        hasLargeReplySent ||= isLargeReply;
-        const keepsPlace = isLargeReply && this.#advanceLead(stream, sent);
-        if (!keepsPlace) toMoveBack.push(stream);
+      hasProgressed = this.#pumpRound();
+      if (this.#pumpBytesLeft <= 0) {
+        // The rest waits for the next turn.
+        setImmediate(this.#pumpAgain);
+        return;
       }
-      // The served streams move to the back, while a reply that keeps the lead stays in its place. One quantum can use up a small
-      // connection window, and the next window should go to the streams that were not served.
-      for (const stream of toMoveBack) if (this.#blocked.delete(stream)) this.#blocked.add(stream);
-      if (this.#pumpBytesLeft > 0) continue;
-      // `PUMP_BYTES` are used up, so the rest waits for the next turn.
-      setImmediate(this.#pumpAgain);
-      return;
     }
+  }
+
+  /** Offers the blocked streams one quantum each. Returns whether any of them has sent something or is done. */
+  #pumpRound(): boolean {
+    let hasProgressed = false;
+    let hasLargeReplySent = false;
+    const toMoveBack: Stream[] = [];
+    for (const stream of this.#blocked) {
+      const isLargeReply = stream.isInParts;
+      // Only one large reply sends in each round: the first that can, which thereby takes or keeps the lead.
+      if (isLargeReply && hasLargeReplySent) continue;
+      const windowBefore = this.sendWindow;
+      const isDone = stream.gone || stream.resume(QUANTUM_BYTES);
+      const sentBytes = windowBefore - this.sendWindow;
+      if (isDone || stream.sendWindow <= 0) this.#blocked.delete(stream);
+      if (isDone || sentBytes > 0) hasProgressed = true;
+      this.#pumpBytesLeft -= sentBytes;
+      if (sentBytes === 0) continue;
+      hasLargeReplySent ||= isLargeReply;
+      const keepsLead = isLargeReply && this.#advanceLead(stream, sentBytes);
+      if (!keepsLead) toMoveBack.push(stream);
+    }
+    // One quantum can use up a small connection window, and the next window should go to the streams that got nothing. So the
+    // streams that have sent move to the back, except for a reply that keeps the lead.
+    for (const stream of toMoveBack) if (this.#blocked.delete(stream)) this.#blocked.add(stream);
+    return hasProgressed;
   }
 
   readonly #pumpAgain = (): void => {
@@ -255,7 +269,8 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   }
 
   onWrote(): void {
-    if (!this.#dirty) this.touch();
+    if (!this.#isFlushScheduled) this.touch();
+    // After the server has sent something, the next PING of the client does not count as abuse.
     this.#pings.excuse();
     if (this.updateCredit < UPDATE_CREDIT_MAX) this.updateCredit++;
     if (this.output.size > PUSH_BYTES) this.#push();
@@ -306,11 +321,11 @@ export class ConnectionWriter implements StreamHost, Flushable, DelayedFlush, Tu
   sweep(nowMs: number): void {
     this.#reportSent();
     const { connectionQueueBytesMax, keepaliveTimeoutMs } = this.#engine.limits;
-    const taken = this.#pushedBytes - this.#socket.writableLength;
-    if (taken !== this.#takenBytes || this.#unsentBytes() <= connectionQueueBytesMax) {
-      this.#takenBytes = taken;
-      this.#takenAtMs = nowMs;
-    } else if (nowMs - this.#takenAtMs >= keepaliveTimeoutMs) this.#owner.onSlowReader();
+    const drainedBytes = this.#pushedBytes - this.#socket.writableLength;
+    if (drainedBytes !== this.#progressBytes || this.#unsentBytes() <= connectionQueueBytesMax) {
+      this.#progressBytes = drainedBytes;
+      this.#progressAtMs = nowMs;
+    } else if (nowMs - this.#progressAtMs >= keepaliveTimeoutMs) this.#owner.onSlowReader();
   }
 
   onFinished(stream: Stream, reset: ErrorCode | null): void {

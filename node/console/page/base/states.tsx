@@ -1,4 +1,4 @@
-/** Components for data that is loading, empty, or incomplete, or that could not be read. */
+/** The console's components for data that is loading, empty, or incomplete, or that could not be read. */
 import type { ComponentChildren, VNode } from "preact";
 import { sentence } from "./format.ts";
 import { Icon, type IconName } from "./icon.tsx";
@@ -9,8 +9,8 @@ import type { Polled, ServerError } from "./server.ts";
 const GAPS_SHOWN_MAX = 2;
 
 /**
- * Shows an answer with its gaps, or else a placeholder or the error. After an error, the last answer stays, marked as out of
- * date.
+ * Renders data that the page polls from the server, followed by its gaps. Until the first data arrives, it shows a placeholder or
+ * the error. If a later poll fails, the last data stays, marked as out of date.
  */
 export function Loaded<Data extends object | null>(props: {
   readonly from: Polled<Data>;
@@ -54,6 +54,7 @@ export function Empty(props: Parent & { readonly icon: IconName; readonly title:
 
 export function Failed({ error }: { readonly error: ServerError }): VNode {
   const isDenied = error.status === 403;
+  // The icon "leases" is a padlock.
   return (
     <div class={isDenied ? "" : "failed"} role="alert">
       <Empty
