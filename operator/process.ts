@@ -43,7 +43,7 @@ export async function main(args: readonly string[]): Promise<void> {
   try {
     const credentials = new Credentials(readCredentialFlags(args, process.env), systemTime);
     const { namespace } = credentials;
-    const config = readConfig(args, { env: process.env, resolvConf: resolvConf(), namespace });
+    const config = readConfig(args, { env: process.env, resolvConf: readResolvConf(), namespace });
     await run(config, credentials);
   } catch (thrown) {
     const { code, message } = QuorateError.from(thrown);
@@ -54,7 +54,7 @@ export async function main(args: readonly string[]): Promise<void> {
 
 async function run(config: OperatorConfig, credentials: Credentials): Promise<void> {
   const logger = openLog(config.logLevel);
-  const exit = exitWithError(logger);
+  const exit = createErrorExit(logger);
   process.on("uncaughtException", (thrown) => exit("fatal error, exiting", thrown));
   process.on("unhandledRejection", (thrown) => exit("fatal error, exiting", thrown));
   const metrics = new Metrics(QUORATE_VERSION, ownCommit());
@@ -85,7 +85,8 @@ async function run(config: OperatorConfig, credentials: Credentials): Promise<vo
 
 type Exit = (message: string, thrown: unknown) => never;
 
-function exitWithError(logger: Logger): Exit {
+/** Returns a function that logs an error and ends the process. */
+function createErrorExit(logger: Logger): Exit {
   return (message, thrown) => {
     const { message: reason, stack } = QuorateError.from(thrown);
     logger.error({ reason, stack }, message);
@@ -105,11 +106,11 @@ function stopOnSignals(
     if (stopping) exit("second signal received, exiting at once", new Error(signal));
     stopping = true;
     logger.info({ signal }, "stopping");
-    const late = setTimeout(
+    const stopTimer = setTimeout(
       () => exit("shutdown took too long, exiting", new Error(signal)),
       STOP_MS_MAX,
     );
-    late.unref();
+    stopTimer.unref();
     operator
       .stop()
       .then(() => credentials.close())
@@ -125,7 +126,8 @@ function stopOnSignals(
   process.on("SIGINT", stop);
 }
 
-function resolvConf(): string {
+/** Returns the text of /etc/resolv.conf, which tells the cluster's DNS domain, or an empty string if it cannot be read. */
+function readResolvConf(): string {
   try {
     return readFileSync("/etc/resolv.conf", "utf8");
   } catch {

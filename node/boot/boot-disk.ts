@@ -13,19 +13,22 @@ import { readForceRequest } from "./force-request.ts";
 /** Returns the state of the data directory. Throws "configuration" or "corruption" if the directory cannot be read. */
 export function readBootDisk(dataDir: DataDir, pod: Omit<Surroundings, "peers">): BootDisk {
   dataDir.checkFormat();
-  // Once the member has begun to force a new cluster, it finishes that, whatever the boot file says now. So the identity in the
-  // new cluster counts, and the member has no peers.
-  const forced = dataDir.hasMember ? readForceRequest(dataDir) : null;
-  const peers = dataDir.hasMember && forced === null ? readPeers(dataDir) : [];
+  // A force request on the disk means that the member has begun to force a new cluster. It finishes that, whatever the boot file
+  // says now. So its identity in the new cluster counts, and it has no peers.
+  const forceRequest = dataDir.hasMember ? readForceRequest(dataDir) : null;
+  const peers = dataDir.hasMember && forceRequest === null ? readPeers(dataDir) : [];
   return {
-    identity: dataDir.hasMember ? (forced?.identity ?? dataDir.readIdentity()) : null,
+    identity: dataDir.hasMember ? (forceRequest?.identity ?? dataDir.readIdentity()) : null,
     copyOf: findOriginal({ ...pod, peers }),
     removed: dataDir.isRemoved,
     foreign: dataDir.hasMember ? null : foreignReason(dataDir),
   };
 }
 
-/** Returns the text of /etc/hosts, or an empty string if the file cannot be read. */
+/**
+ * Returns the text of /etc/hosts, or an empty string if the file cannot be read. The kubelet writes the pod's true name there,
+ * which reveals a pod that was copied from another namespace.
+ */
 export function readHosts(): string {
   try {
     return readFileSync("/etc/hosts", "utf8");
@@ -34,6 +37,7 @@ export function readHosts(): string {
   }
 }
 
+/** Returns why no member may be created in the directory, such as an unfinished restore or another program's files, or null. */
 function foreignReason(dataDir: DataDir): string | null {
   try {
     refuseUnfinishedRestore(dataDir);
@@ -44,7 +48,7 @@ function foreignReason(dataDir: DataDir): string | null {
   }
 }
 
-/** Returns the last index and term in a stopped member's log. Both are null if the log is damaged. */
+/** Returns the last index and term in a stopped member's log, for its report at `/boot`. Both are null if the log is damaged. */
 export function readProgress(dataDir: DataDir, identity: Identity): Progress {
   try {
     const { map } = recoverReadOnly(new ReadOnlyDevice(dataDir.wal), identity);

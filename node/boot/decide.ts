@@ -1,10 +1,15 @@
 /**
- * Decides from the operator's boot file and the disk what a member may do. Pure.
+ * Decides whether a member that the operator runs may start, and how. The inputs are the state of the member's disk, and the boot
+ * file that the operator writes for the member (src/api/boot.ts). Pure.
  *
- * The file's ticket permits the member to create a cluster, to join one, or to force a new one from its data alone. Each ticket
- * has a unique nonce. The file's fence says with which data the member may run. A member with other data is fenced, and serves
- * nothing. An incarnation is a number that the operator raises each time that it recovers the cluster. The disk stores that
- * number as `fenceIncarnation`.
+ * A boot file may have two parts:
+ * - The ticket permits one start that creates a cluster, joins one, or forces a new one from this member's data alone. Each
+ *   ticket has a unique nonce. The disk stores the nonce of the last ticket that it used as `usedNonce`.
+ * - The fence says which incarnation, cluster ID, and member ID the data on the disk must have. A member with other data is
+ *   fenced, and serves nothing.
+ *
+ * An incarnation is a number that the operator raises each time that it recovers the cluster. The disk stores that number as
+ * `fenceIncarnation`.
  */
 import type { BootFence, BootFile, BootTicket } from "../../src/api/boot.ts";
 import { unreachable } from "../../src/base/assert.ts";
@@ -51,9 +56,9 @@ export function decideBoot(file: BootFile, disk: BootDisk): BootDecision {
   // A copy may force a new cluster, because that cluster gets a new ID and cannot disturb the original.
   if (copyReason !== null && decision.kind !== "forceNew")
     return { kind: "fenced", reason: copyReason };
-  return file.fencedByUser === true && decision.kind === "start"
-    ? { kind: "fenced", reason: BY_USER, byUser: true }
-    : decision;
+  if (file.fencedByUser === true && decision.kind === "start")
+    return { kind: "fenced", reason: BY_USER, byUser: true };
+  return decision;
 }
 
 /** Decides for an empty disk. `obstacle` is a reason why no member may be created on the disk, or null. */
@@ -68,9 +73,11 @@ function decideEmpty({ ticket, fence }: BootFile, obstacle: string | null): Boot
   }
   switch (ticket.mode) {
     case "bootstrap": {
-      const known = ticket.clusterId ?? fence?.clusterId ?? null;
-      if (known === null) return { kind: "bootstrap", ticket };
-      return wait(`the ticket would create a cluster, but cluster ${known} exists already`);
+      const existingClusterId = ticket.clusterId ?? fence?.clusterId ?? null;
+      if (existingClusterId === null) return { kind: "bootstrap", ticket };
+      return wait(
+        `the ticket would create a cluster, but cluster ${existingClusterId} exists already`,
+      );
     }
     case "join":
       return { kind: "join", ticket, memberId: fence?.memberId ?? null };
@@ -82,56 +89,63 @@ function decideEmpty({ ticket, fence }: BootFile, obstacle: string | null): Boot
 }
 
 /** Decides for a disk that has data. A ticket that this disk has already used permits nothing. */
-function decideWithData({ ticket, fence }: BootFile, own: Identity): BootDecision {
-  const unusedTicket = ticket !== null && ticket.nonce !== own.usedNonce ? ticket : null;
-  // The nonce alone does not prove that a ticket is new: the disk remembers only the last nonce, so a stale file may have an
-  // older one. But a stale file never has a higher incarnation than the disk.
-  if (unusedTicket?.mode === "forceNew" && unusedTicket.incarnation > own.fenceIncarnation)
-    return decideForceNew(unusedTicket, fence, own);
-  // Any other unused ticket permits nothing either. It does name an incarnation and a cluster, so it is checked like a fence.
+function decideWithData({ ticket, fence }: BootFile, identity: Identity): BootDecision {
+  const unusedTicket = ticket !== null && ticket.nonce !== identity.usedNonce ? ticket : null;
+  // A ticket that looks unused may be an old one. If the disk has used ticket A and then ticket B, it remembers only B's nonce,
+  // and a stale file may still have A. So a `forceNew` ticket also needs a higher incarnation than the disk's, which A never has.
+  if (unusedTicket?.mode === "forceNew" && unusedTicket.incarnation > identity.fenceIncarnation)
+    return decideForceNew(unusedTicket, fence, identity);
+  // With data on the disk, no other ticket is carried out. But an unused one names an incarnation and a cluster, so the disk must
+  // match it like a fence.
   const ticketReason =
-    unusedTicket === null ? null : fenceError({ ...unusedTicket, memberId: null }, own);
+    unusedTicket === null ? null : fenceMismatch({ ...unusedTicket, memberId: null }, identity);
   // If this disk has used the file's `forceNew` ticket, it has a new cluster id. The fence in the same file cannot have that id
   // yet, so its cluster id is not checked.
-  const hasForced = ticket !== null && unusedTicket === null && ticket.mode === "forceNew";
+  const hasUsedForceNew = ticket !== null && unusedTicket === null && ticket.mode === "forceNew";
   const fenceReason =
-    fence === null ? null : fenceError(hasForced ? { ...fence, clusterId: null } : fence, own);
+    fence === null
+      ? null
+      : fenceMismatch(hasUsedForceNew ? { ...fence, clusterId: null } : fence, identity);
   const reason = ticketReason ?? fenceReason;
   return reason === null ? { kind: "start" } : { kind: "fenced", reason };
 }
 
 /** Allows a new `forceNew` ticket if it is meant for this disk, and is not older than the fence. */
-function decideForceNew(ticket: BootTicket, fence: BootFile["fence"], own: Identity): BootDecision {
+function decideForceNew(
+  ticket: BootTicket,
+  fence: BootFile["fence"],
+  identity: Identity,
+): BootDecision {
   const reason =
-    clusterError(ticket.clusterId, own) ??
-    memberError(fence?.memberId, own) ??
-    incarnationError(fence?.incarnation ?? LOWEST_INCARNATION, ticket.incarnation);
+    clusterMismatch(ticket.clusterId, identity) ??
+    memberMismatch(fence?.memberId, identity) ??
+    incarnationMismatch(fence?.incarnation ?? LOWEST_INCARNATION, ticket.incarnation);
   return reason === null ? { kind: "forceNew", ticket } : { kind: "fenced", reason };
 }
 
 /**
  * Returns why the fence excludes this disk, or null. A fence with a lower incarnation than the disk's is stale, and is ignored.
  */
-function fenceError(fence: BootFence, own: Identity): string | null {
-  if (fence.incarnation < own.fenceIncarnation) return null;
+function fenceMismatch(fence: BootFence, identity: Identity): string | null {
+  if (fence.incarnation < identity.fenceIncarnation) return null;
   return (
-    incarnationError(fence.incarnation, own.fenceIncarnation) ??
-    clusterError(fence.clusterId, own) ??
-    memberError(fence.memberId, own)
+    incarnationMismatch(fence.incarnation, identity.fenceIncarnation) ??
+    clusterMismatch(fence.clusterId, identity) ??
+    memberMismatch(fence.memberId, identity)
   );
 }
 
-function incarnationError(wanted: number, reached: number): string | null {
-  if (wanted <= reached) return null;
-  return `the cluster was recovered without this disk: the disk has incarnation ${reached}, but the cluster has ${wanted}`;
+function incarnationMismatch(wanted: number, actual: number): string | null {
+  if (wanted <= actual) return null;
+  return `the cluster was recovered without this disk: the disk has incarnation ${actual}, but the cluster has ${wanted}`;
 }
 
-function clusterError(wanted: string | null, { clusterId }: Identity): string | null {
+function clusterMismatch(wanted: string | null, { clusterId }: Identity): string | null {
   if (wanted === null || BigInt(`0x${wanted}`) === clusterId) return null;
   return `this disk belongs to cluster ${clusterId.toString(16)}, not to ${wanted}`;
 }
 
-function memberError(wanted: string | null | undefined, { memberId }: Identity): string | null {
+function memberMismatch(wanted: string | null | undefined, { memberId }: Identity): string | null {
   if (wanted === null || wanted === undefined || BigInt(`0x${wanted}`) === memberId) return null;
   return `this disk belongs to member ${memberId.toString(16)}, which member ${wanted} has replaced`;
 }

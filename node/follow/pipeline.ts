@@ -1,4 +1,7 @@
-/** Proposes the changes of the followed cluster in order, without waiting for each command to be applied. */
+/**
+ * Writes the changes of a followed cluster to this cluster's log, as a standby, a read replica, or a live migration does. The
+ * changes arrive as commands, which are proposed in order, without waiting for each one to be applied.
+ */
 import { toError } from "../../src/api/api-errors.ts";
 import { deferred, type Deferred } from "../../src/base/deferred.ts";
 import { QuorateError } from "../../src/base/errors.ts";
@@ -14,17 +17,19 @@ const COMMANDS_MAX = 4_000;
 const BYTES_MAX = 8 * 1024 * 1024;
 
 export class Pipeline implements FollowedLog {
+  /** Called once the followed cluster has begun to send its changes. */
   readonly onReading: () => void;
   readonly #context: Pick<Replica, "loop" | "requestIds">;
-  #commands = 0;
-  #bytes = 0;
+  #pendingCommands = 0;
+  #pendingBytes = 0;
   #failure: QuorateError | null = null;
-  #change: Deferred<void> | null = null;
+  #nextProgress: Deferred<void> | null = null;
   readonly #failed: Deferred<never> = deferred();
 
   constructor(context: Pick<Replica, "loop" | "requestIds">, onReading: () => void) {
     this.#context = context;
     this.onReading = onReading;
+    // Prevents an unhandled rejection if nothing waits for `failed`.
     this.#failed.promise.catch(() => {});
   }
 
@@ -35,7 +40,7 @@ export class Pipeline implements FollowedLog {
 
   async add(commands: readonly FollowedCommand[]): Promise<void> {
     for (const command of commands) {
-      while (this.#failure === null && this.#isFull()) await this.#changed();
+      while (this.#failure === null && this.#isFull()) await this.#waitForProgress();
       if (this.#failure !== null) throw this.#failure;
       this.#propose(command);
     }
@@ -45,13 +50,13 @@ export class Pipeline implements FollowedLog {
   async until(isDone: () => boolean): Promise<void> {
     while (!isDone()) {
       if (this.#failure !== null) throw this.#failure;
-      await this.#changed();
+      await this.#waitForProgress();
     }
   }
 
   /** Resolves once all commands are applied. */
   async drain(): Promise<void> {
-    await this.until(() => this.#commands === 0);
+    await this.until(() => this.#pendingCommands === 0);
   }
 
   /** Releases everything that waits. Commands that were proposed may still be applied. */
@@ -60,28 +65,28 @@ export class Pipeline implements FollowedLog {
   }
 
   /** Resolves when the next command is applied or has failed. */
-  #changed(): Promise<void> {
-    this.#change ??= deferred();
-    return this.#change.promise;
+  #waitForProgress(): Promise<void> {
+    this.#nextProgress ??= deferred();
+    return this.#nextProgress.promise;
   }
 
   #isFull(): boolean {
-    return this.#commands >= COMMANDS_MAX || this.#bytes >= BYTES_MAX;
+    return this.#pendingCommands >= COMMANDS_MAX || this.#pendingBytes >= BYTES_MAX;
   }
 
   #propose({ field, body }: FollowedCommand): void {
     const { loop, requestIds } = this.#context;
     const sequence = requestIds.next();
     const data = encodeCommand(requestIds.prefix, sequence, field, body, INTERNAL_ORIGIN);
-    this.#commands++;
-    this.#bytes += data.length;
+    this.#pendingCommands++;
+    this.#pendingBytes += data.length;
     loop.propose({
       sequence,
       kind: EntryKind.normal,
       data,
       sentAtMs: -1,
       index: 0,
-      // These commands may be held back like clients' writes. They take the place of those writes while the cluster follows.
+      // While the cluster follows, these commands take the place of clients' writes. So they too wait for the proposal budget.
       mayWait: true,
       onReply: (reply) => this.#onSettled(data.length, reply),
       onFailure: (failure) => {
@@ -92,8 +97,8 @@ export class Pipeline implements FollowedLog {
   }
 
   #onSettled(bytes: number, reply: Reply | null): void {
-    this.#commands--;
-    this.#bytes -= bytes;
+    this.#pendingCommands--;
+    this.#pendingBytes -= bytes;
     if (reply?.kind === "error") this.#fail(toError(reply.error));
     this.#wake();
   }
@@ -105,7 +110,7 @@ export class Pipeline implements FollowedLog {
   }
 
   #wake(): void {
-    this.#change?.resolve();
-    this.#change = null;
+    this.#nextProgress?.resolve();
+    this.#nextProgress = null;
   }
 }

@@ -1,10 +1,13 @@
-/** The plain HTTP routes of a member, which answer to GET and HEAD. The JSON gateway adds a route for each RPC. */
+/**
+ * Lists the plain HTTP routes of a member, which answer to GET and HEAD. docs/reference/routes.md is generated from this list,
+ * and the servers use it to recognize unknown paths. The routes of the JSON gateway, one for each RPC, are not listed here.
+ */
 import { NOT_FOUND } from "../../src/grpc/http-exchange.ts";
 import type { HttpResponse } from "../../src/grpc/service.ts";
 
 export interface Route {
   readonly path: string;
-  /** One line for the reference. */
+  /** The route's description in docs/reference/routes.md. */
   readonly help: string;
   /** What each status means. Any route may also answer 404 for other paths, and 405 for other methods. */
   readonly statuses: Readonly<Record<number, string>>;
@@ -71,11 +74,11 @@ export const PROFILE_ROUTES: Readonly<Record<"cpu" | "heap", Route>> = {
   },
 };
 
-const NAMES: ReadonlySet<string> = new Set(ROUTES.map(({ path }) => path.slice(1)));
+const ROUTE_NAMES: ReadonlySet<string> = new Set(ROUTES.map(({ path }) => path.slice(1)));
 
-/** Whether `first`, the first segment of a path, is the name of a route. */
-export function isRoute(first: string): boolean {
-  return NAMES.has(first);
+/** Whether the first segment of a path, such as `readyz` in `/readyz/non_learner`, is the name of a route. */
+export function isRoute(firstSegment: string): boolean {
+  return ROUTE_NAMES.has(firstSegment);
 }
 
 const GUIDE = `

@@ -71,8 +71,8 @@ export class LogRetention {
   tick(nowMs: number): void {
     const { buffer } = this.#machine();
     this.#nowMs = nowMs;
-    // `wal.full` means that there is no space for the next WAL file. Do not wait until appends stall for lack of that file:
-    // writes are already rejected, so that may never happen.
+    // `wal.full` means that there is no space for the next WAL file. That counts as a full disk, even if the current file still
+    // has room. Writes are rejected in this state, so the current file may never fill up.
     this.#isDiskFull = this.#disk.isFull || this.#wal.full;
     this.#release();
     if (!this.#isDiskFull) this.#checkpoints.tick(nowMs);
@@ -81,7 +81,9 @@ export class LogRetention {
     if (!this.#wal.full || nowMs - this.#retriedAtMs < RETRY_MS) return;
     this.#retriedAtMs = nowMs;
     this.#wal.retryAllocation();
-    if (buffer.committedIndex > buffer.durableIndex) void this.#flush();
+    // This is not Raft's commit index. `committedIndex` is the last entry that was written to the store.
+    const hasUnsyncedEntries = buffer.committedIndex > buffer.durableIndex;
+    if (hasUnsyncedEntries) void this.#flush();
   }
 
   /** Waits for a flush or checkpoint in progress. */
@@ -113,7 +115,7 @@ export class LogRetention {
     const firstForReaders = this.#firstForReaders(durableIndex);
     const firstNeeded = Math.min(durableIndex, firstForFollowers, firstForReaders);
     if (firstNeeded > this.#wal.firstIndex()) this.#wal.release(firstNeeded as Index);
-    // Also release what only followers and readers need, until the log fits its size limit.
+    // While the log is above its size limit, also release what only followers and readers need, but never beyond `durableIndex`.
     const sizeLimit = this.#isDiskFull ? 0 : this.#bytesMax;
     this.#wal.release(durableIndex as Index, sizeLimit);
   }

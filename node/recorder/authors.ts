@@ -1,9 +1,11 @@
 /**
- * Records who made each version in the store. The member notes the author when it applies an entry, and saves the record once a
- * second in the background. The record is not replicated, so a member has no authors for revisions that it got in a snapshot.
+ * Records who made each version in the store, so that users can see who changed a key. The member notes the author when it
+ * applies an entry, and saves the record to a file once a second in the background. The record is not replicated, so a member has
+ * no authors for revisions that it got in a snapshot.
  *
- * The record consists of runs, which are ranges of revisions with the same author, and of a bounded list of the authors' names.
- * From time to time, the member drops the runs of which the store has no version left, and the names that only those runs used.
+ * The record consists of runs and of a bounded list of the authors' names. In this file, a run is a range of revisions with the
+ * same author, and not a start of the process. From time to time, the member drops the runs of which the store has no version
+ * left, and the names that only those runs used.
  *
  * After a crash, replaying the log notes the missing authors again, except for revisions that the store had already made durable.
  * So the file is synced whenever the store is flushed. A crash may still lose the last authors, because nothing waits for that
@@ -20,8 +22,12 @@ import {
 import { AuthorRuns } from "./author-runs.ts";
 import { findKept, type KeptLimits, type VersionIndex } from "./kept-stretches.ts";
 
-/** These limits plus `GROWTH_RUNS` stay below `RUNS_MAX`, which leaves room for new writes while runs are being dropped. */
-const KEPT: KeptLimits = { recentMin: 1, recentMax: 512 * 1024, oldMax: 512 * 1024 };
+/**
+ * How many runs a drop keeps. Recent runs are those since the last compaction, and old runs are earlier ones of which the store
+ * still has a version. Together with `GROWTH_RUNS`, that makes at most 1,280 Ki runs. `AuthorRuns` holds 1,536 Ki (`RUNS_MAX`),
+ * which leaves room for the writes that arrive during a drop.
+ */
+const KEPT_RUNS: KeptLimits = { recentMin: 1, recentMax: 512 * 1024, oldMax: 512 * 1024 };
 /** Runs are dropped only after this many new ones, because dropping them walks the whole key index. */
 const GROWTH_RUNS = 256 * 1024;
 /** The pause in seconds after a failed save, and between two drops whose purpose is to make room for names. */
@@ -38,6 +44,7 @@ export class Authors {
   readonly #file: AuthorFile;
   readonly #logger: Logger;
   #runs: AuthorRuns;
+  /** The applied log index as of the last save, and as of the last save that was also synced. */
   #savedIndex = 0;
   #syncedIndex = 0;
   #wantsSync = false;
@@ -73,9 +80,10 @@ export class Authors {
     return this.#runs.find(revision);
   }
 
+  /** Called for each revision that is applied. `author` is null if it is unknown. */
   note(revision: number, author: ChangeAuthor | null): void {
     if (revision <= this.#runs.end) {
-      // Only a store with another history repeats a revision.
+      // The record has this revision or a later one already. So it describes another history than the store's, and is discarded.
       this.#runs = new AuthorRuns();
       this.#file.invalidate();
     }
@@ -115,8 +123,9 @@ export class Authors {
   }
 
   /**
-   * Whether entries were applied since the last save. Entries without a revision count too, so that the log can still confirm the
-   * file after it has released older entries.
+   * Whether entries were applied since the last save, or since the last sync if one is wanted. Entries that made no revision
+   * count too. Each save names the last applied entry, and a restart trusts the file only if that entry's term agrees with the
+   * log. That entry must therefore stay recent, because the log releases old ones.
    */
   #isSaveDue({ appliedIndex }: Applied): boolean {
     const doneIndex = this.#wantsSync ? this.#syncedIndex : this.#savedIndex;
@@ -125,12 +134,12 @@ export class Authors {
 
   /** Never rejects: the member works without the file. */
   async #save({ appliedIndex, appliedTerm }: Applied): Promise<void> {
-    const syncs = this.#wantsSync;
+    const shouldSync = this.#wantsSync;
     this.#wantsSync = false;
     try {
-      await this.#file.save(this.#runs, { appliedIndex, appliedTerm }, syncs);
+      await this.#file.save(this.#runs, { appliedIndex, appliedTerm }, shouldSync);
       this.#savedIndex = appliedIndex;
-      if (syncs) this.#syncedIndex = appliedIndex;
+      if (shouldSync) this.#syncedIndex = appliedIndex;
       this.#failedAtTick = null;
     } catch (error) {
       if (this.#failedAtTick === null)
@@ -148,16 +157,17 @@ export class Authors {
     return this.#runs.isShortOfNames && mayFreeNames;
   }
 
+  /** Drops the runs that are no longer needed. `findKept` resolves to null if there is nothing to drop. */
   async #drop(store: VersionIndex): Promise<void> {
     const runs = this.#runs;
     const { compactRevision } = store;
     const { count } = runs;
-    const kept = await findKept(store, runs, KEPT);
-    const left = kept === null ? count : kept.old.length + count - kept.recentFrom;
-    // The next drop is due `GROWTH_RUNS` above the count that is noted here. Cap that count, because the threshold could
-    // otherwise exceed `RUNS_MAX` and never be reached.
-    const limit = KEPT.recentMax + KEPT.oldMax;
-    this.#lastDrop = { runs: Math.min(left, limit), tick: this.#ticks, compactRevision };
+    const kept = await findKept(store, runs, KEPT_RUNS);
+    const remainingRuns = kept === null ? count : kept.old.length + count - kept.recentFrom;
+    // The next drop is due once there are `#lastDrop.runs + GROWTH_RUNS` runs. The limit keeps that sum below `RUNS_MAX`, beyond
+    // which the number of runs never grows.
+    const limit = KEPT_RUNS.recentMax + KEPT_RUNS.oldMax;
+    this.#lastDrop = { runs: Math.min(remainingRuns, limit), tick: this.#ticks, compactRevision };
     if (kept === null) return;
     runs.keep(kept);
     this.#file.invalidate();

@@ -1,4 +1,7 @@
-/** Limits that the operating system sets for this process. */
+/**
+ * Reads the limits that the operating system sets for this process, and divides its file descriptors between connections and
+ * files.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
@@ -12,10 +15,13 @@ const RESERVED_DESCRIPTORS = 150;
  * and about half of that after it was rewritten to free the space of deleted values.
  */
 const QUOTA_BYTES_PER_FILE = 8 * 1024 * 1024;
-/** Value files get at most this share of the other descriptors, since the store may never reach its quota. */
+/**
+ * Of the descriptors beyond `RESERVED_DESCRIPTORS`, at most this share is set aside for value files, since the store may never
+ * reach its quota.
+ */
 const VALUE_FILE_SHARE_MAX = 1 / 4;
 
-/** Reads a soft limit of the process; 0 on systems without /proc. */
+/** Reads a soft limit of the process by its name in /proc/self/limits, such as "Max open files"; 0 on systems without /proc. */
 export function limitOf(name: string): number {
   return fromProc(() => {
     const limits = readFileSync("/proc/self/limits", "utf8");
@@ -31,16 +37,23 @@ export function openFiles(): number {
 }
 
 /**
- * Returns how many connections a server may have: `most`, or fewer if the process may open few files. A member that has no
- * descriptors left for its files has to stop. So descriptors are reserved for value files that do not exist yet, because
- * connections are not closed when the store grows. `descriptors` is 0 if the limit is unknown.
+ * Returns how many connections a server may have: `connectionsMax`, or fewer if the process may open few files. `descriptors` is
+ * the limit on open files, or 0 if it is unknown.
+ *
+ * A member that cannot open its files has to stop, and connections are not closed when the store grows. So descriptors are also
+ * set aside for the value files that do not exist yet. With 1,024 descriptors and a quota of 1 GiB, 150 are reserved, 128 are for
+ * value files, and 746 remain for connections.
  */
-export function connectionsFor(most: number, descriptors: number, quotaBytes: number): number {
-  if (descriptors === 0) return most;
-  const shared = descriptors - RESERVED_DESCRIPTORS;
-  const valueFiles = Math.min(quotaBytes / QUOTA_BYTES_PER_FILE, shared * VALUE_FILE_SHARE_MAX);
+export function connectionsFor(
+  connectionsMax: number,
+  descriptors: number,
+  quotaBytes: number,
+): number {
+  if (descriptors === 0) return connectionsMax;
+  const unreserved = descriptors - RESERVED_DESCRIPTORS;
+  const valueFiles = Math.min(quotaBytes / QUOTA_BYTES_PER_FILE, unreserved * VALUE_FILE_SHARE_MAX);
   // Even under a very low limit, connections get half of the descriptors.
-  return Math.min(most, Math.floor(Math.max(shared - valueFiles, descriptors / 2)));
+  return Math.min(connectionsMax, Math.floor(Math.max(unreserved - valueFiles, descriptors / 2)));
 }
 
 /** The lowest limit on open files at which `connectionsFor` leaves enough for a store that fills its quota. */
@@ -49,8 +62,8 @@ export function descriptorsFor(quotaBytes: number): number {
 }
 
 /**
- * Returns the memory limit of the process's own control group (version 1 or 2), or its soft limit or `ulimit -d` if that is
- * lower. Each call reads the limit again. Returns null if there is none below the machine's memory; libuv then reports 0 or the
+ * Returns the lowest of these memory limits: the hard and the soft limit of the process's own control group (version 1 or 2), and
+ * `ulimit -d`. Each call reads them again. Returns null if there is none below the machine's memory; libuv then reports 0 or the
  * largest 64-bit number.
  */
 export function memoryLimitBytes(): number | null {

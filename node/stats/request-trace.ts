@@ -1,5 +1,6 @@
 /**
- * Tells in which phase a request spent its time. Computed only for slow requests, from times that are recorded anyway.
+ * Splits the duration of a slow request into phases, to tell where the time went. The phases are computed afterward, from times
+ * that are recorded anyway, such as the `Timeline` of when log entries were appended, durable, committed, and applied.
  */
 import type { Timeline } from "./log-timeline.ts";
 
@@ -73,6 +74,7 @@ export function writePhases(
   return {
     queue: sent - startMs,
     log: durable - appended,
+    // Replication has two parts: before this member appended the entry, and after it had made the entry durable.
     replicate: appended - sent + (committed - durable),
     apply: applied - committed,
     respond: endMs - applied,
@@ -96,9 +98,9 @@ export function readPhases(times: ReadTimes | null, startMs: number, endMs: numb
 /** Returns the phase that took the longest, or the first of several equal ones. */
 export function longestPhase(phases: Phases): Phase {
   let longest: Phase = "handle";
-  let most = -1;
+  let longestMs = -1;
   for (const [phase, ms] of Object.entries(phases)) {
-    if (ms > most) [longest, most] = [phase as Phase, ms];
+    if (ms > longestMs) [longest, longestMs] = [phase as Phase, ms];
   }
   return longest;
 }

@@ -15,27 +15,34 @@ const SHORT_BYTES = 24;
 const APART_BYTES_MIN = 16 * 1024;
 
 /** The bytes of a field that is kept apart. */
-interface Apart {
+interface ApartField {
   readonly bytes: Uint8Array;
   /** How many bytes of the buffer follow these in the message. They were written earlier, since the writer goes backwards. */
   readonly bytesAfter: number;
 }
 
 const U32 = 0x1_0000_0000;
-/** Scratch memory that splits a bigint into two halves of 32 bits. */
+/** Two views of the same 8 bytes. A bigint that is stored in `signed` can be read from `words` as two halves of 32 bits. */
 const words = new Uint32Array(2);
 const signed = new BigInt64Array(words.buffer);
 /** The positions of the two halves in `words`, which depend on the machine's byte order. */
 const LOW = new Uint8Array(new Uint16Array([1]).buffer)[0] === 1 ? 0 : 1;
 const HIGH = 1 - LOW;
 
-/** Callers write fields from the highest number down. A `tag` is field number * 8 + wire type. */
+/**
+ * Callers write fields from the highest number down. A `tag` is field number * 8 + wire type.
+ *
+ * A tag takes at most 5 bytes, and any other varint at most 10. So the methods make sure of 6 free bytes for a bool with its tag,
+ * and of 16 for a number or a length with its tag.
+ */
 export class Writer {
   #buffer: Buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
   /** The bytes written so far are #buffer[#at, length). */
   #at = INITIAL_BYTES;
+  /** Fields of at least this length are kept apart. Infinite unless `gather` was called. */
   #apartBytesMin = Number.POSITIVE_INFINITY;
-  #apart: Apart[] = [];
+  /** The fields that are kept apart, in the order in which they were written. `#apartBytes` is their total length. */
+  #apartFields: ApartField[] = [];
   #apartBytes = 0;
 
   get size(): number {
@@ -47,7 +54,7 @@ export class Writer {
     if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BYTES);
     this.#at = this.#buffer.length;
     this.#apartBytesMin = Number.POSITIVE_INFINITY;
-    if (this.#apart.length > 0) this.#apart = [];
+    if (this.#apartFields.length > 0) this.#apartFields = [];
     this.#apartBytes = 0;
   }
 
@@ -61,7 +68,7 @@ export class Writer {
 
   /** Whether everything was copied, so that `finish` returns the message. */
   get isWhole(): boolean {
-    return this.#apart.length === 0;
+    return this.#apartFields.length === 0;
   }
 
   /** Returns the message in parts. Unlike the result of `finish`, they stay valid when the writer is reused. */
@@ -69,7 +76,7 @@ export class Writer {
     const copied = Buffer.from(this.#buffer.subarray(this.#at));
     const parts: Uint8Array[] = [];
     let from = 0;
-    for (const { bytes, bytesAfter } of this.#apart.toReversed()) {
+    for (const { bytes, bytesAfter } of this.#apartFields.toReversed()) {
       const end = copied.length - bytesAfter;
       parts.push(copied.subarray(from, end), bytes);
       from = end;
@@ -87,7 +94,7 @@ export class Writer {
   raw(bytes: Uint8Array): void {
     const { length } = bytes;
     if (length >= this.#apartBytesMin) {
-      this.#apart.push({ bytes, bytesAfter: this.#buffer.length - this.#at });
+      this.#apartFields.push({ bytes, bytesAfter: this.#buffer.length - this.#at });
       this.#apartBytes += length;
       return;
     }
@@ -106,7 +113,7 @@ export class Writer {
   }
 
   string(tag: number, text: string): void {
-    const before = this.size;
+    const sizeBefore = this.size;
     const { length } = text;
     // A UTF-16 unit takes at most three bytes of UTF-8.
     if (this.#at < length * 3) this.#grow(length * 3);
@@ -115,12 +122,15 @@ export class Writer {
       this.#buffer.write(text, this.#at - size, size);
       this.#at -= size;
     }
-    this.#lengthAndTag(this.size - before, tag);
+    this.#lengthAndTag(this.size - sizeBefore, tag);
   }
 
-  /** Writes the length and the tag of everything that was written since `size` was `before`. */
-  wrap(tag: number, before: number): void {
-    this.#lengthAndTag(this.size - before, tag);
+  /**
+   * Turns what was just written into a nested message or a packed field, by writing its length and tag. `sizeBefore` is the value
+   * that `size` had before the content was written.
+   */
+  wrap(tag: number, sizeBefore: number): void {
+    this.#lengthAndTag(this.size - sizeBefore, tag);
   }
 
   bool(tag: number, value: boolean): void {

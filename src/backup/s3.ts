@@ -66,15 +66,16 @@ export interface S3Credentials {
 /** Other stores ignore the region, but signatures require one. */
 const DEFAULT_REGION = "us-east-1";
 /** The names under which an object's metadata records the backup that owns the object, and the `put` call that wrote it. */
-const OWNER = "quorate-backup";
-const WRITE_ID = "quorate-write";
+const OWNER_METADATA = "quorate-backup";
+const WRITE_ID_METADATA = "quorate-write";
 /** The prefix of a page token that this driver has made itself (see `list`). The last key of the previous page follows it. */
-const AFTER = "\0";
+const OWN_TOKEN_PREFIX = "\0";
 const CRC32: S3.ChecksumAlgorithm = "CRC32";
 const DAY_MS = 86_400_000;
 
 type Sdk = typeof S3;
 
+/** Where a new object goes, and how it is stored. Uploads in one request and multipart uploads share these parameters. */
 interface Target extends Pick<
   S3.CreateMultipartUploadRequest,
   | "Metadata"
@@ -165,8 +166,8 @@ class S3Driver implements StoreDriver {
     return {
       key,
       bytes: found.ContentLength ?? 0,
-      owner: found.Metadata?.[OWNER] ?? null,
-      writeId: found.Metadata?.[WRITE_ID] ?? null,
+      owner: found.Metadata?.[OWNER_METADATA] ?? null,
+      writeId: found.Metadata?.[WRITE_ID_METADATA] ?? null,
       modifiedMs: found.LastModified?.getTime() ?? null,
     };
   }
@@ -183,7 +184,8 @@ class S3Driver implements StoreDriver {
       MaxKeys: objectsMax,
     };
     // `Marker` is the key after which version 1 continues; null if version 2 is used.
-    const Marker = token?.startsWith(AFTER) === true ? token.slice(AFTER.length) : null;
+    const Marker =
+      token?.startsWith(OWN_TOKEN_PREFIX) === true ? token.slice(OWN_TOKEN_PREFIX.length) : null;
     const page: S3.ListObjectsV2Output =
       Marker === null
         ? await this.#client.send(
@@ -200,10 +202,10 @@ class S3Driver implements StoreDriver {
       owner: null,
       modifiedMs: LastModified?.getTime() ?? null,
     }));
-    const ownToken = `${AFTER}${objects.at(-1)?.key ?? Marker ?? ""}`;
+    const afterLastKeyToken = `${OWN_TOKEN_PREFIX}${objects.at(-1)?.key ?? Marker ?? ""}`;
     return {
       objects,
-      next: page.IsTruncated === true ? page.NextContinuationToken || ownToken : null,
+      next: page.IsTruncated === true ? page.NextContinuationToken || afterLastKeyToken : null,
     };
   }
 
@@ -219,7 +221,7 @@ class S3Driver implements StoreDriver {
 
   upload(Key: string, { owner, writeId }: Marks): Upload {
     const { bucket: Bucket, objects } = this.#settings;
-    const Metadata = { [OWNER]: owner, [WRITE_ID]: writeId };
+    const Metadata = { [OWNER_METADATA]: owner, [WRITE_ID_METADATA]: writeId };
     const target: Target = { Bucket, Key, Metadata, ...headersOf(objects) };
     const Parts: S3.CompletedPart[] = [];
     let UploadId: string | undefined;
@@ -239,6 +241,7 @@ class S3Driver implements StoreDriver {
     return {
       add,
       finish: async (last, abortSignal) => {
+        // An object with only one part needs no multipart upload.
         if (last.index === 0) {
           const whole = new this.#sdk.PutObjectCommand({ ...target, ...this.#bodyOf(last.bytes) });
           await this.#client.send(whole, { abortSignal });
@@ -262,6 +265,7 @@ class S3Driver implements StoreDriver {
   }
 
   async #createUpload(target: Target, abortSignal: AbortSignal): Promise<string> {
+    // An earlier attempt may have left an unfinished upload of this object.
     await this.#abortUploads(target.Key, abortSignal);
     // Amazon rejects a part whose kind of checksum was not announced here.
     const announced =

@@ -17,7 +17,10 @@ export interface Proxy {
 
 const LOOPBACK = "127.0.0.0/8,::1";
 
-/** Returns the proxy to use, or null for a direct connection. `host` is a name, or an address without brackets and zone. */
+/**
+ * Returns the proxy to use, or null for a direct connection. `host` is a name, or an address without brackets and zone. If
+ * `useHttpsProxy`, an option of the client, is false, only `grpc_proxy` can name a proxy.
+ */
 export function proxyFor(
   host: string,
   port: number,
@@ -29,22 +32,22 @@ export function proxyFor(
   const url = useHttpsProxy
     ? firstSet("grpc_proxy", "HTTPS_PROXY", "https_proxy")
     : firstSet("grpc_proxy");
-  const name = host.toLowerCase();
-  if (url === "" || name === "localhost") return null;
+  const lowerHost = host.toLowerCase();
+  if (url === "" || lowerHost === "localhost") return null;
   const exceptions = `${LOOPBACK},${firstSet("no_grpc_proxy", "NO_PROXY", "no_proxy")}`.split(",");
-  const isDirect = exceptions.some((entry) => matches(entry.trim().toLowerCase(), name, port));
+  const isDirect = exceptions.some((entry) => matches(entry.trim().toLowerCase(), lowerHost, port));
   return isDirect ? null : parseProxy(url);
 }
 
 /** Parses a URL or `host:port`. Returns null for any other text, which Go ignores too. */
 function parseProxy(text: string): Proxy | null {
-  const whole = text.includes("://") ? text : `http://${text}`;
-  if (!URL.canParse(whole)) return null;
-  const { protocol, hostname, port, username, password } = new URL(whole);
+  const withScheme = text.includes("://") ? text : `http://${text}`;
+  if (!URL.canParse(withScheme)) return null;
+  const { protocol, hostname, port, username, password } = new URL(withScheme);
   if (hostname === "") return null;
-  const implied = protocol === "https:" ? 443 : 80;
+  const defaultPort = protocol === "https:" ? 443 : 80;
   const login = username === "" ? null : decode(`${username}:${password}`);
-  return { host: hostname, port: port === "" ? implied : Number(port), login };
+  return { host: hostname, port: port === "" ? defaultPort : Number(port), login };
 }
 
 function decode(text: string): string {
@@ -71,7 +74,9 @@ function matches(entry: string, host: string, port: number): boolean {
   if (isIP(host) !== 0) return isInNetwork(host, pattern, null);
   const domain = pattern.replace(/^\*\./, ".");
   if (domain === "") return false;
-  return domain.startsWith(".") ? host.endsWith(domain) : `.${host}`.endsWith(`.${domain}`);
+  if (domain.startsWith(".")) return host.endsWith(domain);
+  // `example.com` matches itself and `a.example.com`, but not `myexample.com`.
+  return `.${host}`.endsWith(`.${domain}`);
 }
 
 /** `bits` is null for a single address. */

@@ -20,8 +20,9 @@ const SECOND_MS = 1_000;
 
 export class AbuseMeter {
   readonly #max: number;
+  /** The number of frames of each kind since `#secondStartMs`. */
   readonly #counts: Uint32Array = new Uint32Array(KINDS);
-  #since = 0;
+  #secondStartMs = 0;
 
   constructor(perSecondMax: number) {
     this.#max = perSecondMax;
@@ -29,8 +30,8 @@ export class AbuseMeter {
 
   /** Counts one frame. Throws ENHANCE_YOUR_CALM if there were too many of this kind within a second. */
   note(kind: Abuse, nowMs: number): void {
-    if (nowMs - this.#since >= SECOND_MS) {
-      this.#since = nowMs;
+    if (nowMs - this.#secondStartMs >= SECOND_MS) {
+      this.#secondStartMs = nowMs;
       this.#counts.fill(0);
     }
     const count = (this.#counts[kind] as number) + 1;
@@ -47,11 +48,15 @@ const IDLE_PING_MS = 7_200_000;
 
 /** Finds clients that send PING too often (gRPC proposal A8). */
 export class PingPolicy {
+  /** The shortest time between two PINGs that is allowed for a client with calls. */
   readonly #minTimeMs: number;
   #strikes = 0;
-  #lastPing = Number.NEGATIVE_INFINITY;
-  /** HEADERS or DATA were sent since the last PING. Clients measure the bandwidth with a PING after them, which is allowed. */
-  #excused = true;
+  #lastPingMs = Number.NEGATIVE_INFINITY;
+  /**
+   * Whether the server has sent HEADERS or DATA since the last PING. The next PING is then always allowed, because clients answer
+   * such frames with a PING to measure the bandwidth.
+   */
+  #hasSentSincePing = true;
 
   constructor(minTimeMs: number) {
     this.#minTimeMs = minTimeMs;
@@ -59,15 +64,15 @@ export class PingPolicy {
 
   /** Called when HEADERS or DATA are sent. */
   excuse(): void {
-    this.#excused = true;
+    this.#hasSentSincePing = true;
   }
 
-  /** Called for each PING. Returns true if there were too many. */
+  /** Records a PING. Returns true if too many have come early, so that the connection must be closed. */
   isTooMany(nowMs: number, hasCalls: boolean): boolean {
-    const last = this.#lastPing;
-    this.#lastPing = nowMs;
-    if (this.#excused) {
-      this.#excused = false;
+    const last = this.#lastPingMs;
+    this.#lastPingMs = nowMs;
+    if (this.#hasSentSincePing) {
+      this.#hasSentSincePing = false;
       this.#strikes = 0;
       return false;
     }

@@ -24,16 +24,16 @@ export const LEASE_TTL_MAX = 9_000_000_000;
 export const CHECKPOINT_INTERVAL_MS: number = 5 * 60_000;
 /** A new leader writes its first checkpoints sooner. Otherwise long leases would never end while the leader keeps changing. */
 export const FIRST_CHECKPOINT_MS: number = 30_000;
-const CHECKPOINTS_A_BATCH = 1_000;
-/** At most `EXPIRED_A_SCAN` leases expire in each interval of this length, which is called a scan. */
+const CHECKPOINTS_PER_BATCH = 1_000;
+/** At most `EXPIRIES_PER_SCAN` leases expire in each interval of this length, which is called a scan. */
 const SCAN_INTERVAL_MS = 500;
-const EXPIRED_A_SCAN = 500;
+const EXPIRIES_PER_SCAN = 500;
 const REVOKES_IN_FLIGHT = 16;
 const REVOKE_RETRY_MS = 3_000;
 /** With more leases than this, a new leader spreads their deadlines over time. */
-const SPREAD_LEASES = 1_000;
+const SPREAD_ABOVE_LEASES = 1_000;
 /** The most deadlines that fall into one second after they were spread. */
-const EXPIRIES_A_SECOND = 750;
+const EXPIRIES_PER_SECOND = 750;
 
 export type GrantOutcome =
   | { readonly kind: "granted"; readonly ttl: number }
@@ -59,7 +59,10 @@ export type RenewOutcome =
   | { readonly kind: "checkpointFirst"; readonly checkpoint: Checkpoint }
   | { readonly kind: "notPrimary" };
 
-/** Is told of each renewal. It gets the lease and the time, so that it need not look them up again. */
+/**
+ * An optional argument of `renew`, which is told if the renewal succeeds. It gets the lease and the time, so that it need not
+ * look them up again.
+ */
 export interface Renewer {
   onRenewed(lease: LeaseView, nowMs: number): void;
 }
@@ -93,6 +96,7 @@ export interface LeaseView {
 class Lease implements LeaseRecord, LeaseView {
   readonly id: bigint;
   readonly ttl: number;
+  /** The seconds left at the last checkpoint that was applied; 0 for the full TTL. */
   remainingTtl: number;
   /** The `remainingTtl` of the last checkpoint that this member has proposed; null once that is applied. */
   proposedTtl: number | null = null;
@@ -101,7 +105,7 @@ class Lease implements LeaseRecord, LeaseView {
   /** In the heap of deadlines while this member leads, until the revoke is proposed. */
   readonly expiry: HeapEntry<Lease> = heapEntry<Lease>(this);
   /** The entry in the heap of due checkpoints. Null for a lease that never had enough time left for a checkpoint. */
-  checkpoint: HeapEntry<Lease> | null = null;
+  nextCheckpoint: HeapEntry<Lease> | null = null;
   holder: object | null = null;
 
   constructor(record: LeaseRecord) {
@@ -147,7 +151,7 @@ export function grantedTtl(requested: number, electionTimeoutMs: number): number
   return Math.max(requested, Math.ceil((1.5 * electionTimeoutMs) / 1000));
 }
 
-/** Number of buckets for `grantedTtls`: up to 2^23 seconds, 97 days. */
+/** `grantedTtls` has a bucket for each power of two up to 2^23 seconds (97 days), and one more for longer TTLs. */
 const TTL_POWERS = 24;
 
 export class Lessor {
@@ -232,7 +236,7 @@ export class Lessor {
     // The base-2 logarithm of the TTL, rounded up.
     const power = ttl > 2 ** (TTL_POWERS - 1) ? TTL_POWERS : 32 - Math.clz32(ttl - 1);
     this.grantedTtls[power] = (this.grantedTtls[power] ?? 0) + 1;
-    if (this.#primary) this.#start(lease, nowMs);
+    if (this.#primary) this.#setDeadline(lease, nowMs);
     return { kind: "granted", ttl };
   }
 
@@ -245,7 +249,7 @@ export class Lessor {
     this.#leases.delete(id);
     this.#revoking.delete(id);
     this.#expiries.remove(lease.expiry);
-    if (lease.checkpoint !== null) this.#checkpoints.remove(lease.checkpoint);
+    if (lease.nextCheckpoint !== null) this.#checkpoints.remove(lease.nextCheckpoint);
     this.#writer.delete(Bucket.lease, toLeaseKey(id));
     return { kind: "revoked", keys };
   }
@@ -260,11 +264,11 @@ export class Lessor {
     lease.remainingTtl = Math.min(checkpoint.remainingTtl, lease.ttl);
     this.#store(lease);
     if (!this.#primary) return;
-    // A checkpoint of 0 means that the lease was renewed. The previous leader's checkpoint may be applied after this leader has
-    // set the deadlines, so extend the deadline now.
-    const renewedMs = nowMs + lease.ttl * 1000;
-    if (lease.remainingTtl === 0 && this.#expiries.timeOf(lease.expiry) < renewedMs)
-      this.#expiries.set(lease.expiry, renewedMs);
+    // A checkpoint of 0 means that the lease was renewed. If the previous leader proposed it, this leader may already have set a
+    // shorter deadline from the checkpoint before. So give the lease its full TTL now.
+    const renewedDeadlineMs = nowMs + lease.ttl * 1000;
+    if (lease.remainingTtl === 0 && this.#expiries.timeOf(lease.expiry) < renewedDeadlineMs)
+      this.#expiries.set(lease.expiry, renewedDeadlineMs);
     this.#scheduleCheckpoint(lease, nowMs);
   }
 
@@ -299,9 +303,9 @@ export class Lessor {
     return lease === undefined ? undefined : sorted(lease.keys());
   }
 
-  /** Whether `holds` returns true for all keys of the lease; true if the lease does not exist. */
-  everyKey(id: bigint, holds: (key: Key) => boolean): boolean {
-    for (const key of this.#leases.get(id)?.keys() ?? []) if (!holds(key)) return false;
+  /** Whether `predicate` returns true for all keys of the lease; true if the lease does not exist. */
+  everyKey(id: bigint, predicate: (key: Key) => boolean): boolean {
+    for (const key of this.#leases.get(id)?.keys() ?? []) if (!predicate(key)) return false;
     return true;
   }
 
@@ -319,7 +323,7 @@ export class Lessor {
     let next = 0;
     for (const lease of leases) deadlines[next++] = nowMs + extendMs + secondsLeft(lease) * 1000;
     const order = ascendingOrder(deadlines);
-    if (leases.length > SPREAD_LEASES) spread(deadlines, order);
+    if (leases.length > SPREAD_ABOVE_LEASES) spread(deadlines, order);
     const entries = leases.map((lease) => lease.expiry);
     this.#expiries.fill(entries, deadlines, order);
     for (const lease of leases) this.#scheduleCheckpoint(lease, nowMs, FIRST_CHECKPOINT_MS);
@@ -347,7 +351,7 @@ export class Lessor {
       lease.proposedTtl = 0;
       return { kind: "checkpointFirst", checkpoint: { id, remainingTtl: 0 } };
     }
-    this.#start(lease, nowMs);
+    this.#setDeadline(lease, nowMs);
     renewer?.onRenewed(lease, nowMs);
     return { kind: "renewed", ttl: lease.ttl };
   }
@@ -359,7 +363,8 @@ export class Lessor {
   postpone(id: bigint, nowMs: number): void {
     const lease = this.#leases.get(id);
     if (!this.#primary || lease === undefined) return;
-    const [deadlineMs, untilMs] = [this.#deadlineOf(lease), nowMs + lease.ttl * 1000];
+    const deadlineMs = this.#deadlineOf(lease);
+    const untilMs = nowMs + lease.ttl * 1000;
     if (deadlineMs > nowMs && deadlineMs < untilMs) this.#expiries.set(lease.expiry, untilMs);
   }
 
@@ -369,7 +374,7 @@ export class Lessor {
     return { ttl: this.secondsLeft(id, nowMs), grantedTtl: lease.ttl, keys: sorted(lease.keys()) };
   }
 
-  /** See `LeaseTime.ttl`. 0 if the lease does not exist. */
+  /** Whole seconds until the lease expires. The granted TTL on a member that does not lead, and 0 if the lease does not exist. */
   secondsLeft(id: bigint, nowMs: number): number {
     const lease = this.#leases.get(id);
     if (lease === undefined) return 0;
@@ -393,7 +398,7 @@ export class Lessor {
       revoking.retryMs = nowMs + REVOKE_RETRY_MS;
       ids.push(revoking.lease.id);
     }
-    while (this.#revoking.size < REVOKES_IN_FLIGHT && this.#expiredInScan < EXPIRED_A_SCAN) {
+    while (this.#revoking.size < REVOKES_IN_FLIGHT && this.#expiredInScan < EXPIRIES_PER_SCAN) {
       const entry = this.#expiries.peek();
       if (entry === undefined || entry.at > nowMs) break;
       const lease = entry.item;
@@ -419,7 +424,8 @@ export class Lessor {
     const due: Checkpoint[] = [];
     for (;;) {
       const entry = this.#checkpoints.peek();
-      if (entry === undefined || entry.at > nowMs || due.length >= CHECKPOINTS_A_BATCH) return due;
+      if (entry === undefined || entry.at > nowMs || due.length >= CHECKPOINTS_PER_BATCH)
+        return due;
       const lease = entry.item;
       this.#scheduleCheckpoint(lease, nowMs);
       const leftMs = this.#deadlineOf(lease) - nowMs;
@@ -440,7 +446,7 @@ export class Lessor {
     this.#writer.put(Bucket.lease, toLeaseKey(lease.id), encodeLease(lease));
   }
 
-  #start(lease: Lease, nowMs: number): void {
+  #setDeadline(lease: Lease, nowMs: number): void {
     this.#expiries.set(lease.expiry, nowMs + secondsLeft(lease) * 1000);
     this.#scheduleCheckpoint(lease, nowMs);
   }
@@ -449,9 +455,9 @@ export class Lessor {
   #scheduleCheckpoint(lease: Lease, nowMs: number, afterMs: number = CHECKPOINT_INTERVAL_MS): void {
     const at = nowMs + afterMs;
     if (this.#deadlineOf(lease) > at) {
-      lease.checkpoint ??= heapEntry(lease);
-      this.#checkpoints.set(lease.checkpoint, at);
-    } else if (lease.checkpoint !== null) this.#checkpoints.remove(lease.checkpoint);
+      lease.nextCheckpoint ??= heapEntry(lease);
+      this.#checkpoints.set(lease.nextCheckpoint, at);
+    } else if (lease.nextCheckpoint !== null) this.#checkpoints.remove(lease.nextCheckpoint);
   }
 }
 
@@ -462,13 +468,13 @@ function secondsLeft({ remainingTtl, ttl }: LeaseRecord): number {
 
 /**
  * Delays deadlines until no second has more expirations than the leader can handle beside its other work. `order` has the indexes
- * of `deadlines`, earliest first. Each deadline ends up at least a second after the one `EXPIRIES_A_SECOND` places before it.
+ * of `deadlines`, earliest first. Each deadline ends up at least a second after the one `EXPIRIES_PER_SECOND` places before it.
  */
 function spread(deadlines: Float64Array, order: Uint32Array): void {
-  for (let next = EXPIRIES_A_SECOND; next < order.length; next++) {
-    const before = deadlines[order[next - EXPIRIES_A_SECOND] as number] as number;
+  for (let next = EXPIRIES_PER_SECOND; next < order.length; next++) {
+    const earlierMs = deadlines[order[next - EXPIRIES_PER_SECOND] as number] as number;
     const at = order[next] as number;
-    deadlines[at] = Math.max(deadlines[at] as number, before + 1000);
+    deadlines[at] = Math.max(deadlines[at] as number, earlierMs + 1000);
   }
 }
 

@@ -1,7 +1,7 @@
 /**
- * Finds a past revision at which the store can still read a key or a prefix, so that the changes since then can be undone. The
- * user names that revision by its number, by a time, or as the one before a deletion. A row is a KeyValue: one version of a key,
- * or a deletion.
+ * Finds the past revision to which `quorate ctl undo` takes a key or a prefix back, and checks that the store can still read it.
+ * The user names that revision by its number, by a time, or as the one before a deletion. A row is a KeyValue: one version of a
+ * key, or a deletion.
  */
 import { History } from "../api/gen/methods.ts";
 import { type KeyValue, keyValue } from "../api/gen/mvcc.ts";
@@ -50,8 +50,9 @@ export interface Deletions {
  * the changes of all keys.
  */
 const SEARCH_REVISIONS = 10_000;
-const RECENT_MAX = 10;
+/** Each further search goes back this many times as far. */
 const SEARCH_GROWTH = 10;
+const RECENT_MAX = 10;
 /** A server ignores a request for progress until the watch has caught up, so it is repeated. */
 const PROGRESS_EVERY_MS = 100;
 const WATCH_MS_MAX = 60_000;
@@ -87,28 +88,32 @@ export async function findDeletions(scope: Scope): Promise<Deletions | null> {
 }
 
 async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | null> {
-  let found = null as Deletions | null;
-  for await (const { key, modRevision: revision } of rowsFrom(scope, from, "deletes")) {
-    // Each row is one deleted key. A further key of the same revision enlarges the latest deletion, which is then replaced
-    // wherever `found` has it.
-    const latest: Deletion =
-      found?.latest.revision === revision
-        ? { ...found.latest, count: found.latest.count + 1 }
-        : { revision, count: 1, firstKey: key };
-    const isNewDeletion = latest.count === 1;
-    found = {
-      first: found === null || found.first.revision === revision ? latest : found.first,
-      largest: found === null || latest.count >= found.largest.count ? latest : found.largest,
-      latest,
-      recent: [...(found?.recent ?? []).filter((each) => each.revision < revision), latest].slice(
-        -RECENT_MAX,
-      ),
-      count: (found?.count ?? 0) + (isNewDeletion ? 1 : 0),
-      keys: (found?.keys ?? 0) + 1,
-      searchedFrom: null,
-    };
-  }
+  let found: Deletions | null = null;
+  for await (const row of rowsFrom(scope, from, "deletes")) found = withDeletedKey(found, row);
   return found;
+}
+
+/** Returns `found` with one more deleted key. Keys must be added in the order of their revisions. */
+function withDeletedKey(
+  found: Deletions | null,
+  { key, modRevision: revision }: KeyValue,
+): Deletions {
+  // A further key of the same revision enlarges the latest deletion, which is then replaced wherever `found` has it.
+  const latest: Deletion =
+    found?.latest.revision === revision
+      ? { ...found.latest, count: found.latest.count + 1 }
+      : { revision, count: 1, firstKey: key };
+  const isNewDeletion = latest.count === 1;
+  const earlier = (found?.recent ?? []).filter((each) => each.revision < revision);
+  return {
+    first: found === null || found.first.revision === revision ? latest : found.first,
+    largest: found === null || latest.count >= found.largest.count ? latest : found.largest,
+    latest,
+    recent: [...earlier, latest].slice(-RECENT_MAX),
+    count: (found?.count ?? 0) + (isNewDeletion ? 1 : 0),
+    keys: (found?.keys ?? 0) + 1,
+    searchedFrom: null,
+  };
 }
 
 /**
@@ -118,9 +123,9 @@ async function deletionsFrom(scope: Scope, from: number): Promise<Deletions | nu
 export async function readableRevision(scope: Scope, revision: number): Promise<number> {
   if (revision > scope.revision)
     throw notFound(`revision ${revision} is in the future: the store is at ${scope.revision}`);
-  const oldest = await oldestFrom(scope, revision);
+  const oldest = await firstUncompactedRevision(scope, revision);
   if (oldest === revision) return revision;
-  const kept = await keptRow(scope, oldest);
+  const kept = await rowKeptByCompaction(scope, oldest);
   if (kept !== null && kept.modRevision <= revision) return oldest;
   throw notFound(
     `revision ${revision} was compacted: the oldest revision in the store is ${oldest}. ${ARCHIVE_ADVICE}`,
@@ -136,67 +141,78 @@ export async function revisionAt(scope: Scope, unixMs: number): Promise<number> 
   const probe = { key: toWireRange(scope.range).key, modRevision: 1 };
   if ((await askHistory(scope, probe)) === "unsupported")
     throw notFound("the member does not record the times of changes. Use --revision");
-  const oldest = await oldestFrom(scope, 1);
-  const { before, after } = await bisect(scope, oldest, unixMs);
+  const oldest = await firstUncompactedRevision(scope, 1);
+  const { lastBefore, firstAfter } = await findChangesAround(scope, oldest, unixMs);
   // The result is the revision right before the first change that is not known to have been made by `unixMs`.
-  const revision = (after?.kv.modRevision ?? scope.revision + 1) - 1;
-  if (after !== null) {
+  const revision = (firstAfter?.kv.modRevision ?? scope.revision + 1) - 1;
+  if (firstAfter !== null) {
     const advice = `Use --revision=${revision} to undo that change, or a later revision to keep it`;
-    // A change without an exact time was made at some point from `earliestUnixMs` on.
-    const mayBeEarlier = !isTimed(after) && after.earliestUnixMs <= unixMs;
+    // A change without an exact time was made at some point from `earliestUnixMs` on, which may be before the requested time.
+    const mayBeEarlier = !isTimed(firstAfter) && firstAfter.earliestUnixMs <= unixMs;
     if (mayBeEarlier)
       throw notFound(
         `the member does not know whether revision ${revision + 1} was written before ${timeText(unixMs)}. ${advice}`,
       );
-    const isInFuture = after.unixMs > Date.now() + SKEW_MS_MAX;
-    if (isInFuture) throw notFound(wrongClock(after));
+    const isInFuture = firstAfter.unixMs > Date.now() + SKEW_MS_MAX;
+    if (isInFuture) throw notFound(wrongClock(firstAfter));
   }
   const wasCompacted = oldest > 1;
-  if (before === null && wasCompacted && !(await reachesBack(scope, oldest, unixMs)))
+  if (lastBefore === null && wasCompacted && !(await isHistoryCompleteSince(scope, oldest, unixMs)))
     throw notFound(
       `changes after ${timeText(unixMs)} may have been compacted. The oldest state in the store is --revision=${oldest}. ${ARCHIVE_ADVICE}`,
     );
-  if (after !== null) return revision;
+  if (firstAfter !== null) return revision;
   // Nothing has changed since that time. An undo to the current revision would succeed but restore nothing, so this is an error.
   // Adding 999 ms rounds the time in the message up to a whole second.
   const latest =
-    before === null
+    lastBefore === null
       ? "Check the key, and whether it needs --prefix"
-      : `The latest is revision ${before.kv.modRevision}, at ${timeText(before.unixMs + 999)} by the member's clock`;
+      : `The latest is revision ${lastBefore.kv.modRevision}, at ${timeText(lastBefore.unixMs + 999)} by the member's clock`;
   throw notFound(`found no change after ${timeText(unixMs)}. ${latest}`);
 }
 
-/** Finds the range's last change that is known to have been made by `unixMs`, and the change after it. */
-async function bisect(
+/**
+ * Bisects the range's changes from the revision `oldest` on. `lastBefore` is the last change that is known to have been made by
+ * `unixMs`, and `firstAfter` is the change that follows it. Each is null if there is no such change.
+ */
+async function findChangesAround(
   scope: Scope,
   oldest: number,
   unixMs: number,
-): Promise<Record<"before" | "after", Change | null>> {
-  let before: Change | null = null;
-  let after: Change | null = null;
+): Promise<Record<"lastBefore" | "firstAfter", Change | null>> {
+  let lastBefore: Change | null = null;
+  let firstAfter: Change | null = null;
   for (let [low, high] = [oldest, scope.revision]; low <= high;) {
     const middle = Math.floor((low + high) / 2);
     const row = await firstRow({ ...scope, revision: high }, middle);
     const change = row === null ? null : await changeOf(scope, row);
     if (change === null || !wasMadeBy(change, unixMs)) {
-      after = change ?? after;
+      firstAfter = change ?? firstAfter;
       high = middle - 1;
       continue;
     }
-    const clockWentBack: boolean = before !== null && before.unixMs > change.unixMs + SKEW_MS_MAX;
+    const clockWentBack: boolean =
+      lastBefore !== null && lastBefore.unixMs > change.unixMs + SKEW_MS_MAX;
     if (clockWentBack) throw notFound(wrongClock(change));
-    before = change;
+    lastBefore = change;
     low = change.kv.modRevision + 1;
   }
-  return { before, after };
+  return { lastBefore, firstAfter };
 }
 
-/** Whether the compaction has removed no change of the range that was made after that time. */
-async function reachesBack(scope: Scope, oldest: number, unixMs: number): Promise<boolean> {
-  const kept = await keptRow(scope, oldest);
+/**
+ * Whether it is certain that the compaction has removed no change of the range that was made after `unixMs`. `oldest` is the
+ * oldest readable revision.
+ */
+async function isHistoryCompleteSince(
+  scope: Scope,
+  oldest: number,
+  unixMs: number,
+): Promise<boolean> {
+  const kept = await rowKeptByCompaction(scope, oldest);
   if (kept !== null) return wasMadeBy(await changeOf(scope, kept), unixMs);
   try {
-    // Only changes have times, so the first change of any key since the compaction dates the compaction.
+    // The compacted changes are older than the first remaining change of any key. So it is enough if that one was made by then.
     const row = await firstRow({ ...scope, range: { prefix: new Uint8Array() } }, oldest);
     return row !== null && wasMadeBy(await changeOf(scope, row), unixMs);
   } catch (thrown) {
@@ -205,21 +221,21 @@ async function reachesBack(scope: Scope, oldest: number, unixMs: number): Promis
   }
 }
 
-type Place = Pick<KeyValue, "key" | "modRevision">;
+type KeyAtRevision = Pick<KeyValue, "key" | "modRevision">;
 
 /** The change of this key at this revision, with its time and user if the member knows them. */
-export async function changeOf(scope: Scope, place: Place): Promise<Change> {
-  const found = await askHistory(scope, place);
-  const isIt = typeof found === "object" && found.kv.modRevision === place.modRevision;
-  return isIt
+export async function changeOf(scope: Scope, wanted: KeyAtRevision): Promise<Change> {
+  const found = await askHistory(scope, wanted);
+  const isSameChange = typeof found === "object" && found.kv.modRevision === wanted.modRevision;
+  return isSameChange
     ? found
-    : bareChange(keyValue({ key: place.key, modRevision: place.modRevision }), "store");
+    : bareChange(keyValue({ key: wanted.key, modRevision: wanted.modRevision }), "store");
 }
 
 /** Asks the History service for the key's last change up to `modRevision`, with its time and user. */
 async function askHistory(
   { client, signal }: Scope,
-  { key, modRevision }: Place,
+  { key, modRevision }: KeyAtRevision,
 ): Promise<Change | "none" | "unsupported"> {
   try {
     const request = { key, beforeRevision: modRevision + 1, limit: 1 };
@@ -240,7 +256,7 @@ function wasMadeBy(change: Change, unixMs: number): boolean {
  * Returns the version that a single key had at `revision`, the oldest readable one. A compaction keeps that version, however long
  * ago it was written. Returns null for a prefix.
  */
-async function keptRow(
+async function rowKeptByCompaction(
   { client, range, signal }: Scope,
   revision: number,
 ): Promise<KeyValue | null> {
@@ -248,7 +264,7 @@ async function keptRow(
 }
 
 /** Returns the first revision from `revision` on that is not compacted. It tries `revision` itself, and then bisects. */
-async function oldestFrom(scope: Scope, revision: number): Promise<number> {
+async function firstUncompactedRevision(scope: Scope, revision: number): Promise<number> {
   const { key } = toWireRange(scope.range);
   let [compacted, readable] = [revision - 1, scope.revision];
   for (let next = revision; next < readable; next = Math.ceil((compacted + readable) / 2)) {
@@ -277,7 +293,7 @@ async function* rowsFrom(
   if (fromRevision > revision) return;
   // etcd takes very long to split a large deletion into fragments.
   const watch = client.watch(range, { fromRevision, only, signal, fragments: false });
-  const asking = setInterval(() => watch.requestProgress(), PROGRESS_EVERY_MS);
+  const progressTimer = setInterval(() => watch.requestProgress(), PROGRESS_EVERY_MS);
   const timer = setTimeout(() => void watch.close(), WATCH_MS_MAX);
   try {
     for await (const { events, nextRevision } of watch) {
@@ -285,7 +301,7 @@ async function* rowsFrom(
       if (nextRevision > revision) return;
     }
   } finally {
-    clearInterval(asking);
+    clearInterval(progressTimer);
     clearTimeout(timer);
   }
   signal.throwIfAborted();

@@ -1,4 +1,8 @@
-/** Reports which clients write the most, and where, by adding up each member's counts of its own clients. */
+/**
+ * Reports which clients write the most, and under which prefixes, for the command line and the console. Each member counts the
+ * writes of its own clients, and this file adds up those counts. Clients and prefixes are ranked by weight, which is the bytes
+ * written plus a fixed amount for each write.
+ */
 import { Usage } from "../api/gen/methods.ts";
 import type { PrefixLimitState, WriterCount } from "../api/gen/usage.ts";
 import { fromKey, type Key, toKey } from "../base/bytes.ts";
@@ -26,7 +30,7 @@ const WINDOW_MS_MIN = 1_000;
 export interface WritersOptions {
   /** Only the writes and limits that may concern keys with this prefix. */
   readonly prefix?: Uint8Array | undefined;
-  /** Saves asking for the members again. */
+  /** The cluster's members, if the caller has asked for them already. */
   readonly survey?: Survey | undefined;
 }
 
@@ -49,12 +53,13 @@ export async function readWriters(
     "the list of writers",
   );
   const responses = answers.map(({ response }) => response);
-  const wanted = prefix === undefined ? "" : toKey(prefix);
+  const wantedPrefix = prefix === undefined ? "" : toKey(prefix);
   const counts = answers.flatMap(({ member, response: { writers, windowMs } }) =>
     writers
-      .filter((count) => overlaps(count, wanted))
+      .filter((count) => overlaps(count, wantedPrefix))
       .map((count) => ({ ...count, member: member.label, windowMs })),
   );
+  // Each member forecasts when the quota will be reached. It reports -1 for never, or if it does not know.
   const forecasts = responses.map(({ fullInMs }) => fullInMs).filter((ms) => ms >= 0);
   const isPartial = responses.some((response) => response.isPartial);
   return {
@@ -63,7 +68,7 @@ export async function readWriters(
     fullInMs: forecasts.length === 0 ? null : Math.min(...forecasts),
     limits: showLimits(
       responses.flatMap(({ limits }) => limits),
-      wanted,
+      wantedPrefix,
     ),
     gaps: isPartial
       ? [...gaps, "Could not get the clients of other users: that needs the role root."]
@@ -73,11 +78,12 @@ export async function readWriters(
 
 /** Merges the members' counts into rows, those with the most bytes first. Each count is in exactly one row. */
 export function mergeWriters(counts: readonly MemberCount[]): Writer[] {
+  // A count with `isOthers` is a member's sum for the clients that it does not name.
   const named = counts.filter(({ isOthers }) => !isOthers);
   const clients = heaviestFirst(named, ({ host, program, user }) => `${host} ${program} ${user}`);
   const others = [...clients.slice(CLIENTS_MAX).flat(), ...counts.filter((one) => one.isOthers)];
   return [
-    ...clients.slice(0, CLIENTS_MAX).flatMap((own) => rowsOf(clientText(own), own)),
+    ...clients.slice(0, CLIENTS_MAX).flatMap((group) => rowsOf(clientText(group), group)),
     ...rowsOf(OTHER_CLIENTS, others),
   ].toSorted(
     (a, b) => b.bytesPerSecond - a.bytesPerSecond || b.writesPerSecond - a.writesPerSecond,
@@ -97,28 +103,26 @@ export function showLimits(states: readonly PrefixLimitState[], prefix: string):
     .map((state) => ({ ...state, prefix: shownKey(state.prefix) }));
 }
 
-function overlaps({ prefix }: { readonly prefix: Uint8Array }, wanted: string): boolean {
-  const own = toKey(prefix);
-  return own.startsWith(wanted) || wanted.startsWith(own);
+/** Whether a key can have both prefixes. */
+function overlaps({ prefix }: { readonly prefix: Uint8Array }, wantedPrefix: string): boolean {
+  const countedPrefix = toKey(prefix);
+  return countedPrefix.startsWith(wantedPrefix) || wantedPrefix.startsWith(countedPrefix);
 }
 
-/**
- * Returns a client's rows: one for each of its busiest prefixes, and one with an empty prefix for the rest. Prefixes are ranked
- * by weight, which is their bytes plus a fixed amount for each write.
- */
+/** Returns a client's rows: one for each of its heaviest prefixes, and one with an empty prefix for the rest. */
 function rowsOf(client: string, counts: readonly MemberCount[]): Writer[] {
   const weightMin = loadOf(counts).weight * PREFIX_SHARE_MIN;
-  const kept = heaviestFirst(
+  const topGroups = heaviestFirst(
     counts.filter(({ prefix }) => prefix.length > 0),
     ({ prefix }) => toKey(prefix),
   ).filter((group, at) => at < PREFIXES_MAX && loadOf(group).weight >= weightMin);
-  const inRows = new Set(kept.flat());
-  // A count's `lead` is the least weight that is known to lie under one longer prefix, `inner`. Setting it to 0 keeps the row for
-  // the rest from naming such a prefix in `mostlyUnder`.
-  const rest = counts
-    .filter((count) => !inRows.has(count))
+  const countsInTopGroups = new Set(topGroups.flat());
+  // A row such as `/registry/pods/` can add that its writes are `mostlyUnder` `/registry/pods/prod/`. The counts vote on that
+  // longer prefix, each with the weight `lead` (writers-load.ts). The row for the rest must name none, so its counts get no vote.
+  const restGroup = counts
+    .filter((count) => !countsInTopGroups.has(count))
     .map((count) => ({ ...count, prefix: new Uint8Array(0), lead: 0 }));
-  return [...kept, rest].flatMap((group) => {
+  return [...topGroups, restGroup].flatMap((group) => {
     const [first] = group;
     if (first === undefined) return [];
     const { writes, bytes, rejected, dominant } = loadOf(group);

@@ -37,21 +37,21 @@ export interface ParsedHeader extends BatchHeader {
 }
 
 /** The header at the start of `bytes`, which must have at least HEADER_SIZE bytes; null if no batch begins at this location. */
-export function parseHeader(bytes: Uint8Array, place: BatchLocation): ParsedHeader | null {
+export function parseHeader(bytes: Uint8Array, location: BatchLocation): ParsedHeader | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(4, true) !== MAGIC) return null;
-  if (view.getUint32(24, true) !== place.generation) return null;
-  if (view.getUint32(28, true) !== place.offset / BLOCK) return null;
+  if (view.getUint32(24, true) !== location.generation) return null;
+  if (view.getUint32(28, true) !== location.offset / BLOCK) return null;
   const salt = getU64(view, 16);
-  if (place.salt !== null && salt !== place.salt) return null;
+  if (location.salt !== null && salt !== location.salt) return null;
   const size = HEADER_SIZE + view.getUint32(12, true);
-  if (size > place.room) return null;
+  if (size > location.room) return null;
   return {
     crc: view.getUint32(0, true),
     version: view.getUint16(8, true),
     flags: view.getUint16(10, true),
     salt,
-    generation: place.generation,
+    generation: location.generation,
     sequence: getU64(view, 32),
     previousCrc: view.getUint32(40, true),
     count: view.getUint32(44, true),
@@ -66,9 +66,9 @@ export function parseHeader(bytes: Uint8Array, place: BatchLocation): ParsedHead
   };
 }
 
-/** Whether the batch's checksum is correct. `bytes` must start with the header and have at least `head.size` bytes. */
-export function hasValidChecksum(bytes: Uint8Array, head: ParsedHeader): boolean {
-  return crc32(bytes.subarray(4, head.size)) === head.crc;
+/** Whether the batch's checksum is correct. `bytes` must start with the header and have at least `header.size` bytes. */
+export function hasValidChecksum(bytes: Uint8Array, header: ParsedHeader): boolean {
+  return crc32(bytes.subarray(4, header.size)) === header.crc;
 }
 
 /**
@@ -76,18 +76,18 @@ export function hasValidChecksum(bytes: Uint8Array, head: ParsedHeader): boolean
  * batch was begun here. A batch counts as begun if most of its header fields agree with the location, since one of them may be
  * damaged.
  */
-export function tornSize(bytes: Uint8Array, place: BatchLocation, sequence: number): number {
+export function tornSize(bytes: Uint8Array, location: BatchLocation, sequence: number): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  let agree = 0;
-  if (view.getUint32(4, true) === MAGIC) agree += 1;
-  if (getU64(view, 16) === place.salt) agree += 1;
-  if (view.getUint32(24, true) === place.generation) agree += 1;
-  if (view.getUint32(28, true) * BLOCK === place.offset) agree += 1;
-  if (getU64(view, 32) === sequence) agree += 1;
-  // A leftover batch of an older generation agrees in three fields. A batch of this generation with a damaged field agrees in
-  // four.
-  if (agree < 4) return 0;
-  return Math.min(toBlocks(HEADER_SIZE + view.getUint32(12, true)), place.room);
+  let agreeingFields = 0;
+  if (view.getUint32(4, true) === MAGIC) agreeingFields += 1;
+  if (getU64(view, 16) === location.salt) agreeingFields += 1;
+  if (view.getUint32(24, true) === location.generation) agreeingFields += 1;
+  if (view.getUint32(28, true) * BLOCK === location.offset) agreeingFields += 1;
+  if (getU64(view, 32) === sequence) agreeingFields += 1;
+  // Of these five fields, a leftover batch of an older generation agrees in three: the magic, the salt, and the offset. A batch
+  // of this generation with one damaged field agrees in four.
+  if (agreeingFields < 4) return 0;
+  return Math.min(toBlocks(HEADER_SIZE + view.getUint32(12, true)), location.room);
 }
 
 /** The error for a batch with a valid checksum but an invalid layout, which means a bug or a forged checksum. */
@@ -99,18 +99,18 @@ function malformed(): QuorateError {
  * Returns the metadata, which identifies the member and its cluster. Only the first batch of a segment (a file of the WAL) has
  * it, so the result is null for other batches. `bytes` starts with the header.
  */
-export function readMetadata(bytes: Uint8Array, head: ParsedHeader): Uint8Array | null {
-  if ((head.flags & FLAG_OPENS) === 0) return null;
-  const end = entriesStart(bytes, head);
+export function readMetadata(bytes: Uint8Array, header: ParsedHeader): Uint8Array | null {
+  if ((header.flags & FLAG_OPENS) === 0) return null;
+  const end = entriesStart(bytes, header);
   return bytes.subarray(HEADER_SIZE + 4, end);
 }
 
-function entriesStart(bytes: Uint8Array, head: ParsedHeader): number {
-  if ((head.flags & FLAG_OPENS) === 0) return HEADER_SIZE;
-  if (head.size < HEADER_SIZE + 4) throw malformed();
+function entriesStart(bytes: Uint8Array, header: ParsedHeader): number {
+  if ((header.flags & FLAG_OPENS) === 0) return HEADER_SIZE;
+  if (header.size < HEADER_SIZE + 4) throw malformed();
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const start = HEADER_SIZE + 4 + view.getUint32(HEADER_SIZE, true);
-  if (start > head.size) throw malformed();
+  if (start > header.size) throw malformed();
   return start;
 }
 
@@ -124,13 +124,14 @@ class EntryCursor {
   dataStart = 0;
   dataEnd = 0;
 
-  constructor(bytes: Uint8Array, head: ParsedHeader) {
+  constructor(bytes: Uint8Array, header: ParsedHeader) {
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-    this.#end = head.size;
-    this.#next = entriesStart(bytes, head);
-    this.term = head.previousTerm;
+    this.#end = header.size;
+    this.#next = entriesStart(bytes, header);
+    this.term = header.previousTerm;
   }
 
+  /** Moves to the next entry. An entry is a tag (1 byte), an optional term (8 bytes), a length (4 bytes), and the data. */
   step(): void {
     let at = this.#next;
     if (at + 5 > this.#end) throw malformed();
@@ -153,41 +154,41 @@ class EntryCursor {
   }
 }
 
-/** Summarizes a verified batch for `LogMap`. */
-export function readSummary(bytes: Uint8Array, head: ParsedHeader): BatchSummary {
+/** Returns which indexes and terms a verified batch holds, without the entries' data. `LogMap` is built from these summaries. */
+export function readSummary(bytes: Uint8Array, header: ParsedHeader): BatchSummary {
   const runs: TermRun[] = [];
-  const cursor = new EntryCursor(bytes, head);
-  let term = head.previousTerm;
-  for (let i = 0; i < head.count; i++) {
+  const cursor = new EntryCursor(bytes, header);
+  let term = header.previousTerm;
+  for (let i = 0; i < header.count; i++) {
     cursor.step();
     if (cursor.term === term) continue;
     if (cursor.term < term) throw malformed();
     term = cursor.term;
-    runs.push({ first: (head.first + i) as Index, term });
+    runs.push({ first: (header.first + i) as Index, term });
   }
   cursor.assertAtEnd();
   return {
-    first: head.first,
-    previousTerm: head.previousTerm,
-    count: head.count,
+    first: header.first,
+    previousTerm: header.previousTerm,
+    count: header.count,
     runs,
-    reset: (head.flags & FLAG_RESET) !== 0,
+    reset: (header.flags & FLAG_RESET) !== 0,
   };
 }
 
 /** The entries in [from, end) of a verified batch. Their data are views of `bytes`. */
 export function readEntries(
   bytes: Uint8Array,
-  head: ParsedHeader,
+  header: ParsedHeader,
   from: Index,
   end: Index,
 ): readonly Entry[] {
   const entries: Entry[] = [];
-  const cursor = new EntryCursor(bytes, head);
-  const last = Math.min(head.count, end - head.first);
-  for (let i = 0; i < last; i++) {
+  const cursor = new EntryCursor(bytes, header);
+  const countBeforeEnd = Math.min(header.count, end - header.first);
+  for (let i = 0; i < countBeforeEnd; i++) {
     cursor.step();
-    const index = (head.first + i) as Index;
+    const index = (header.first + i) as Index;
     if (index < from) continue;
     const data = bytes.subarray(cursor.dataStart, cursor.dataEnd);
     entries.push(makeEntry(cursor.term, index, toKind(cursor.kind), data));
@@ -201,10 +202,10 @@ function toKind(value: number): EntryKind {
 }
 
 /** Throws "configuration" if another version of the format was used. */
-export function assertVersion(name: string, head: ParsedHeader): void {
-  if (head.version === VERSION) return;
+export function assertVersion(name: string, header: ParsedHeader): void {
+  if (header.version === VERSION) return;
   throw new QuorateError(
     "configuration",
-    `log file ${name} has format ${head.version}, this build reads format ${VERSION}`,
+    `log file ${name} has format ${header.version}, this build reads format ${VERSION}`,
   );
 }

@@ -1,9 +1,13 @@
-/** Encodes the vote file, which keeps a second copy of term and vote in two slots that are written in turn. See format.ts. */
+/**
+ * Encodes the WAL's vote file. The header of each batch in the WAL has Raft's term and vote, and this file has a second copy, so
+ * that they survive damage to either one. The file has two slots that are written in turn. See format.ts for the layout.
+ */
 import { crc32 } from "../base/checksum.ts";
 import type { MemberId, Term } from "../raft/types.ts";
 import { BLOCK, getU64, putU64, VERSION, VOTE_MAGIC, VOTE_SIZE } from "./format.ts";
 
 export interface VoteRecord {
+  /** The random number that identifies the log. Its batches have the same one. */
   readonly salt: number;
   /** Counts the writes; the slot is its lowest bit. */
   readonly counter: number;
@@ -61,9 +65,11 @@ export function areVotesValid(file: Uint8Array): boolean {
 /** Returns the newer of the two records. Returns null if a slot is damaged, because that slot may have had the newer one. */
 export function certainVote(file: Uint8Array): VoteRecord | null {
   if (!areVotesValid(file)) return null;
-  const [even, odd] = [0, 1].map((slot) => decodeVote(slotOf(file, slot), slot));
-  if (even === null || even === undefined) return odd ?? null;
-  return odd === null || odd === undefined || even.counter > odd.counter ? even : odd;
+  const even = decodeVote(slotOf(file, 0), 0);
+  const odd = decodeVote(slotOf(file, 1), 1);
+  if (even === null) return odd;
+  if (odd === null) return even;
+  return even.counter > odd.counter ? even : odd;
 }
 
 function slotOf(file: Uint8Array, slot: number): Uint8Array {

@@ -1,6 +1,6 @@
 /**
- * Declares the flags of a restore. They are in a separate file, so that etcdctl's other commands need not load the restore's
- * code.
+ * Declares the flags of the command `snapshot restore`. They are in a separate file, so that etcdctl's other commands need not
+ * load the code that restores.
  */
 import * as flag from "../../../src/process/flag.ts";
 
@@ -22,6 +22,7 @@ export const MEMBER_FLAGS = {
   }),
 };
 
+/** These flags say which data to read, and how to check it. The command that extracts keys from a snapshot has them too. */
 export const SOURCE_FLAGS = {
   log: flag.text(
     null,

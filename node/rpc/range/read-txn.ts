@@ -1,4 +1,4 @@
-/** Transactions that only read. They need no log entry, and no read index either if every range is serializable. */
+/** Serves the Txn requests that only read. They need no log entry, and no read index either if every range is serializable. */
 import type { ApiError } from "../../../src/api/api-errors.ts";
 import type { TxnRequest } from "../../../src/api/gen/kv.ts";
 import type { UnaryCall } from "../../../src/grpc/service.ts";
@@ -34,7 +34,7 @@ export function readOnlyTxn(
   }
   context.stats.readActivity++;
   whenNewEnough(context, call, () => {
-    // A serializable read may be stale, so it never has to wait for the followed cluster.
+    // `isFresh` says that a read need not wait for the followed cluster any more. A serializable read never has to.
     const isFresh = true;
     new ReadTxnCall(context, call, request, principal, isFresh).serve();
   });
@@ -51,33 +51,36 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
   serve(): void {
     const { call } = this;
     if (call.hasBackpressure) call.onConnectionDrained(() => this.serve());
-    else void this.#compare();
+    else void this.#compareAndReply();
   }
 
   /**
    * Evaluates the comparisons and replies, synchronously unless the disk is needed. Entries are applied while the disk is read,
    * so all reads use one revision. That revision is pinned, which keeps a compaction from deleting its records.
    */
-  async #compare(): Promise<void> {
+  async #compareAndReply(): Promise<void> {
     const { context, call } = this;
     const { machine } = context;
     const executor = new Executor(machine.store, machine.lessor);
     const pin = machine.store.pin(executor.currentPosition());
     try {
-      // `work` is a generator. It yields the records that it needs from disk, and returns the branch that the comparisons choose.
-      const work = executor.loadBranch(this.request, pin);
-      let step = work.next();
+      // This generator yields the records that it needs from disk, and returns the branch that the comparisons choose.
+      const comparisons = executor.loadBranch(this.request, pin);
+      let step = comparisons.next();
+      // The disk is needed. Count the reply as queued already, so that backpressure limits how many such reads begin.
       if (step.done !== true) call.expectReply(context.diskReads.expectedBytes);
       while (step.done !== true && !call.ended)
-        step = work.next(await machine.store.records(step.value));
+        step = comparisons.next(await machine.store.records(step.value));
+      // `context.machine` changes if a snapshot from the leader is installed while the disk is read.
       if (step.done === true && context.machine === machine)
         return this.#reply(executor, step.value, pin);
     } catch (error) {
       if (context.machine === machine) failWith(call, error);
     }
+    // The call has ended or failed, or the state machine was replaced. Otherwise `#reply` has taken over the pin.
     pin.release();
     // If a snapshot has replaced the state machine meanwhile, the transaction starts over on the new one.
-    if (context.machine !== machine && !call.ended) await this.#compare();
+    if (context.machine !== machine && !call.ended) await this.#compareAndReply();
   }
 
   /**
@@ -87,16 +90,26 @@ class ReadTxnCall extends ReadCall<TxnRequest> {
   #reply(executor: Executor, branch: Branch, pin: Pin): void {
     const { context, call, request } = this;
     // Fails if users or roles have changed since the caller was authorized. An empty transaction needs no user.
-    const checkUser = (): ApiError | null =>
+    const checkAuthUnchanged = (): ApiError | null =>
       isEmptyTxn(request) ? null : outdated(context, this.principal);
     // Only a call that has waited for a read index has `times`.
     const isLinearizable = this.times !== null;
     // A linearizable transaction fails if it could miss the writes of another cluster, for example because this one is frozen.
-    const takeover = isLinearizable ? takeoverError(context, this.isFresh) : null;
+    const otherClusterError = isLinearizable ? takeoverError(context, this.isFresh) : null;
+    const revision = pin.main;
     const error =
-      takeover ?? checkUser() ?? executor.check(branch, context.machine.versions, pin.main);
+      otherClusterError ??
+      checkAuthUnchanged() ??
+      executor.check(branch, context.machine.versions, revision);
     if (error === null) {
-      replyOp(context, call, executor.read(branch, pin), pin.main, () => pin.release(), checkUser);
+      replyOp(
+        context,
+        call,
+        executor.read(branch, pin),
+        revision,
+        () => pin.release(),
+        checkAuthUnchanged,
+      );
       return;
     }
     fail(call, error);

@@ -85,7 +85,9 @@ function subcommandOf({ stage, origin }: RestoreJobInput): string {
   return origin === null ? "restore-copy" : "restore";
 }
 
-/** What a Job needs to read a snapshot, an archive up to a moment, or a running cluster. */
+/**
+ * Returns the flags, volumes, and variables that a Job needs to read a snapshot, an archive up to a moment, or a running cluster.
+ */
 export function attachOrigin(
   origin: SnapshotLocation,
   { relay, namespace }: Pick<RestoreJobInput, "relay" | "namespace">,
@@ -115,10 +117,10 @@ export async function readRestore(
   ref: ObjectRef,
   now: number,
 ): Promise<RestoreOutcome> {
-  const seen = await readJob(kube, ref);
-  if (seen === null) return { kind: "absent" };
-  const outcome = jobOutcome(seen.job, seen.pods, now);
-  if (outcome.kind === "running") return await readRunningJob(kube, seen, outcome.note, now);
+  const jobAndPods = await readJob(kube, ref);
+  if (jobAndPods === null) return { kind: "absent" };
+  const outcome = jobOutcome(jobAndPods.job, jobAndPods.pods, now);
+  if (outcome.kind === "running") return await readRunningJob(kube, jobAndPods, outcome.note, now);
   if (outcome.kind !== "succeeded") return outcome;
   const { result } = outcome;
   return result.kind === "restore" ? { kind: "succeeded", result } : { kind: "lost" };
@@ -130,10 +132,10 @@ export async function readRestore(
  * replaced the data. Running the Job again finishes the restore.
  */
 export function leavesDataAlone(reason: string): boolean {
-  return HARMLESS.has(reason);
+  return REASONS_BEFORE_REPLACING.has(reason);
 }
 
-const HARMLESS: ReadonlySet<string> = new Set<FailureReason>([
+const REASONS_BEFORE_REPLACING: ReadonlySet<string> = new Set<FailureReason>([
   "StoreUnreachable",
   "StoreCredentials",
   "StoreDenied",
@@ -148,12 +150,12 @@ const HARMLESS: ReadonlySet<string> = new Set<FailureReason>([
   "Misconfigured",
 ]);
 
-/** Whether a retry cannot help. */
+/** Whether a Job that failed with this reason would fail again, so that a retry cannot help. */
 export function isPermanent(reason: string): boolean {
-  return PERMANENT.has(reason);
+  return PERMANENT_REASONS.has(reason);
 }
 
-const PERMANENT: ReadonlySet<string> = new Set<FailureReason>([
+const PERMANENT_REASONS: ReadonlySet<string> = new Set<FailureReason>([
   "NotFound",
   "SnapshotDamaged",
   "VolumeInUse",

@@ -1,4 +1,8 @@
-/** Starts, continues, and ends operations. Each of these changes is a write of the journal. */
+/**
+ * Helps the planners in ../plan to start, continue, and end operations. An operation, such as replacing a member, is a series of
+ * steps, and the journal records the current one. Nothing here has an effect: a "write" is an `Action` with the new journal,
+ * which the caller returns to be carried out.
+ */
 import type { Action } from "./action.ts";
 import {
   type FinishedOperation,
@@ -14,17 +18,22 @@ import { type ClusterView, type MemberSlot, catchUpMs } from "./cluster-view.ts"
 /** The time that a step may take. A step that takes longer is reported as stalled, but continues. */
 export const STEP_MS = 600_000;
 
-/** The properties of a new operation that its type adds. */
+/**
+ * What a planner provides to start an operation: an `Operation` without the properties that `started` fills in. The conditional
+ * type applies `Omit` to each type of the union separately, so that each keeps its own properties.
+ */
 export type OperationStart = Operation extends infer One
   ? One extends Operation
     ? Omit<One, "id" | "attempts" | "startedAt" | "deadline" | "task">
     : never
   : never;
 
+/** Returns the action that stores the journal with these changes. */
 export function write(view: ClusterView, changes: Partial<Journal>): Action {
   return { kind: "journal", document: revised(view.journal, changes) };
 }
 
+/** Returns the write that starts an operation. `task` is the UID of the QuorateTask that asked for it, if any. */
 export function begin(
   view: ClusterView,
   start: OperationStart,
@@ -40,6 +49,7 @@ export function begin(
   });
 }
 
+/** Builds the record of a new operation. The caller must also increase the journal's `counter`, which numbers the operations. */
 export function started(
   start: OperationStart,
   journal: Pick<Journal, "counter" | "accepted">,
@@ -61,7 +71,10 @@ export function isLate({ observed }: ClusterView, operation: Operation): boolean
   return operation.deadline !== null && observed.now > Date.parse(operation.deadline);
 }
 
-/** How long the current step has taken so far. */
+/**
+ * How long the current step has taken since its deadline was last set, which happened `STEP_MS` before that deadline. Returns 0
+ * if the step has no deadline.
+ */
 export function stepMs({ observed }: ClusterView, operation: Operation): number {
   return operation.deadline === null ? 0 : observed.now - Date.parse(operation.deadline) + STEP_MS;
 }
@@ -70,12 +83,15 @@ function deadline(now: number): string {
   return new Date(now + STEP_MS).toISOString();
 }
 
-/** Returns the write that goes to the next step. `beside` has other changes of the journal for the same write. */
+/**
+ * Returns the write that goes to the step `changes.step`, with a new deadline. If that is the current step, it counts as another
+ * attempt. `journalChanges` are stored in the same write.
+ */
 export function proceed<One extends Operation>(
   view: ClusterView,
   operation: One,
   changes: Partial<One> & { readonly step: string },
-  beside: Partial<Journal> = {},
+  journalChanges: Partial<Journal> = {},
 ): Action {
   const next: One = {
     ...operation,
@@ -83,7 +99,7 @@ export function proceed<One extends Operation>(
     deadline: deadline(view.observed.now),
     ...changes,
   };
-  return write(view, { ...beside, operation: next });
+  return write(view, { ...journalChanges, operation: next });
 }
 
 /**
@@ -97,20 +113,22 @@ export function extendDeadline(
   slot: MemberSlot,
 ): Action | null {
   const { now } = view.observed;
-  const createdAt = Date.parse(slot.pod?.metadata.creationTimestamp ?? operation.startedAt);
-  const since = Math.max(createdAt, Date.parse(operation.startedAt));
-  if (stepMs(view, operation) < STEP_MS / 2 || now - since >= catchUpMs(view, slot)) return null;
+  const podCreatedAt = Date.parse(slot.pod?.metadata.creationTimestamp ?? operation.startedAt);
+  const catchUpStartedAt = Math.max(podCreatedAt, Date.parse(operation.startedAt));
+  if (stepMs(view, operation) < STEP_MS / 2) return null;
+  if (now - catchUpStartedAt >= catchUpMs(view, slot)) return null;
   return write(view, { operation: { ...operation, deadline: deadline(now) } });
 }
 
+/** Returns the write that ends the current operation, and records its outcome in the journal's history. */
 export function finish(
   view: ClusterView,
   outcome: FinishedOperation["outcome"],
   message: string,
-  beside: Partial<Journal> = {},
+  journalChanges: Partial<Journal> = {},
 ): Action {
   return write(view, {
-    ...beside,
+    ...journalChanges,
     ...finished(view.journal, outcome, message, view.observed.now),
   });
 }
@@ -119,14 +137,14 @@ export function finish(
 export function endTask(
   view: ClusterView,
   entry: Pick<FinishedOperation, "type" | "task" | "startedAt" | "outcome" | "message">,
-  beside: Partial<Journal> = {},
+  journalChanges: Partial<Journal> = {},
 ): Action {
   const { journal, observed } = view;
   const counter = journal.counter + 1;
   const id = `${journal.accepted.generation}-${counter}`;
   const finishedAt = new Date(observed.now).toISOString();
   const history = appendHistory(journal, { id, member: null, ...entry, finishedAt });
-  return write(view, { ...beside, history, counter });
+  return write(view, { ...journalChanges, history, counter });
 }
 
 /** Returns the boot files without this member's boot ticket. The member's fence, which says which disk it may run with, stays. */

@@ -54,12 +54,12 @@ export function planTemplateRollback(
   const { lastGood } = journal;
   const revision = updateRevision(view);
   if (lastGood === null || revision === null || lastGood.revision === revision) return null;
-  const end = slot.pod === null ? null : endOf(slot.pod);
-  const template = templateDigest(view, wantedSource(journal));
-  // Only TLS settings have changed, and those are never rolled back.
-  if (template === templateDigest(view, rollbackSource(journal, lastGood))) return null;
-  // The member has failed because its data is damaged, which is not the template's fault.
-  if (end !== null && slot.boot === null && saysDamage(end)) return null;
+  const containerEnd = slot.pod === null ? null : endOf(slot.pod);
+  const wantedDigest = templateDigest(view, wantedSource(journal));
+  // A rollback keeps the current TLS settings. If nothing else has changed, it would result in the same template.
+  if (wantedDigest === templateDigest(view, rollbackSource(journal, lastGood))) return null;
+  // The member does not answer, and its container has exited because of damaged data. That is not the template's fault.
+  if (containerEnd !== null && slot.boot === null && saysDamage(containerEnd)) return null;
   // If the member list cannot be read, every planned pod counts as a voter.
   const isVoter = ({ member, ordinal }: MemberSlot): boolean =>
     memberList === null ? ordinal < journal.size : member !== null && !member.isLearner;
@@ -70,12 +70,13 @@ export function planTemplateRollback(
     if (each.isHealthy && podRevision === revision) return false;
     return canGoBack(view, each);
   };
+  // The voters that would run the last good template must be a quorum.
   const count = view.slots.filter((each) => isVoter(each) && willRunLastGood(each)).length;
   const size = memberList === null ? journal.size : voters.length;
   if (count < quorumOf(size)) return null;
   const failed: FailedRollout = {
     revision,
-    template,
+    template: wantedDigest,
     podUid: slot.pod?.metadata.uid ?? null,
     message: `the rollout to ${describeTemplate(journal)} failed: ${why}`,
     retry: observed.cluster.metadata.annotations?.[RETRY_ANNOTATION] ?? null,
@@ -89,19 +90,21 @@ export function planTemplateRollback(
 export function failedRolloutMessage(view: ClusterView): string | null {
   const { failed, lastGood } = view.journal;
   if (failed === null || lastGood === null) return null;
-  const left = view.slots.filter((slot) => keepsFailedTemplate(view, slot)).map(({ name }) => name);
-  const kept =
-    left.length === 0
+  const notRolledBack = view.slots
+    .filter((slot) => keepsFailedTemplate(view, slot))
+    .map(({ name }) => name);
+  const exceptions =
+    notRolledBack.length === 0
       ? ""
-      : ` Not rolled back: ${left.join(", ")}. Version ${lastGood.pinned.version} may not be able to read the data of these members.`;
-  return `${failed.message}. Pods use the last good template.${kept} ${REMEDIES.correctSpec()}, or ${REMEDIES.retryRollout(RETRY_ANNOTATION)}`;
+      : ` Not rolled back: ${notRolledBack.join(", ")}. Version ${lastGood.pinned.version} may not be able to read the data of these members.`;
+  return `${failed.message}. Pods use the last good template.${exceptions} ${REMEDIES.correctSpec()}, or ${REMEDIES.retryRollout(RETRY_ANNOTATION)}`;
 }
 
 /** Starts the rollout again when the annotation has a new value. */
 export function planRolloutRetry(view: ClusterView): Action | null {
   const { failed } = view.journal;
-  const asked = view.observed.cluster.metadata.annotations?.[RETRY_ANNOTATION] ?? null;
-  if (failed === null || asked === null || asked === failed.retry) return null;
+  const retryValue = view.observed.cluster.metadata.annotations?.[RETRY_ANNOTATION] ?? null;
+  if (failed === null || retryValue === null || retryValue === failed.retry) return null;
   return write(view, { failed: null });
 }
 
@@ -133,37 +136,42 @@ export function planLastGoodTemplate(view: ClusterView): Action | null {
   const { lastGood, failed } = view.journal;
   const revision = updateRevision(view);
   if (failed !== null || revision === null || revision === lastGood?.revision) return null;
-  const now = lastGoodNow(view);
-  return now?.revision === revision ? write(view, { lastGood: now }) : null;
+  const updated = lastGoodNow(view);
+  return updated?.revision === revision ? write(view, { lastGood: updated }) : null;
 }
 
 /**
- * The journal's rollout state for a newly accepted spec: the last good template, and the failure if the new spec results in the
- * same template.
+ * Returns the journal's `lastGood` and `failed` for a newly accepted spec. A failure is kept if the new spec results in the very
+ * template that has failed. Otherwise it is cleared, so that the new template is rolled out.
  */
 export function rolloutStateFor(
   view: ClusterView,
   source: TemplateSource,
 ): Pick<Journal, "lastGood" | "failed"> {
   const { failed } = view.journal;
-  const isSame = failed !== null && templateDigest(view, source) === failed.template;
-  return { lastGood: lastGoodNow(view), failed: isSame ? failed : null };
+  const isFailedTemplate = failed !== null && templateDigest(view, source) === failed.template;
+  return { lastGood: lastGoodNow(view), failed: isFailedTemplate ? failed : null };
 }
 
 /**
- * Returns the pinned settings from before the failed rollout, once no pod has the failed template any more. Returns null if the
- * current settings apply.
+ * Returns the pinned settings from before a failed rollout, if that rollout has left no trace: no pod has the failed template,
+ * and no disk was upgraded. A new version in the spec is then compared with the version from before. Returns null in all other
+ * cases, in which the current settings apply.
  */
 export function pinnedBefore({ journal, slots }: ClusterView): Journal["pinned"] | null {
   const { failed, lastGood, pinned } = journal;
   if (failed === null || lastGood === null || lastGood.upgradedDisks.length > 0) return null;
-  const isGone = slots.every(({ pod }) => pod === null || revisionOf(pod) !== failed.revision);
-  return isGone ? { ...lastGood.pinned, transport: pinned.transport } : null;
+  const isFailedTemplateGone = slots.every(
+    ({ pod }) => pod === null || revisionOf(pod) !== failed.revision,
+  );
+  return isFailedTemplateGone ? { ...lastGood.pinned, transport: pinned.transport } : null;
 }
 
 /**
- * Returns the current template if a majority of the voters is healthy with it. Otherwise returns the last good template from the
- * journal, and adds to its `upgradedDisks` the members whose disks its version may no longer be able to read.
+ * Returns what the journal's `lastGood` should be now:
+ * - The current template, if it has not failed, the StatefulSet has it, and a majority of the voters is healthy with it.
+ * - Otherwise, the template that is recorded already. Its `upgradedDisks` gains the members whose disks that template's version
+ *   may no longer be able to read.
  */
 export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
   const { journal, slots, voters, observed } = view;
@@ -171,9 +179,9 @@ export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
   const { object } = desiredStatefulSet(view);
   const applied = observed.statefulSet?.metadata.annotations?.[APPLIED_ANNOTATION];
   const isStatefulSetCurrent = applied === object.metadata.annotations?.[APPLIED_ANNOTATION];
-  const count = slots.filter((slot) => slot.isHealthy && !isOutdated(view, slot)).length;
+  const healthyUpdated = slots.filter((slot) => slot.isHealthy && !isOutdated(view, slot)).length;
   const isMajorityHealthy =
-    revision !== null && voters.length > 0 && count >= quorumOf(voters.length);
+    revision !== null && voters.length > 0 && healthyUpdated >= quorumOf(voters.length);
   if (journal.failed === null && isStatefulSetCurrent && isMajorityHealthy)
     return { revision, ...wantedSource(journal), upgradedDisks: [] };
   const { lastGood } = journal;
@@ -189,8 +197,11 @@ export function lastGoodNow(view: ClusterView): LastGoodTemplate | null {
 }
 
 /**
- * Whether the last good version can read this member's disk. Known releases keep their formats during an upgrade, and report it
- * if a flag has made them change. A newer minor version that this operator does not know may have written anything.
+ * Whether the version of the last good template can read this member's disk. It can if the pod has never run, or if the image is
+ * the same. Otherwise:
+ * - If this operator knows both releases, their formats decide. Known releases keep their formats during an upgrade, and a member
+ *   reports it if a flag has made them change.
+ * - If it does not, the version numbers decide. A newer minor version may have written anything.
  */
 function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
   const { name, pod, boot } = slot;
@@ -201,7 +212,6 @@ function canGoBack({ journal }: ClusterView, slot: MemberSlot): boolean {
   const newBuild = buildOf(wantedSource(journal));
   if (goodBuild.image === newBuild.image) return true;
   const version = boot?.version ?? newBuild.version;
-  // If this operator knows both releases, their formats decide. Otherwise the version numbers decide.
   const areBothKnown = [goodBuild, { ...newBuild, version }].every(
     (build) => releasesIn(journal, build).length > 0,
   );
@@ -233,8 +243,8 @@ function isNewerMinor(version: string, than: string): boolean {
 /** The new image, or a general description if only other fields have changed. */
 function describeTemplate(journal: Journal): string {
   const { image } = buildOf(wantedSource(journal));
-  const isOther = journal.lastGood === null || buildOf(journal.lastGood).image !== image;
-  return isOther ? image : "the template that the spec asks for";
+  const isNewImage = journal.lastGood === null || buildOf(journal.lastGood).image !== image;
+  return isNewImage ? image : "the template that the spec asks for";
 }
 
 function templateDigest({ observed }: ClusterView, source: TemplateSource): string {

@@ -45,34 +45,35 @@ export function problemsOf(
   action: Action,
   setbacks: readonly Setback[],
 ): Problem[] {
-  const stalledWait =
+  const actionProblems =
     action.kind === "wait" && action.stalled ? stalling(action.reason, action.message) : [];
-  if (view === null) return stalledWait;
-  const deleted = deletedClaimsWait(view);
-  const starved = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
+  if (view === null) return actionProblems;
+  const claimsWait = deletedClaimsWait(view);
+  const outOfMemorySlots = view.slots.filter((slot) => !slot.isHealthy && lacksMemory(view, slot));
   return [
     ...stalling("DataLost", lostQuorumMessage(view)),
-    ...(deleted?.stalled === true ? stalling(deleted.reason, deleted.message) : []),
+    ...(claimsWait?.stalled === true ? stalling(claimsWait.reason, claimsWait.message) : []),
     ...stalling("PodNotStopped", overduePodsMessage(view)),
     ...stalling("RollFailed", failedRolloutMessage(view)),
-    ...stalling("OutOfMemory", outOfMemoryMessage(starved)),
+    ...stalling("OutOfMemory", outOfMemoryMessage(outOfMemorySlots)),
     ...stalling("NoStorageClass", storageClassMessage(view)),
     ...stalling("DataLost", lostDataMessage(view)),
     ...stalling("CertificateExpired", expiredCertificatesMessage(view)),
     ...diskProblem(view),
     ...spaceProblem(view),
     ...cordonProblems(view),
-    // The action may be the wait for deleted claims, and a setback may be what the action waits for. Each is listed only once.
-    ...stalledWait.filter(({ reason }) => reason !== deleted?.reason),
+    // The action may be the wait for deleted claims, which is listed above.
+    ...actionProblems.filter(({ reason }) => reason !== claimsWait?.reason),
+    // A setback may be what the action waits for, and is then not listed again.
     ...setbacks.flatMap(({ wait }) =>
-      wait.stalled && wait.message !== stalledWait[0]?.message
+      wait.stalled && wait.message !== actionProblems[0]?.message
         ? stalling(wait.reason, wait.message)
         : [],
     ),
     ...stalling("SpecRefused", unfulfilledSpec(view)),
     ...transient("PodRejected", rejectedPodMessage(view)),
     ...transient("NodeDown", silentNodesMessage(view)),
-    ...(deleted?.stalled === false ? transient(deleted.reason, deleted.message) : []),
+    ...(claimsWait?.stalled === false ? transient(claimsWait.reason, claimsWait.message) : []),
   ];
 }
 
@@ -104,31 +105,33 @@ export function outOfMemoryMessage(slots: readonly MemberSlot[]): string | null 
  */
 function rejectedPodMessage({ observed }: ClusterView): string | null {
   const [first] = observed.rejectedPods;
-  return first === undefined ? null : `Kubernetes rejects the pod ${first[0]}: ${first[1]}`;
+  if (first === undefined) return null;
+  const [name, reason] = first;
+  return `Kubernetes rejects the pod ${name}: ${reason}`;
 }
 
 function storageClassMessage(view: ClusterView): string | null {
   const claim = view.slots.find((slot) => lacksStorageClass(view, slot))?.claim ?? null;
   if (claim === null) return null;
   const name = claim.spec?.storageClassName;
-  const isEmpty = view.slots.every((slot) => slot.claim?.status?.phase !== "Bound");
-  const other = isEmpty ? `, or ${REMEDIES.applyWithAnotherClass()}` : "";
+  const isNoClaimBound = view.slots.every((slot) => slot.claim?.status?.phase !== "Bound");
+  const otherRemedy = isNoClaimBound ? `, or ${REMEDIES.applyWithAnotherClass()}` : "";
   return name === undefined
-    ? `the claims cannot be bound, because they specify no StorageClass and there is no default: ${REMEDIES.createDefaultClass()}${other}`
-    : `the claims cannot be bound, because the StorageClass ${name} does not exist or has no provisioner: ${REMEDIES.createStorageClass(name)}${other}`;
+    ? `the claims cannot be bound, because they specify no StorageClass and there is no default: ${REMEDIES.createDefaultClass()}${otherRemedy}`
+    : `the claims cannot be bound, because the StorageClass ${name} does not exist or has no provisioner: ${REMEDIES.createStorageClass(name)}${otherRemedy}`;
 }
 
 /**
- * Returns a message if the disks of all members are empty, and otherwise null. No repair reports this case, because there is no
- * member list without a member that has data.
+ * Returns a message if the disks of all members are empty, and otherwise null. The repairs cannot report this case: they work
+ * from the member list, and only a member with data can serve that list. So here, a slot counts as a member if the journal has a
+ * member ID for it.
  */
 function lostDataMessage({ journal, slots }: ClusterView): string | null {
   const members = slots.filter(({ name }) => journal.boot[name]?.fence?.memberId != null);
-  const isEmpty = ({ boot }: MemberSlot): boolean =>
+  const hasEmptyDisk = ({ boot }: MemberSlot): boolean =>
     boot?.phase === "AwaitingTicket" && boot.memberId === null;
-  return members.length > 0 &&
-    members.every(isEmpty) &&
-    !hasTrait(journal.operation, "replacesData")
+  const areAllEmpty = members.length > 0 && members.every(hasEmptyDisk);
+  return areAllEmpty && !hasTrait(journal.operation, "replacesData")
     ? `the disks of all members are empty: ${REMEDIES.restoreBackup()}`
     : null;
 }

@@ -1,14 +1,17 @@
-/** The bytes that a stream has accepted and cannot send yet. */
+/**
+ * Holds the bytes that a service has written to an HTTP/2 stream (../stream.ts), and that the stream cannot send yet, for example
+ * because the client's flow-control window is used up.
+ */
 import { MESSAGE_PREFIX_BYTES, writeUint32 } from "../frame.ts";
 
 /**
- * A chunk of this size is large enough for malloc to return it to the system (`MALLOC` in node/main.ts). So slow clients do not
- * fragment the heap.
+ * The size up to which chunks grow, unless one message needs more. It is above malloc's mmap threshold (`MALLOC` in
+ * node/main.ts), so a freed chunk of this size goes back to the system, and the queues of slow clients do not fragment the heap.
  */
 const CHUNK_BYTES_MAX = 65_536;
 /** Parts that were sent are removed from the list once there are this many. */
 const SENT_PARTS_MAX = 64;
-const NONE: Buffer = Buffer.alloc(0);
+const EMPTY_BUFFER: Buffer = Buffer.alloc(0);
 
 /**
  * The queue is a list of parts. A part is either a buffer that the caller has promised not to change, or a range of a chunk.
@@ -22,7 +25,7 @@ export class SendQueue {
   #head = 0;
   /** Bytes of the part at `#head` that were sent. */
   #offset = 0;
-  #chunk: Buffer = NONE;
+  #chunk: Buffer = EMPTY_BUFFER;
   /** The range of the chunk that is filled, and not in `#parts` yet. */
   #filledFrom = 0;
   #filledTo = 0;
@@ -56,7 +59,7 @@ export class SendQueue {
 
   /** Removes the next `count` bytes, at most `pieceBytes`. They will not change. */
   take(count: number): Uint8Array {
-    const part = this.#parts[this.#head] ?? NONE;
+    const part = this.#parts[this.#head] ?? EMPTY_BUFFER;
     const from = this.#offset;
     const to = from + count;
     this.bytes -= count;
@@ -65,6 +68,7 @@ export class SendQueue {
     return part.subarray(from, to);
   }
 
+  /** Moves on to the next part, once the one at `#head` is completely sent. */
   #advance(): void {
     this.#offset = 0;
     this.#head++;

@@ -1,4 +1,7 @@
-/** Finds the watchers of a key. */
+/**
+ * Indexes watchers by the key or range that they watch, so that a change of a key finds its watchers without a scan. `WatchStore`
+ * has a group of all synced watchers, and catch-up.ts builds temporary groups of watchers that are behind.
+ */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/bytes.ts";
 import { IntervalTree } from "./interval-tree.ts";
@@ -9,10 +12,11 @@ export class WatcherSet {
   /** Created with its first element, since V8 reserves space for 17 when an empty array grows. Most sets have one watcher. */
   readonly watchers: Watcher[];
   /**
-   * Only for a crowd: a set so large that it rests between two deliveries (`WatchStore`). `dirty` has the watchers with pending
-   * events, and `restsUntilMs` is the monotonic time until which those events wait.
+   * The watchers whose events are not delivered yet. Used only if the set has so many watchers that `WatchStore` pauses after
+   * each delivery to them, in order to send fewer and larger responses. `WatchStore` calls such a set a crowd.
    */
   dirty: Watcher[] | null = null;
+  /** The monotonic time at which a crowd's pause ends. */
   restsUntilMs = 0;
 
   constructor(first: Watcher) {
@@ -27,6 +31,7 @@ export class WatcherSet {
 
   remove(watcher: Watcher): void {
     assert(this.watchers[watcher.position] === watcher, "a watcher is in its set");
+    // The last watcher fills the gap, so that no other has to move.
     const last = this.watchers.pop();
     if (last !== undefined && last !== watcher) {
       this.watchers[watcher.position] = last;
