@@ -1,4 +1,7 @@
-/** Compares peer URLs as etcd does when a member starts: a name and its address are the same. */
+/**
+ * Compares peer URLs, so that a starting member can find itself in --initial-cluster, a member list, or DNS records. As in etcd,
+ * `http://localhost:2380` and `http://127.0.0.1:2380` count as the same place, because the name resolves to the address.
+ */
 import { setTimeout as sleep } from "node:timers/promises";
 import { dialHost, isSameUrl, parseHostUrl, portOf } from "../../src/base/urls.ts";
 import { addressesOf } from "../../src/client/lookups.ts";
@@ -53,22 +56,21 @@ export async function compareLists(
   other: readonly string[],
 ): Promise<Comparison> {
   if (one.length !== other.length) return "different";
-  const find = async (url: string, list: readonly string[]): Promise<Comparison> => {
+  const findInList = async (url: string, list: readonly string[]): Promise<Comparison> => {
     if (list.some((each) => isSameUrl(url, each))) return "same";
-    const found = await Promise.all(list.map((each) => comparePlaces(url, each)));
-    return firstOf(found, "same", "unresolved") ?? "different";
+    const comparisons = await Promise.all(list.map((each) => comparePlaces(url, each)));
+    if (comparisons.includes("same")) return "same";
+    return comparisons.includes("unresolved") ? "unresolved" : "different";
   };
-  const found = await Promise.all([
-    ...one.map((url) => find(url, other)),
-    ...other.map((url) => find(url, one)),
+  const matches = await Promise.all([
+    ...one.map((url) => findInList(url, other)),
+    ...other.map((url) => findInList(url, one)),
   ]);
-  return firstOf(found, "different", "unresolved") ?? "same";
+  if (matches.includes("different")) return "different";
+  return matches.includes("unresolved") ? "unresolved" : "same";
 }
 
-function firstOf(found: readonly Comparison[], ...wanted: Comparison[]): Comparison | undefined {
-  return wanted.find((each) => found.includes(each));
-}
-
+/** Wraps an IP address in a URL, so that `isSameUrl` can ignore its spelling. The `%` of an IPv6 zone must be escaped. */
 function urlOf(address: string): string {
   return address.includes(":") ? `http://[${address.replace("%", "%25")}]` : `http://${address}`;
 }

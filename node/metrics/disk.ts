@@ -6,6 +6,7 @@ import type { Member } from "../member/member.ts";
 export function exposeDisk(registry: Registry, member: Member): void {
   const { stats } = member;
   const { gauge, histogram } = prefixed(registry, "etcd_disk_");
+  // etcd times the write and the fsync separately. Here they are one step, so both metrics show the same histogram.
   histogram(
     "wal_fsync_duration_seconds",
     "The latency distributions of durable WAL writes. Write and fsync are one step.",

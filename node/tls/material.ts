@@ -70,7 +70,8 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
   const { protocol, pair, clientPair, trusted, revocations } = settings;
   const warnings: string[] = [];
   const loaded: LoadedCertificate[] = [];
-  // The readers add to `loaded` and `warnings`. Listeners present `pair`, and connections to peers prefer `clientPair`.
+  // The `read…` functions below append to `loaded` and `warnings`. Listeners present the certificate and key in `pair`.
+  // Connections to peers present those in `clientPair`, or those in `pair` if there is none.
   const presented = pair === null ? null : readPair(pair, files, now, loaded);
   const presentedToPeers =
     clientPair === null ? presented : readPair(clientPair, files, now, loaded);
@@ -86,21 +87,23 @@ export function buildMaterial(settings: TlsSettings, files: FileSet, now: Date):
     presented === null
       ? null
       : { ...common, ...trust, cert: presented.text, key: presented.keyText };
-  if (server !== null && pair !== null) tryContext(pair.certificate, server);
+  // The context is discarded. Creating it only checks that OpenSSL accepts the options.
+  if (server !== null && pair !== null) createCheckedContext(pair.certificate, server);
   const client =
     settings.side === "peer" ? outgoingContext(settings, authorities, presentedToPeers) : null;
   const revoked =
     revocations === null ? new Set<string>() : readRevocations(revocations, files, now, warnings);
-  const certificates = (authorities ?? []).map((text) => new X509Certificate(text));
-  const inUse = presented === null ? null : toInUse(presented.leaf, certificates);
+  const trustedCertificates = (authorities ?? []).map((text) => new X509Certificate(text));
+  const inUse = presented === null ? null : toInUse(presented.leaf, trustedCertificates);
   const leaf = presented?.leaf ?? null;
-  return { server, client, leaf, trusted: certificates, revoked, loaded, inUse, warnings };
+  return { server, client, leaf, trusted: trustedCertificates, revoked, loaded, inUse, warnings };
 }
 
 /** Returns the option that names the CAs with which listeners verify their clients. */
 function listenerTrust(settings: TlsSettings, authorities: string[] | null): { ca?: string[] } {
   if (authorities !== null) return { ca: authorities };
-  // Without `ca`, Node trusts the public CAs. An empty list trusts no CA.
+  // No flag names a CA. If clients must present a certificate anyway, `ca` is left out, so that Node trusts the public CAs.
+  // Otherwise the list is empty, which trusts no CA.
   return settings.clientsMustProve ? {} : { ca: [] };
 }
 
@@ -122,10 +125,12 @@ function outgoingContext(
   authorities: readonly string[] | null,
   presented: PresentedCertificate | null,
 ): SecureContext | null {
+  // The file that an error names.
   const file = (clientPair ?? pair)?.certificate ?? trusted;
   if (file === null) return null;
-  return tryContext(file, {
+  return createCheckedContext(file, {
     ...protocol,
+    // Without a CA file, the machine's CAs are trusted, unless the member creates a self-signed certificate.
     ca: authorities?.join("") ?? (selfSigned === null ? machineAuthorities() : []),
     ...(presented === null ? {} : { cert: presented.text, key: presented.keyText }),
   });
@@ -146,28 +151,28 @@ function readPair(
 ): PresentedCertificate {
   const text = textOf(pair.certificate, files);
   const [leaf] = readCertificates(pair.certificate, text);
-  if (leaf === undefined) throw wrong(pair.certificate, "holds no certificate (PEM)");
+  if (leaf === undefined) throw fileError(pair.certificate, "holds no certificate (PEM)");
   const keyText = textOf(pair.key, files);
   let key: KeyObject;
   try {
     key = createPrivateKey(keyText);
   } catch (error) {
     const isEncrypted = /ENCRYPTED/.test(keyText);
-    throw wrong(
+    throw fileError(
       pair.key,
       isEncrypted ? "is encrypted: store it without a password" : "holds no private key (PEM)",
       error,
     );
   }
   if (!leaf.checkPrivateKey(key)) {
-    throw wrong(pair.key, `does not match the certificate in ${pair.certificate.path}`);
+    throw fileError(pair.key, `does not match the certificate in ${pair.certificate.path}`);
   }
   const entry = toLoaded(pair.certificate, leaf);
   if (entry.notAfter <= now) {
-    throw wrong(pair.certificate, `expired at ${entry.notAfter.toISOString()}`);
+    throw fileError(pair.certificate, `expired at ${entry.notAfter.toISOString()}`);
   }
   if (entry.notBefore > now) {
-    throw wrong(pair.certificate, `is not valid before ${entry.notBefore.toISOString()}`);
+    throw fileError(pair.certificate, `is not valid before ${entry.notBefore.toISOString()}`);
   }
   loaded.push(entry);
   return { text, keyText, leaf };
@@ -182,13 +187,13 @@ function readAuthorities(
   warnings: string[],
 ): string[] {
   const certificates = readCertificates(file, textOf(file, files));
-  if (certificates.length === 0) throw wrong(file, "holds no certificate (PEM)");
+  if (certificates.length === 0) throw fileError(file, "holds no certificate (PEM)");
   const entries = certificates.map((each) => toLoaded(file, each));
   const valid = entries.filter(({ notAfter }) => notAfter > now);
-  const [first] = valid.toSorted((a, b) => a.notAfter.getTime() - b.notAfter.getTime());
-  if (first === undefined) {
-    const last = Math.max(...entries.map(({ notAfter }) => notAfter.getTime()));
-    throw wrong(file, `expired at ${new Date(last).toISOString()}`);
+  const [firstToExpire] = valid.toSorted((a, b) => a.notAfter.getTime() - b.notAfter.getTime());
+  if (firstToExpire === undefined) {
+    const lastExpiryMs = Math.max(...entries.map(({ notAfter }) => notAfter.getTime()));
+    throw fileError(file, `expired at ${new Date(lastExpiryMs).toISOString()}`);
   }
   if (valid.length < entries.length) {
     warnings.push(
@@ -199,7 +204,7 @@ function readAuthorities(
     warnings.push(`--${file.flag}=${file.path}: none of its certificates may issue others`);
   }
   // Of the CAs that are still valid, only the one that expires first is reported in the log and the metric.
-  loaded.push(first);
+  loaded.push(firstToExpire);
   return certificates.map((each) => each.toString());
 }
 
@@ -219,7 +224,7 @@ function readRevocations(
     }
     return serials;
   } catch (error) {
-    throw wrong(file, "holds no revocation list (PEM or DER)", error);
+    throw fileError(file, "holds no revocation list (PEM or DER)", error);
   }
 }
 
@@ -228,7 +233,7 @@ function readCertificates(file: NamedFile, text: string): X509Certificate[] {
     try {
       return new X509Certificate(der);
     } catch (error) {
-      throw wrong(file, "holds a damaged certificate", error);
+      throw fileError(file, "holds a damaged certificate", error);
     }
   });
 }
@@ -237,11 +242,11 @@ function readCertificates(file: NamedFile, text: string): X509Certificate[] {
  * Creates a TLS context, and throws if OpenSSL rejects it, as it does for short keys and weak digests. As in Go, an intermediate
  * CA may be trusted without the CA that signed it.
  */
-function tryContext(file: NamedFile, options: SecureContextOptions): SecureContext {
+function createCheckedContext(file: NamedFile, options: SecureContextOptions): SecureContext {
   try {
     return createSecureContext({ ...options, allowPartialTrustChain: true });
   } catch (error) {
-    throw wrong(file, `is rejected by OpenSSL: ${openSslReason(error)}`, error);
+    throw fileError(file, `is rejected by OpenSSL: ${openSslReason(error)}`, error);
   }
 }
 
@@ -259,6 +264,6 @@ function textOf(file: NamedFile, files: FileSet): string {
   return (files.get(file.path) ?? Buffer.alloc(0)).toString("latin1");
 }
 
-function wrong({ flag, path }: NamedFile, reason: string, cause?: unknown): QuorateError {
+function fileError({ flag, path }: NamedFile, reason: string, cause?: unknown): QuorateError {
   return new QuorateError("configuration", `--${flag}=${path} ${reason}`, cause);
 }

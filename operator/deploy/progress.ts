@@ -82,6 +82,7 @@ export class Progress {
     this.#advice = advice;
   }
 
+  /** Waits until the Deployment is rolled out. */
   async deployment(name: string, namespace: string): Promise<void> {
     await this.#waitUntilReady(
       `deployment/${name}`,
@@ -97,6 +98,7 @@ export class Progress {
     );
   }
 
+  /** Waits until the sample cluster, the QuorateCluster that `npm run deploy` creates, is ready. */
   async sample(): Promise<void> {
     await this.#waitUntilReady(
       `quoratecluster/${SAMPLE}`,
@@ -112,8 +114,8 @@ export class Progress {
   }
 
   /**
-   * Waits for an object, and prints each change of its state. `stateOf` describes the state, or returns null once the object is
-   * ready.
+   * Waits for an object, and prints each change of its state. `object` is written as `kind/name`, and `selector` is the kubectl
+   * argument that selects its pods. `stateOf` describes the state, or returns null once the object is ready.
    */
   async #waitUntilReady<T extends KubeObject>(
     object: string,
@@ -131,14 +133,14 @@ export class Progress {
       ["delete", "--wait=false"],
       pods().filter((pod) => this.#pullError(pod) !== null),
     );
-    const end = performance.now() + WAIT_MINUTES_MAX * 60_000;
+    const deadlineMs = performance.now() + WAIT_MINUTES_MAX * 60_000;
     let shown = "";
-    while (performance.now() < end) {
+    while (performance.now() < deadlineMs) {
       const [found] = this.#kubectl.get<T>([object], namespace);
       if (found === undefined) throw new Failure(`${object} was deleted in the meantime.`);
       const state = stateOf(found);
       if (state === null) return say(`  ${object}: ready`);
-      const line = [state, ...pods().flatMap((pod) => this.#problemOf(pod))].join("; ");
+      const line = [state, ...pods().flatMap((pod) => this.#checkPod(pod))].join("; ");
       if (line !== shown) say(`  ${object}: ${line}`);
       shown = line;
       await sleep(POLL_MS);
@@ -152,21 +154,23 @@ export class Progress {
   /** Returns the kubelet's message, which may be empty, if the pod cannot pull the image of this run. Otherwise returns null. */
   #pullError({ spec, status }: Pod): string | null {
     const waiting = status?.containerStatuses?.[0]?.state?.waiting;
-    const isMissing =
+    const cannotPull =
       spec.containers[0]?.image === this.#image && PULL_FAILURES.has(waiting?.reason ?? "");
-    return isMissing ? (waiting?.message ?? "") : null;
+    return cannotPull ? (waiting?.message ?? "") : null;
   }
 
-  /** Returns why the pod has not started, if that is known. Throws if its node cannot get the image. */
-  #problemOf(pod: Pod): string[] {
+  /** Throws if the pod's node cannot get the image. Otherwise returns a line that says why the pod has not started, if known. */
+  #checkPod(pod: Pod): string[] {
     const { metadata, status } = pod;
     const cause = this.#pullError(pod);
     if (cause !== null)
       throw new Failure(
         `The pod ${metadata.name} cannot pull the image ${this.#image}: ${cause}\n${this.#advice}`,
       );
-    const unscheduled = status?.conditions?.find(({ type }) => type === "PodScheduled")?.message;
-    const problem = unscheduled ?? status?.containerStatuses?.[0]?.state?.waiting?.message;
+    const schedulerMessage = status?.conditions?.find(
+      ({ type }) => type === "PodScheduled",
+    )?.message;
+    const problem = schedulerMessage ?? status?.containerStatuses?.[0]?.state?.waiting?.message;
     return problem === undefined ? [] : [`${metadata.name}: ${problem}`];
   }
 }

@@ -36,7 +36,7 @@ import {
 import { releaseTag } from "./tag.ts";
 import { ARCHITECTURES, writeTarball } from "./tarball.ts";
 
-/** The development dependencies whose code is part of the build. */
+/** The development dependencies whose code the build bundles into the released programs. */
 const BUNDLED = ["@kubernetes/client-node", "d3-hierarchy", "preact", "uplot"];
 
 export interface ReleaseOptions {
@@ -47,20 +47,20 @@ export interface ReleaseOptions {
 
 /** `npm run images`: only the images, for this machine's architecture. */
 export function images(options: ReleaseOptions): void {
-  writeImages(prepare("images", options), findBuilder(options.builder));
+  writeImages(chooseTarget("images", options), findBuilder(options.builder));
 }
 
 export function release(options: ReleaseOptions): void {
-  const target = prepare("release", options);
+  const target = chooseTarget("release", options);
   const { image, etcdImage, output } = target;
   requireProgram("helm", "Install it: https://helm.sh/docs/intro/install/");
   const builder = findBuilder(options.builder);
   writeImages(target, builder);
   for (const architecture of ARCHITECTURES) writeTarball(output, architecture);
   packageChart(image, output);
-  const manifest = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
-  writeFileSync(join(output, "install.yaml"), withImage(manifest, image));
-  // The build deletes nothing, so files of earlier builds would be packed.
+  const installManifest = readFileSync(join(ROOT, INSTALL_PATH), "utf8");
+  writeFileSync(join(output, "install.yaml"), withImage(installManifest, image));
+  // `npm pack` builds into dist/ without emptying it, so it would also pack the files of earlier builds.
   rmSync(join(ROOT, "dist"), { recursive: true, force: true });
   show(["npm", "pack", "--loglevel=warn", `--pack-destination=${output}`], "Run `npm ci` first.");
   show(["npm", "run", "pack:client", "--", `--pack-destination=${output}`], "Run `npm ci` first.");
@@ -77,7 +77,8 @@ interface Target {
   readonly output: string;
 }
 
-function prepare(script: string, { registry, output: folder }: ReleaseOptions): Target {
+/** Names the images and the output folder, which must be empty. `script` is the npm script to suggest in an error. */
+function chooseTarget(script: string, { registry, output: folder }: ReleaseOptions): Target {
   if (registry === undefined)
     throw new Failure(
       `Name the registry that will have the image: npm run ${script} -- --registry=HOST/PATH`,
@@ -113,19 +114,20 @@ function fileIn(output: string, ending: string): string {
  * `BUNDLED`. So `npm sbom` runs on a copy of the package that lists them as ordinary dependencies.
  */
 function writeBillOfMaterials(file: string): void {
-  const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<
+  const packageJson = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<
     "dependencies" | "devDependencies",
     Record<string, string | undefined>
   >;
   for (const name of BUNDLED) {
-    manifest.dependencies[name] = manifest.devDependencies[name];
-    manifest.devDependencies[name] = undefined;
+    packageJson.dependencies[name] = packageJson.devDependencies[name];
+    packageJson.devDependencies[name] = undefined;
   }
   withFolder((folder) => {
     const copy = join(folder, "quorate");
+    // The second file describes a local package on which the root package depends.
     for (const path of ["package-lock.json", "node/bin/bundled/package.json"])
       cpSync(join(ROOT, path), join(copy, path));
-    writeFileSync(join(copy, "package.json"), JSON.stringify(manifest));
+    writeFileSync(join(copy, "package.json"), JSON.stringify(packageJson));
     const flags = ["--sbom-format=cyclonedx", "--omit=dev", "--package-lock-only"];
     writeFileSync(file, capture(["npm", "sbom", `--prefix=${copy}`, ...flags]));
   });
@@ -145,9 +147,11 @@ function packageChart(image: Image, output: string): void {
 
 /** Returns the checksums of the folder's files, in the format that `sha256sum --check` reads. */
 function checksums(folder: string): string {
-  const lineOf = (name: string): string =>
-    `${createHash("sha256")
+  const lineOf = (name: string): string => {
+    const digest = createHash("sha256")
       .update(readFileSync(join(folder, name)))
-      .digest("hex")}  ${name}\n`;
+      .digest("hex");
+    return `${digest}  ${name}\n`;
+  };
   return readdirSync(folder).toSorted().map(lineOf).join("");
 }

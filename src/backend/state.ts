@@ -1,6 +1,6 @@
 /**
  * Encodes the state record, which has the store's applied index and the totals of each bucket: the number, size, and digest of
- * its records. Every batch contains the state record, so that the data always matches the index.
+ * its records. Every batch that is written to LevelDB contains the state record, so that the data always matches the index.
  *
  * ```
  * meta key "applied" ->
@@ -21,6 +21,10 @@ export const STATE_KEY: Uint8Array = Buffer.from("applied", "latin1");
 const VERSION = 1;
 const HEAD_BYTES = 18;
 const BUCKET_BYTES = 25;
+/** The offsets of the fields in the head of the record. */
+const HEAD_OFFSET = { appliedIndex: 1, term: 9, bucketCount: 17 };
+/** The offsets of the fields in the part of one bucket. `low` and `high` are the halves of the digest. */
+const BUCKET_OFFSET = { count: 1, bytes: 9, low: 17, high: 21 };
 const U32 = 0x1_0000_0000;
 
 export const BUCKETS: readonly Bucket[] = Object.values(Bucket);
@@ -42,17 +46,17 @@ export function emptyTotals(): BucketTotals[] {
 export function encodeState(appliedIndex: number, term: number, totals: Totals): Buffer {
   const bytes = Buffer.allocUnsafe(HEAD_BYTES + BUCKETS.length * BUCKET_BYTES);
   bytes[0] = VERSION;
-  writeU64(bytes, appliedIndex, 1);
-  writeU64(bytes, term, 9);
-  bytes[17] = BUCKETS.length;
+  writeU64(bytes, appliedIndex, HEAD_OFFSET.appliedIndex);
+  writeU64(bytes, term, HEAD_OFFSET.term);
+  bytes[HEAD_OFFSET.bucketCount] = BUCKETS.length;
   let at = HEAD_BYTES;
   for (const bucket of BUCKETS) {
     const { count, bytes: size, low, high } = totalsOf(totals, bucket);
     bytes[at] = bucket;
-    writeU64(bytes, count, at + 1);
-    writeU64(bytes, size, at + 9);
-    bytes.writeUInt32BE(low, at + 17);
-    bytes.writeUInt32BE(high, at + 21);
+    writeU64(bytes, count, at + BUCKET_OFFSET.count);
+    writeU64(bytes, size, at + BUCKET_OFFSET.bytes);
+    bytes.writeUInt32BE(low, at + BUCKET_OFFSET.low);
+    bytes.writeUInt32BE(high, at + BUCKET_OFFSET.high);
     at += BUCKET_BYTES;
   }
   return bytes;
@@ -61,8 +65,8 @@ export function encodeState(appliedIndex: number, term: number, totals: Totals):
 /** Decodes the state record. Throws QuorateError "corruption" if the record is malformed or its version unknown. */
 export function decodeState(payload: Uint8Array): StoreState {
   const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.byteLength);
-  const count = bytes.length < HEAD_BYTES ? 0 : (bytes[17] ?? 0);
-  if (bytes[0] !== VERSION || bytes.length !== HEAD_BYTES + count * BUCKET_BYTES) {
+  const bucketCount = bytes.length < HEAD_BYTES ? 0 : (bytes[HEAD_OFFSET.bucketCount] ?? 0);
+  if (bytes[0] !== VERSION || bytes.length !== HEAD_BYTES + bucketCount * BUCKET_BYTES) {
     throw new QuorateError(
       "corruption",
       "The store's record of its applied index is damaged, or has an unknown version",
@@ -77,12 +81,16 @@ export function decodeState(payload: Uint8Array): StoreState {
         `The store counts records of an unknown bucket ${bytes[at]}`,
       );
     }
-    bucketTotals.count = readU64(bytes, at + 1);
-    bucketTotals.bytes = readU64(bytes, at + 9);
-    bucketTotals.low = bytes.readUInt32BE(at + 17);
-    bucketTotals.high = bytes.readUInt32BE(at + 21);
+    bucketTotals.count = readU64(bytes, at + BUCKET_OFFSET.count);
+    bucketTotals.bytes = readU64(bytes, at + BUCKET_OFFSET.bytes);
+    bucketTotals.low = bytes.readUInt32BE(at + BUCKET_OFFSET.low);
+    bucketTotals.high = bytes.readUInt32BE(at + BUCKET_OFFSET.high);
   }
-  return { appliedIndex: readU64(bytes, 1), term: readU64(bytes, 9), totals };
+  return {
+    appliedIndex: readU64(bytes, HEAD_OFFSET.appliedIndex),
+    term: readU64(bytes, HEAD_OFFSET.term),
+    totals,
+  };
 }
 
 export function totalsOf(totals: Totals, bucket: Bucket): BucketTotals {

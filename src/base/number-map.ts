@@ -1,16 +1,24 @@
 /**
- * A map from non-negative integers to objects that are soon removed again, such as the open streams of a connection.
+ * A hash map from non-negative integers to objects that are soon removed again, such as the open streams of a connection.
  *
- * JavaScript's `Map` is slow for this. It replaces its table after some insertions, and the old table refers to the new one. Once
- * one table has reached V8's old generation, the garbage collector keeps all later tables until its next full collection, with
- * every object that they contained. With a `Map`, the collector would thus copy nearly every request twice.
+ * JavaScript's `Map` is slow for this, because it keeps removed objects from being collected early:
+ * - After some insertions, a `Map` replaces its internal table, and the discarded table refers to the new one.
+ * - Once a table has reached V8's old generation, it counts as alive until the next full collection. So do all later tables, and
+ *   every object that they contained.
+ * - The collector thus copies nearly every request twice, as it does with any young object that survives.
+ *
+ * This map changes its table in place, and replaces it only to change its size.
  */
 const SLOTS_MIN = 16;
 /** A map that becomes empty shrinks if it has more slots than this. */
 const SLOTS_KEPT_MAX = 1024;
 
 export class NumberMap<Value extends object> {
-  /** Linear probing: a key is in the first available slot from `key & mask` on, and no slot in between is empty. */
+  /**
+   * The table, as two parallel arrays whose length is a power of two. A slot is empty if its value is null. A key belongs in its
+   * home slot, which is the key modulo that length (`key & mask`). If that is taken, the key goes into the next empty slot
+   * (linear probing). So a lookup can stop at the first empty slot.
+   */
   #keys: Float64Array = new Float64Array(SLOTS_MIN);
   #values: (Value | null)[] = Array.from<null>({ length: SLOTS_MIN }).fill(null);
   #size = 0;
@@ -30,7 +38,8 @@ export class NumberMap<Value extends object> {
   set(key: number, value: Value): void {
     let slot = this.#slotOf(key);
     if (this.#values[slot] === null) {
-      if (this.#size >= this.#values.length >> 1) {
+      const isHalfFull = this.#size >= this.#values.length >> 1;
+      if (isHalfFull) {
         this.#resize(this.#values.length * 2);
         slot = this.#slotOf(key);
       }
@@ -45,7 +54,7 @@ export class NumberMap<Value extends object> {
     const slot = this.#slotOf(key);
     if (this.#values[slot] === null) return false;
     this.#size--;
-    this.#close(slot);
+    this.#emptySlot(slot);
     if (this.#size === 0 && this.#values.length > SLOTS_KEPT_MAX) this.#resize(SLOTS_MIN);
     return true;
   }
@@ -76,16 +85,17 @@ export class NumberMap<Value extends object> {
   }
 
   /** Empties the slot `hole`, and moves later entries back if a lookup would otherwise stop at the hole and miss them. */
-  #close(hole: number): void {
+  #emptySlot(hole: number): void {
     const keys = this.#keys;
     const values = this.#values;
     const mask = values.length - 1;
     let free = hole;
     for (let slot = (hole + 1) & mask; values[slot] !== null; slot = (slot + 1) & mask) {
       const key = keys[slot] as number;
-      const wanted = key & mask;
-      // An entry stays if the slot where its lookup begins lies after the hole. The distances wrap around the end of the table.
-      if (((slot - wanted) & mask) < ((slot - free) & mask)) continue;
+      const home = key & mask;
+      // An entry stays if its home lies after the free slot, because its lookup never passes that slot. Both distances are
+      // measured back from `slot`, and wrap around the end of the table.
+      if (((slot - home) & mask) < ((slot - free) & mask)) continue;
       keys[free] = key;
       values[free] = values[slot] as Value;
       free = slot;

@@ -1,4 +1,4 @@
-/** The conditions of a transaction. */
+/** Builds the conditions of a transaction for users of the client library, such as `compare.version(key, "=", 3)`. */
 import {
   type Compare,
   CompareResult,
@@ -19,13 +19,15 @@ const RESULTS: Readonly<Record<Comparison, number>> = {
   ">": CompareResult.greater,
 };
 
-const COMPARISON = oneOf(RESULTS, "==", "===");
+/** Accepts the four comparisons, and also "==" and "===" as other spellings of "=". */
+const COMPARISON_RULE = oneOf(RESULTS, "==", "===");
 
 /**
- * Checks a number to compare with. For `=` and `!=`, undefined counts as 0, so that `kv?.version` works for a missing key. For
- * `<` and `>`, undefined is rejected, because it is not less or greater than anything.
+ * Checks a number to compare with, and returns it. Despite the type, JavaScript callers may pass undefined. For `=` and `!=`, it
+ * counts as 0, so that `kv?.version` works for a missing key. For `<` and `>`, it is rejected, because it is not less or greater
+ * than anything.
  */
-function numberOf(value: number, comparison: Comparison): number {
+function checkedNumber(value: number, comparison: Comparison): number {
   const number = comparison === "<" || comparison === ">" ? value : (value ?? 0);
   check("value", number, INTEGER);
   return number;
@@ -38,7 +40,8 @@ function build(
   targetUnion: CompareTargetUnion,
 ): Compare {
   check("range", range, EXACT_RANGE);
-  check("comparison", comparison, COMPARISON);
+  check("comparison", comparison, COMPARISON_RULE);
+  // `RESULTS` lacks the other spellings of "=".
   const result = comparison.startsWith("=") ? CompareResult.equal : RESULTS[comparison];
   return { ...toWireRange(range), result, target, targetUnion };
 }
@@ -50,17 +53,17 @@ function build(
 export const compare = {
   /** Compares the number of writes since the key was created, including the first. */
   version(range: KeyRange, comparison: Comparison, value: number): Compare {
-    value = numberOf(value, comparison);
+    value = checkedNumber(value, comparison);
     return build(range, comparison, CompareTarget.version, { kind: "version", value });
   },
 
   createRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
-    value = numberOf(value, comparison);
+    value = checkedNumber(value, comparison);
     return build(range, comparison, CompareTarget.create, { kind: "createRevision", value });
   },
 
   modRevision(range: KeyRange, comparison: Comparison, value: number): Compare {
-    value = numberOf(value, comparison);
+    value = checkedNumber(value, comparison);
     return build(range, comparison, CompareTarget.mod, { kind: "modRevision", value });
   },
 
@@ -80,6 +83,7 @@ export const compare = {
     return compare.createRevision(key, ">", 0);
   },
 
+  /** Holds if the key does not exist, or if the range has no key. */
   missing(range: KeyRange): Compare {
     return compare.createRevision(range, "=", 0);
   },

@@ -1,6 +1,7 @@
 /**
- * Configures TCP keepalive to detect clients that disappeared without closing the connection. As in etcd, it sends nine probes 15
- * s apart, after 30 s of silence. With Node's ten probes a second apart, a short network outage would end every idle watch.
+ * Configures TCP keepalive on the server's connections, to detect clients that disappeared without closing them. As in etcd, nine
+ * probes are sent at intervals of 15 s, after 30 s of silence. Node's default is ten probes a second apart, with which a short
+ * network outage would end every idle watch.
  */
 import type { Socket } from "node:net";
 import { type CFunction, loadKoffi } from "../base/koffi.ts";
@@ -8,22 +9,25 @@ import { type CFunction, loadKoffi } from "../base/koffi.ts";
 const IDLE_SECONDS = 30;
 const INTERVAL_SECONDS = 15;
 const PROBES = 9;
-/** The values of Linux. */
+/** The numbers that Linux uses for the level and the options of `setsockopt`. */
 const IPPROTO_TCP = 6;
 const TCP_KEEPINTVL = 5;
 const TCP_KEEPCNT = 6;
+
+const C_INT_BYTES = 4;
 
 let setOption: CFunction | null = null;
 
 export function keepAlive(socket: Socket): void {
   socket.setKeepAlive(true, 1000 * IDLE_SECONDS, 1000 * INTERVAL_SECONDS, PROBES);
-  // Node 25, and Node 24 before 24.19, take only the first two arguments. There, the other two are set with `setsockopt`.
-  if (socket.setKeepAlive.length > 2 || process.platform !== "linux") return;
+  // Node 25, and Node 24 before 24.19, ignore the last two arguments. There, `setsockopt` sets the interval and the probes.
+  const takesAllArguments = socket.setKeepAlive.length > 2;
+  if (takesAllArguments || process.platform !== "linux") return;
   const { fd = -1 } = (Reflect.get(socket, "_handle") ?? {}) as { readonly fd?: number };
   if (fd < 0) return;
   setOption ??= loadSetOption();
-  setOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, Int32Array.of(INTERVAL_SECONDS), 4);
-  setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, Int32Array.of(PROBES), 4);
+  setOption(fd, IPPROTO_TCP, TCP_KEEPINTVL, Int32Array.of(INTERVAL_SECONDS), C_INT_BYTES);
+  setOption(fd, IPPROTO_TCP, TCP_KEEPCNT, Int32Array.of(PROBES), C_INT_BYTES);
 }
 
 /**

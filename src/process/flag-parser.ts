@@ -1,4 +1,10 @@
-/** Reads a command line by a table of flags: `--name value`, `--name=value`, `-o json`, `-ojson`, anywhere before `--`. */
+/**
+ * The command-line parser of the member, its commands, the operator, and the kubectl plugin. Each declares its flags in a table
+ * (see `flag.ts`). A flag is written as `--name value`, `--name=value`, `-o json`, or `-ojson`, anywhere before `--`. All other
+ * arguments are operands.
+ *
+ * Parsing has two steps: `scanFlags` finds the text of each flag, and `readFlags` converts those texts to values.
+ */
 import { QuorateError } from "../base/errors.ts";
 import { misspelled } from "../base/nearest.ts";
 import type { Flag, FlagTable, FlagValues, Reading } from "./flag.ts";
@@ -19,7 +25,10 @@ export interface Dialect extends Pick<Reading, "parseBoolean" | "parseInteger"> 
   readonly takesOneDash: boolean;
   /** Whether `--b` is the value of `--a` in `--a --b`. Otherwise the value of `--a` is missing. */
   readonly takesDashedValues: boolean;
-  /** Whether a value is checked where it stands, even if a later one replaces it. */
+  /**
+   * Whether each value is checked as soon as it is scanned, even if a later one replaces it. Otherwise only the last value of a
+   * repeated flag is checked, so that `--count=x --count=1` passes.
+   */
   readonly checksEveryValue: boolean;
   /** Whether an empty value stands for the default. */
   readonly ignoresEmpty: boolean;
@@ -104,6 +113,7 @@ export function scanFlags(
       if (text === undefined) throw dialect.error({ kind: "valueMissing", argument, name });
       if (dialect.checksEveryValue) readValue(name, flag, text, dialect);
       written.set(name, text);
+      // Nothing is read after a flag such as --help.
       if (flag.isFinal === true) break;
     }
   }
@@ -115,7 +125,7 @@ function isDashed(argument: string): boolean {
   return /^-./s.test(argument);
 }
 
-/** The flags by their current and their former names. */
+/** Returns a map from each name, current or former, to its flag. */
 export function namesOf<Row extends Flag>(table: Readonly<Record<string, Row>>): Map<string, Row> {
   const names = new Map(Object.entries(table));
   for (const flag of Object.values(table))
@@ -123,6 +133,7 @@ export function namesOf<Row extends Flag>(table: Readonly<Record<string, Row>>):
   return names;
 }
 
+/** Returns the name that has replaced a former name. Returns any other name unchanged. */
 export function currentName(table: FlagTable, name: string): string {
   return Object.keys(table).find((each) => table[each]?.formerNames?.includes(name)) ?? name;
 }
@@ -140,7 +151,7 @@ export function byCurrentName(
   return given;
 }
 
-interface Found {
+interface FlagMatch {
   readonly name: string;
   readonly flag: Flag;
   /** The value, if it is a part of the same argument. */
@@ -149,7 +160,9 @@ interface Found {
   readonly grouped?: string;
 }
 
-function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: Dialect): Found {
+/** Finds the flag that an argument names: first by its long name, and then by its letter. Throws if there is none. */
+function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: Dialect): FlagMatch {
+  // For `--output=json`, the parts are `--`, `output`, and `json`.
   const [, dashes, word = "", value] = /^(--?)([^=]*)(?:=(.*))?$/s.exec(argument) ?? [];
   const long = dashes === "--" || dialect.takesOneDash ? names.get(word) : undefined;
   if (long !== undefined) return { name: word, flag: long, attached: value };
@@ -159,17 +172,23 @@ function findFlag(names: ReadonlyMap<string, Flag>, argument: string, dialect: D
     throw dialect.error({ kind: "unknown", argument, name: word, known: [...names.keys()] });
   const tail = argument.slice(2);
   if (tail === "") return { name, flag };
-  // After a boolean flag, the rest is a group of flags if it begins with a flag's letter (`-fp`), or else a value (`-ftrue`).
-  return flag.kind === "boolean" && [...names.values()].some(({ short }) => short === tail[0])
+  // The tail is either more flags (`-fp`), or a value (`-ojson`, `-o=json`, `-ftrue`). It is more flags only if this flag is
+  // boolean, and the tail begins with the letter of a flag.
+  const isGroup =
+    flag.kind === "boolean" && [...names.values()].some(({ short }) => short === tail[0]);
+  return isGroup
     ? { name, flag, grouped: `-${tail}` }
     : { name, flag, attached: tail.replace(/^=/, "") };
 }
 
-/** Removes the flag's value from the start of `rest`; undefined if it is missing. */
+/**
+ * Removes the flag's value from the start of `rest`, and returns it; undefined if it is missing. A boolean flag needs no value,
+ * and takes the next argument only if it declares `takesWord`, which allows `--name false`.
+ */
 function takeValue(flag: Flag, rest: string[], dialect: Dialect): string | undefined {
-  const isValue = rest.length > 0 && (dialect.takesDashedValues || !isDashed(rest[0] ?? ""));
-  if (flag.kind === "boolean") return isValue && flag.takesWord === true ? rest.shift() : "true";
-  return isValue ? rest.shift() : undefined;
+  const hasValue = rest.length > 0 && (dialect.takesDashedValues || !isDashed(rest[0] ?? ""));
+  if (flag.kind === "boolean") return hasValue && flag.takesWord === true ? rest.shift() : "true";
+  return hasValue ? rest.shift() : undefined;
 }
 
 /** The flags that variables set, such as `PREFIX_DATA_DIR` for `--data-dir`. An empty variable counts as unset, as in etcd. */

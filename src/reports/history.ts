@@ -1,4 +1,10 @@
-/** Reports who changed a key, when, and how, including the times before the key was deleted and created again. */
+/**
+ * Builds the history of a key, for `quorate ctl history` and the console: who changed the key, when, and how. It includes the
+ * versions from before the key was deleted and created again.
+ *
+ * The changes come from one member's store. Its peers fill in missing users and times, and an archive, if given, adds changes
+ * that were compacted. The report's `gaps` are sentences that tell the user what is still missing.
+ */
 import { type ChangeAuthor, ChangeCause } from "../api/gen/history.ts";
 import type { Client } from "../client/client.ts";
 import { isForeign, type KeyArchive, withArchived } from "./archived-changes.ts";
@@ -33,7 +39,7 @@ export interface HistoryOptions extends ValueOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
-const LIMIT = 50;
+const DEFAULT_LIMIT = 50;
 
 const CAUSES: Readonly<Record<number, NonNullable<KeyVersion["cause"]>>> = {
   [ChangeCause.request]: "request",
@@ -44,24 +50,25 @@ const CAUSES: Readonly<Record<number, NonNullable<KeyVersion["cause"]>>> = {
 
 /** Reads one page of the key's versions. Rejects if the user may not read the key, even with an archive. */
 export async function readHistory(client: Client, options: HistoryOptions): Promise<HistoryReport> {
-  const { key, limit: wanted = LIMIT, beforeRevision, bytesMax, archive, signal } = options;
+  const { key, limit = DEFAULT_LIMIT, beforeRevision, bytesMax, archive, signal } = options;
   const before = beforeRevision || Number.POSITIVE_INFINITY;
   // One extra change is read, so that the oldest listed version has an earlier one to be compared with.
-  const query = { key, before, count: wanted + 1, bytesMax, signal };
+  const query = { key, before, count: limit + 1, bytesMax, signal };
   const stored = await withPeers(client, await readStored(client, query), query);
   // If reading stopped early because of `bytesMax`, the last change that was read serves as that extra one.
-  const storedRows = stored.changes.map(({ kv }) => kv);
-  const limit = isFull(storedRows, query) ? storedRows.length - 1 : wanted;
+  const keyValues = stored.changes.map(({ kv }) => kv);
+  const pageSize = isFull(keyValues, query) ? keyValues.length - 1 : limit;
   const archived = archive && (await withArchivedIfReadable(stored, archive, query));
   const { changes, completeFrom } = archived ?? stored;
-  const versions = (await describeChanges(changes, options)).slice(0, limit);
-  const hasMore = changes.length > limit;
+  const versions = (await describeChanges(changes, options)).slice(0, pageSize);
+  const hasMore = changes.length > pageSize;
   const gaps = [...stored.gaps, ...(archived?.gaps ?? [])];
-  const unknown = versions.filter(({ user }) => user === null).length;
-  if (unknown > 0 && stored.knowsAuthors)
+  const withoutAuthor = versions.filter(({ user }) => user === null).length;
+  if (withoutAuthor > 0 && stored.knowsAuthors)
     gaps.push(
-      `No member that answered knows who made ${unknown === 1 ? "one" : unknown} of these changes.`,
+      `No member that answered knows who made ${withoutAuthor === 1 ? "one" : withoutAuthor} of these changes.`,
     );
+  // The last page says if older changes may have been compacted, unless a gap about the archive already explains their absence.
   const endsAtCompaction = !hasMore && completeFrom > FIRST_WRITE;
   const isExplainedByArchive = (archived?.gaps.length ?? 0) > 0;
   if (endsAtCompaction && !isExplainedByArchive) {
@@ -79,9 +86,9 @@ export async function readHistory(client: Client, options: HistoryOptions): Prom
 }
 
 /**
- * Adds the archive's changes to those of the store. If the archive is unreachable or has no snapshot yet, returns the store's
- * changes with a note in `gaps`. It rejects instead if the store has nothing to show: no changes, or those of another cluster
- * than the archive's.
+ * Adds the archive's changes to those of the store. If the archive is unreachable or has no snapshot yet, falls back to the
+ * store's changes, with a note in `gaps`. There is no such fallback if the store has no changes, or if the archive belongs to
+ * another cluster. The call then rejects.
  */
 async function withArchivedIfReadable(
   stored: StoredChanges,
@@ -98,7 +105,10 @@ async function withArchivedIfReadable(
   }
 }
 
-/** Describes changes for people. `changes` belong to one key, and the newest comes first. */
+/**
+ * Converts changes to the versions that a report shows. `changes` belong to one key, and the newest comes first. As in etcd,
+ * `kv.version` is 1 for the write that creates the key, and 0 for a deletion.
+ */
 export async function describeChanges(
   changes: readonly Change[],
   options: Pick<HistoryOptions, "showsSecrets" | "omitsValues">,
@@ -116,7 +126,7 @@ export async function describeChanges(
     const value = values[at] ?? null;
     return {
       revision: kv.modRevision,
-      kind: kv.version === 0 ? "deleted" : kv.version === 1 ? "created" : "changed",
+      kind: kindOfVersion(kv.version),
       version: kv.version,
       lease: kv.lease === 0n ? null : kv.lease.toString(16),
       unixMs: unixMs || null,
@@ -128,6 +138,11 @@ export async function describeChanges(
       diff: hasPreviousVersion ? diffValues(values[at + 1] ?? null, value) : null,
     };
   });
+}
+
+function kindOfVersion(version: number): KeyVersion["kind"] {
+  if (version === 0) return "deleted";
+  return version === 1 ? "created" : "changed";
 }
 
 function describeAuthor(author: ChangeAuthor | null): Pick<KeyVersion, "user" | "cause" | "by"> {

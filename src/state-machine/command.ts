@@ -4,9 +4,9 @@
  * ```
  * 0x08 | request id, varint | origin | tag of the kind, varint | length, varint | request
  * ```
- * The request id is first, so that a member can read it without decoding the rest. The origin has the fields `user` (2),
- * `auth_revision` (3) and `own` (12), except those that are zero. It is empty for requests of clients while authentication is
- * off.
+ * The request id is first, so that a member can read it without decoding the rest. The origin says which user or member the entry
+ * comes from. It has the fields `user` (2), `auth_revision` (3), and `own` (12), except those that are zero. It is empty for
+ * requests of clients while authentication is off. The kind says which request follows, such as a put (see `CommandField`).
  */
 import type { TxnRequest } from "../api/gen/kv.ts";
 import { assert, assertDefined } from "../base/assert.ts";
@@ -70,14 +70,18 @@ export interface Origin {
 
 export const INTERNAL_ORIGIN: Origin = { user: "", authRevision: 0, own: true };
 
+/** A protobuf tag is the field's number times 8, plus its wire type. */
 const REQUEST_ID_TAG = 0x08;
 const USER_TAG = 0x12;
 const AUTH_REVISION_TAG = 0x18;
 const OWN_TAG = 0x60;
 const LENGTH_DELIMITED = 2;
-/** Maximum size of the tag and value of the request id, the tag of the kind, and the length. */
+/** The maximum size of the request id's tag (1) and value (10), the tag of the kind (2), and the length (5). */
 const HEAD_BYTES_MAX = 1 + 10 + 2 + 5;
-/** Maximum size of the origin without the user's name. */
+/**
+ * The maximum size of the origin without the user's name: the tag (1) and length (5) of `user`, the tag (1) and value (8) of
+ * `auth_revision`, and `own` with its tag (2).
+ */
 const ORIGIN_BYTES_MAX = 1 + 5 + 1 + 8 + 2;
 const TWO_28 = 2 ** 28;
 const TWO_20 = 2 ** 20;
@@ -123,8 +127,10 @@ export function readRequestId(entry: Uint8Array, into: RequestId): void {
   into.prefix = 0;
   into.sequence = 0;
   if (entry[0] !== REQUEST_ID_TAG) return;
-  // A number cannot hold 64 bits, so the varint is read in three parts: 28 bits in `low`, 28 in `middle`, and 8 in `high`. The
-  // lower 20 bits of `middle` belong to the sequence, and its upper 8 bits to the prefix.
+  // A number cannot hold 64 bits, so the varint is read in three parts:
+  // - `low` has bits 0 to 27 of the id, which all belong to the sequence.
+  // - `middle` has bits 28 to 55: the upper 20 bits of the sequence, and above them the lower 8 bits of the prefix.
+  // - `high` has bits 56 to 63: the upper 8 bits of the prefix.
   let low = 0;
   let middle = 0;
   let high = 0;
@@ -140,10 +146,11 @@ export function readRequestId(entry: Uint8Array, into: RequestId): void {
   into.prefix = Math.floor(middle / TWO_20) + high * 256;
 }
 
+/** Writes the id after its tag at offset 0, always as a varint of ten bytes. Returns the offset after it. */
 function writeRequestId(bytes: Buffer, prefix: number, sequence: number): number {
   assert(prefix >= 0 && prefix < 0x1_0000, "the prefix of a request id has 16 bits");
   assert(sequence >= 0 && sequence < 2 ** 48, "the sequence of a request id has 48 bits");
-  // A varint has groups of seven bits: four groups in `low`, four in `middle`, and the last 8 bits in `high`.
+  // The same three parts as in `readRequestId`. A byte of a varint holds seven bits, so they take four, four, and two bytes.
   const low = sequence % TWO_28;
   const middle = Math.floor(sequence / TWO_28) + (prefix % 256) * TWO_20;
   const high = Math.floor(prefix / 256);

@@ -3,6 +3,9 @@ import { contextTag, element, oid, sequence, setOfOne, utf8 } from "./der.ts";
 
 const COMMON_NAME = "2.5.4.3";
 const ORGANIZATION = "2.5.4.10";
+/** The tag numbers of two kinds of GeneralName (RFC 5280 section 4.2.1.6). */
+const DNS_NAME_TAG = 2;
+const IP_ADDRESS_TAG = 7;
 
 export interface Subject {
   /** Null for none: such a certificate only has alternative names. */
@@ -27,8 +30,8 @@ export function encodeAlternativeNames(names: readonly string[]): Uint8Array {
     ...names.map((name) => {
       const address = parseAddress(name);
       return address === null
-        ? element(contextTag(2, false), Buffer.from(name, "latin1"))
-        : element(contextTag(7, false), address);
+        ? element(contextTag(DNS_NAME_TAG, false), Buffer.from(name, "latin1"))
+        : element(contextTag(IP_ADDRESS_TAG, false), address);
     }),
   );
 }
@@ -48,11 +51,13 @@ function parseIpv4(text: string): Uint8Array | null {
 function parseIpv6(text: string): Uint8Array | null {
   const halves = text.split("::");
   if (!text.includes(":") || halves.length > 2) return null;
+  // The bytes before and after "::". A half is null if it is malformed, and `tail` is undefined if there is no "::".
   const [head, tail] = halves.map(parseGroups);
   if (head === undefined || head === null || tail === null) return null;
   if (tail === undefined) return head.length === 16 ? Buffer.from(head) : null;
-  const zeros = 16 - head.length - tail.length;
-  return zeros < 2 ? null : Buffer.from([...head, ...new Uint8Array(zeros), ...tail]);
+  // "::" stands for at least one group of zeros, which has two bytes.
+  const zeroBytes = 16 - head.length - tail.length;
+  return zeroBytes < 2 ? null : Buffer.from([...head, ...new Uint8Array(zeroBytes), ...tail]);
 }
 
 /** The bytes of colon-separated groups, the last of which may be an IPv4 address. */

@@ -54,6 +54,10 @@ export function hashResult({ hash, revision, compactRevision }: HistoryHash): Re
   };
 }
 
+/**
+ * Hashes a snapshot file. Those of Quorate have the format of etcd's database too. `revision` and `compactedAt` are the values of
+ * --rev and --compact-revision, or 0 if the flag is not set.
+ */
 export async function hashOfFile(
   path: string | undefined,
   revision: number,
@@ -73,35 +77,41 @@ export async function hashOfFile(
 }
 
 /**
- * Hashes the key history. Reads the database twice, because the first pass has to find the keys that are still live. Those decide
- * which of the compacted revisions are hashed.
+ * Hashes the key history. Of the records at or below the compact revision, the hash normally includes only those that are still
+ * the live version of their key. So the database is read twice: first to build the index of keys, and then to hash.
  */
 async function hashOfDatabase(
   database: EtcdFile,
-  wanted: number,
-  compactedAt: number,
+  revisionFlag: number,
+  compactRevisionFlag: number,
   io: CommandIo,
 ): Promise<HistoryHash> {
   using progress = new Progress(io, "hashing", 2 * database.bytes);
-  const counting = { onBucket() {}, onRow: onRowOf(progress) };
-  const firstPass = await database.read(counting);
+  const progressCallbacks = { onBucket() {}, onRow: rowCounter(progress) };
+  const firstPass = await database.read(progressCallbacks);
   const index = await indexOf(firstPass);
   const stored = firstPass.facts();
-  // For both `compactedAt` and `wanted`, 0 means that the flag is not set.
+  // A flag that is not set is 0.
   const compactRevision =
-    compactedAt === 0 ? stored.compactRevision : Math.max(stored.compactRevision, compactedAt);
-  const current = Math.max(FIRST_REVISION, stored.revision, compactRevision);
-  const revision = wanted === 0 ? current : wanted;
-  if (revision > current)
-    throw usageError(`--rev=${wanted} is after the last revision, ${current}`);
+    compactRevisionFlag === 0
+      ? stored.compactRevision
+      : Math.max(stored.compactRevision, compactRevisionFlag);
+  const lastRevision = Math.max(FIRST_REVISION, stored.revision, compactRevision);
+  const revision = revisionFlag === 0 ? lastRevision : revisionFlag;
+  if (revision > lastRevision)
+    throw usageError(`--rev=${revisionFlag} is after the last revision, ${lastRevision}`);
   if (revision < compactRevision) {
     throw usageError(
-      `--rev=${wanted} was compacted: the oldest available revision is ${compactRevision}`,
+      `--rev=${revisionFlag} was compacted: the oldest available revision is ${compactRevision}`,
     );
   }
-  const keeps = await keptBelow({ index, scheduler: systemScheduler }, compactRevision, revision);
-  const hasher = new HistoryHasher(compactRevision, revision, keeps);
-  const secondPass = await database.read(counting);
+  const includesCompacted = await keptBelow(
+    { index, scheduler: systemScheduler },
+    compactRevision,
+    revision,
+  );
+  const hasher = new HistoryHasher(compactRevision, revision, includesCompacted);
+  const secondPass = await database.read(progressCallbacks);
   for await (const records of secondPass.records()) {
     for (const { recordKey, payload } of records) {
       if (recordKey[0] === Bucket.keys) hasher.add(recordKey.subarray(1), payload);
@@ -110,6 +120,7 @@ async function hashOfDatabase(
   return hasher.finish();
 }
 
-function onRowOf(progress: Progress): (key: Uint8Array, value: Uint8Array) => void {
+/** Returns a callback that adds the size of each row that is read to the progress. */
+function rowCounter(progress: Progress): (key: Uint8Array, value: Uint8Array) => void {
   return (key, value) => progress.add(key.length + value.length);
 }

@@ -1,4 +1,7 @@
-/** Converts a reply to JSON while it is sent. */
+/**
+ * Converts a protobuf reply to JSON while the HTTP gateway sends it. The reply to a unary call is the whole body. In a stream,
+ * each reply is one line of the form `{"result":…}`.
+ */
 import type { AnyMessage } from "../../../src/api/method.ts";
 import type { HttpStream } from "../../../src/grpc/service.ts";
 import { encodeJson } from "./json-encode.ts";
@@ -21,18 +24,20 @@ export class Rendering {
   /** The whole text if it fits into one part, as is usual. Otherwise null, and `writeParts` must send the text. */
   readonly whole: string | null;
   readonly #parts: Generator<string, void>;
-  /** What was taken from `#parts` and not written yet. */
-  #taken: string;
+  /**
+   * The start of the text, which the constructor has taken from `#parts`. Empty if `whole` has the text, or once writing begins.
+   */
+  #unwrittenText: string;
 
   constructor(stream: HttpStream, message: Message) {
     this.#stream = stream;
     this.#message = message;
     this.#parts = encodeParts(message);
-    const first = (message.line ? LINE_PREFIX : "") + (take(this.#parts) ?? "");
+    const first = (message.line ? LINE_PREFIX : "") + (nextPart(this.#parts) ?? "");
     // Taking a second part shows whether the first one was the whole text.
-    const second = take(this.#parts);
+    const second = nextPart(this.#parts);
     this.whole = second === null ? first + this.#suffix : null;
-    this.#taken = second === null ? "" : first + second;
+    this.#unwrittenText = second === null ? "" : first + second;
   }
 
   get #suffix(): string {
@@ -40,19 +45,22 @@ export class Rendering {
   }
 
   /**
-   * Writes all parts, and then calls `onDone`. A line is one HTTP chunk, as in etcd, because etcd3gw and other clients parse each
-   * chunk by itself. A chunk begins with its size. To avoid keeping the line in memory, it is converted twice: first to measure
-   * it, and then to send it.
+   * Writes all parts, and then calls `onDone`.
+   *
+   * As in etcd, a line of a stream must be a single HTTP chunk, because etcd3gw and other clients parse each chunk by itself. A
+   * chunk begins with its size. To avoid keeping the whole line in memory, the message is converted twice: first to measure it,
+   * and then to send it.
    */
   writeParts(onDone: () => void): void {
     const { line } = this.#message;
-    const taken = this.#taken;
-    this.#taken = "";
+    const firstParts = this.#unwrittenText;
+    this.#unwrittenText = "";
+    // Only a line that is sent as a chunk has to be measured.
     if (!line || this.#stream.beginChunk === undefined) {
-      this.#write(this.#parts, taken, onDone);
+      this.#write(this.#parts, firstParts, onDone);
       return;
     }
-    this.#measure(Buffer.byteLength(taken) + LINE_SUFFIX.length, (size) => {
+    this.#measure(Buffer.byteLength(firstParts) + LINE_SUFFIX.length, (size) => {
       this.#stream.beginChunk?.(size);
       this.#write(encodeParts(this.#message), LINE_PREFIX, onDone);
     });
@@ -60,24 +68,24 @@ export class Rendering {
 
   /** Adds the sizes of the remaining parts to `size`, one part in each turn of the event loop, and passes on the sum. */
   #measure(size: number, onMeasured: (size: number) => void): void {
-    const part = take(this.#parts);
+    const part = nextPart(this.#parts);
     if (part === null) onMeasured(size);
     else {
       const sum = size + Buffer.byteLength(part);
-      this.#later(() => this.#measure(sum, onMeasured));
+      this.#afterDrain(() => this.#measure(sum, onMeasured));
     }
   }
 
-  /** Writes `before`, the remaining `parts`, and the suffix. */
-  #write(parts: Generator<string, void>, before: string, onDone: () => void): void {
-    const part = take(parts);
-    this.#stream.write(Buffer.from(before + (part ?? this.#suffix)));
+  /** Writes `leadingText`, the remaining `parts`, and the suffix. */
+  #write(parts: Generator<string, void>, leadingText: string, onDone: () => void): void {
+    const part = nextPart(parts);
+    this.#stream.write(Buffer.from(leadingText + (part ?? this.#suffix)));
     if (part === null) onDone();
-    else this.#later(() => this.#write(parts, "", onDone));
+    else this.#afterDrain(() => this.#write(parts, "", onDone));
   }
 
   /** Calls `next` in a later turn, once the client has read enough. Never calls it if the client has gone. */
-  #later(next: () => void): void {
+  #afterDrain(next: () => void): void {
     this.#stream.onDrained(QUEUED_BYTES_MAX, () => setImmediate(next));
   }
 }
@@ -87,7 +95,7 @@ function encodeParts({ type, bytes, line: escapeHtml }: Message): Generator<stri
   return encodeJson(type, bytes, escapeHtml);
 }
 
-function take(parts: Generator<string, void>): string | null {
+function nextPart(parts: Generator<string, void>): string | null {
   const next = parts.next();
   return next.done === true ? null : next.value;
 }

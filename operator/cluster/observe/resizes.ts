@@ -1,4 +1,8 @@
-/** Uses dry runs to find the pods whose CPU and memory cannot change without a restart. */
+/**
+ * Finds the pods whose CPU and memory Kubernetes will not change in place. A rollout that changes only those resources resizes
+ * the running pods if it can. The operator first tries each resize as a dry run, and restarts the pods for which that is
+ * rejected.
+ */
 import { POD } from "../../kube/resources.ts";
 import { type KubeApi, KubeError, type KubeErrorCode } from "../../kube/api.ts";
 import { buildView } from "../model/cluster-view.ts";
@@ -7,16 +11,17 @@ import { resizePatch } from "../model/pod-resources.ts";
 import { resizableSlots, resizeOf } from "../objects/resizes.ts";
 
 /**
- * The errors that rule out a resize. Older versions of Kubernetes lack the subresource, and a pod may have been replaced since it
- * was read.
+ * The errors that rule out a resize. They include "notFound" and "conflict", because older versions of Kubernetes lack the
+ * subresource `resize`, and because a pod may have been replaced since it was read.
  */
-const REFUSALS: ReadonlySet<KubeErrorCode> = new Set([
+const REJECTION_CODES: ReadonlySet<KubeErrorCode> = new Set([
   "forbidden",
   "invalid",
   "notFound",
   "conflict",
 ]);
 
+/** Returns the names of the pods whose dry run was rejected. */
 export async function findRefusedResizes(
   kube: KubeApi,
   observed: ObservedState,
@@ -33,9 +38,9 @@ export async function findRefusedResizes(
       const options = { subresource: "resize", dryRun: true };
       await kube.mergePatch(POD, { namespace, name }, resizePatch(change), options);
     } catch (thrown) {
-      // Any other error, such as of a webhook, is reported when the change itself fails.
       if (!(thrown instanceof KubeError)) throw thrown;
-      if (REFUSALS.has(thrown.code)) refused.add(name);
+      // Other API errors, such as that of a failing webhook, are ignored here. They are reported when the real resize fails.
+      if (REJECTION_CODES.has(thrown.code)) refused.add(name);
     }
   }
   return refused;

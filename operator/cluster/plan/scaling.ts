@@ -1,6 +1,9 @@
 /**
- * Adds or removes members, one at a time. `journal.size` is the number of pods. To scale out, the operator raises that number by
- * one, and the new pod then joins in the operation `AddMember`.
+ * Plans the steps that bring a cluster to `spec.replicas` members, one member at a time. Each planner returns the operator's next
+ * action, or null if it has none. A slot is one ordinal of the StatefulSet, with its pod, volume claim, and member.
+ *
+ * `journal.size` is the number of pods. To scale out, the operator raises that number by one, and the new pod then joins in the
+ * operation `AddMember`. To scale in, it begins the operation `RemoveMember` for the highest ordinal.
  */
 import { type Action, stalled, awaitMemberList } from "../model/action.ts";
 import { durationMs } from "../../../src/process/duration.ts";
@@ -36,18 +39,20 @@ export function planJoinStart(view: ClusterView): Action | null {
   const learner = view.slots.find(({ member }) => member?.isLearner === true);
   if (learner !== undefined) return beginJoin(view, learner);
   const size = Math.min(view.journal.size, neededMembers(view));
-  // The pods that should have a member and have none. A pod that still has the claim of a replaced member must lose it first.
+  // The pods that should have a member and have none. An abandoned replacement may have removed a member and left its claim. That
+  // pod cannot join until the old claim is gone.
   const withoutMember = view.slots.filter(
     (slot) => slot.member === null && slot.ordinal < size && !isPartlyReplaced(view, slot),
   );
-  let waiting: Action | null = null;
+  // Begin the first join that is possible now. If all have to wait, report the wait of the first.
+  let firstWait: Action | null = null;
   for (const slot of withoutMember) {
     // The first step of a join adds the member to the member list as a learner.
-    const first = planAnnouncement(view, slot);
-    if (first.kind !== "wait") return beginJoin(view, slot);
-    waiting ??= first;
+    const firstStep = planAnnouncement(view, slot);
+    if (firstStep.kind !== "wait") return beginJoin(view, slot);
+    firstWait ??= firstStep;
   }
-  return waiting;
+  return firstWait;
 }
 
 function beginJoin(view: ClusterView, { name }: MemberSlot): Action {
@@ -62,8 +67,8 @@ function beginJoin(view: ClusterView, { name }: MemberSlot): Action {
 }
 
 /**
- * Scales the cluster if the number of voters is even, so that the next member joins or leaves before any pod restarts. An even
- * number of voters tolerates no more failures than one voter fewer.
+ * Continues scaling if the number of voters is even. It runs before a rollout is planned, so that the number is odd when pods
+ * restart. Four voters tolerate only one failure, as three do.
  */
 export function planOddVoterCount(view: ClusterView): Action | null {
   return view.voters.length % 2 === 0 ? planScaling(view) : null;
@@ -83,7 +88,8 @@ export function planScalingWithAbsentMembers(view: ClusterView): Action | null {
   );
   if (missing.length === 0 || !missing.every((slot) => isLongAbsent(view, slot))) return null;
   const highestSlot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
-  // The healthy voters must be a quorum of the larger cluster, or the cluster must be able to do without its highest ordinal.
+  // To scale out, the healthy voters must be a quorum of the larger cluster. To scale in, the highest ordinal must have no
+  // member, or one that the cluster can do without.
   const isPossible =
     spec.replicas > journal.size
       ? healthyVoters(view) >= quorumOf(voters.length + 1)
@@ -100,10 +106,10 @@ function isLongAbsent(
   { pod, member, ordinal }: MemberSlot,
 ): boolean {
   const afterMs = durationMs(spec.repair.notReadyAfter);
-  if (pod === null)
-    return member === null
-      ? ordinal >= spec.replicas
-      : (observed.unhealthyMs?.get(member.id) ?? 0) >= afterMs;
+  if (pod === null) {
+    if (member === null) return ordinal >= spec.replicas;
+    return (observed.unhealthyMs?.get(member.id) ?? 0) >= afterMs;
+  }
   const since = unreadySince(pod);
   return since !== null && observed.now - since >= afterMs;
 }
@@ -111,14 +117,16 @@ function isLongAbsent(
 /** Adds one member, or removes the one with the highest ordinal. */
 export function planScaling(view: ClusterView): Action | null {
   const { spec, journal } = view;
+  // Zero replicas mean hibernation, which `hibernation.ts` plans.
   if (spec.replicas === 0 || spec.replicas === journal.size) return null;
   if (spec.replicas > journal.size) return write(view, { size: journal.size + 1 });
   const slot = view.slots.find(({ ordinal }) => ordinal === journal.size - 1);
+  // A voter with a safe copy of the data stays while another voter has none.
   if (slot === undefined || unsafeWithout(view, slot) !== null) return null;
   // The cluster may need more members than the spec asks for, while members are being replaced.
   if (neededMembers(view) >= journal.size) return null;
-  // If the cluster has no extra voter, this member stands in for one that cannot join yet, so it stays. The exception is a
-  // surge member that may have taken the only place for the other member's pod.
+  // Suppose that the spec asks for three members, and the voters are 0, 2, and 3, because pod 1 cannot join yet. Member 3 then
+  // stands in for it, and stays. The exception is a surge member whose pod may have taken the only node on which pod 1 fits.
   const isStandIn = slot.member !== null && view.voters.length <= spec.replicas;
   if (isStandIn && !isInTheWay(view, slot)) return null;
   // During an alarm, the removal would be abandoned and restarted forever. That would block the rollout that ends the alarm.

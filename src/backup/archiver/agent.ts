@@ -5,11 +5,14 @@
  * continues from there. Two archivers at once do no harm: they store the same log, and only divide it into different segments.
  *
  * The member also sends marks, each of which says that the cluster had reached an entry at a certain time. A restore to a point
- * in time needs them. The archiver trusts a member's times only if another clock agrees. If the member is slow or its clock is
- * wrong, the archiver leaves that member and reads from another one.
+ * in time needs them. The archiver trusts the times in a member's marks only if another clock agrees. If the member is slow or
+ * its clock is wrong, the archiver leaves that member and reads from another one.
  *
  * A cluster is frozen, and rejects writes, while another cluster takes over from it. The archive of a frozen cluster ends at the
  * freeze, and the other cluster may be archived beside it.
+ *
+ * This file has the main loop. `LogWriter` builds and uploads the segments, `MemberWatch` pings the member and judges its times,
+ * `Upkeep` stores snapshots and deletes old objects, and `ArchiveState` keeps what the archiver reports about itself.
  */
 import { UNKNOWN_HASH } from "../../archive/segment.ts";
 import type { BuiltSegment } from "../../archive/segment-builder.ts";
@@ -49,9 +52,9 @@ export interface AgentOptions {
 }
 
 /** Under this name the cluster keeps the log for the archiver and its successors. */
-const READER = "archive";
+const LOG_READER_NAME = "archive";
 /** A session (a connection to one member) that has lasted this long resets the count of failed attempts. */
-const SESSION_MS = 60_000;
+const STABLE_SESSION_MS = 60_000;
 /** How long a member may take to begin the stream of the log. */
 const OPEN_MS_MAX = 60_000;
 /** A member that leaves a ping unanswered for longer than this is cut off from the others, or hangs. */
@@ -60,11 +63,12 @@ const PING_MS_MAX = 15_000;
 const TICK_MS = 1_000;
 /** A member that takes longer than this to answer a ping is too slow to record accurate times. */
 const PING_MS_SLOW = 1_500;
+/** The shortest time between two switches away from a member with unusable times. The other members may be no better. */
+const LEAVE_INTERVAL_MS = 30_000;
 /**
- * The archiver leaves a member with unusable times for another one at most once in this time, since the others may be no better.
+ * After a longer period without trusted times, the archive needs a new snapshot. A restore from the existing ones could not reach
+ * the times after that period.
  */
-const LEAVE_MS = 30_000;
-/** If the log has had no trusted times for longer than this, a restore needs a new snapshot to find the later ones. */
 const UNTIMED_MS_MAX = 20_000;
 /** How long the member may hold back entries. They are stored only every few seconds, so they need not arrive at once. */
 const DELAY_MS_MAX = 250;
@@ -82,8 +86,11 @@ export class ArchiveAgent {
   /** Null until the first entry to archive is known, at the start of an archive or after a gap. */
   #writer: LogWriter | null = null;
   #reader: LogReader | null = null;
-  /** Whether this process has read any log. If so, the recent objects in its current history do not come from another cluster. */
-  #hasRead = false;
+  /**
+   * Whether this process has read any log. If so, it has itself written the recent objects in its current history, and does not
+   * mistake them for those of another cluster's archiver.
+   */
+  #hasReadLog = false;
   readonly #clocks: Clocks;
   /** When the archiver last left a member because of its times. */
   #leftAtMs = Number.NEGATIVE_INFINITY;
@@ -104,14 +111,14 @@ export class ArchiveAgent {
       try {
         // A session returns the member that it has left. The next member is then tried without a pause, so that few entries are
         // written before that member reports their times.
-        let leftMember = await this.#session(null);
-        while (leftMember !== null) leftMember = await this.#session(leftMember);
+        let leftMember = await this.#runSession(null);
+        while (leftMember !== null) leftMember = await this.#runSession(leftMember);
       } catch (thrown) {
         this.#onFailure("log", thrown);
         // Store what has arrived. The cluster may be lost, and these entries are then the only copy.
         this.#writer?.begin();
       }
-      if (time.now() - began > SESSION_MS) failures = 0;
+      if (time.now() - began > STABLE_SESSION_MS) failures = 0;
       await sleep(time, backoffMs(BACKOFF, failures + 1), signal);
     }
     await upkeep.settle();
@@ -122,7 +129,7 @@ export class ArchiveAgent {
    * Reads from one member other than `avoided`, until the stream ends. Returns the member's endpoint if the archiver has left it
    * because its times were unusable, and otherwise null.
    */
-  async #session(avoided: string | null): Promise<string | null> {
+  async #runSession(avoided: string | null): Promise<string | null> {
     const { signal, logger } = this.#options;
     const source = { ...this.#options.source, signal };
     const client = await openClient(source);
@@ -133,11 +140,11 @@ export class ArchiveAgent {
         this.#archived?.clusterId === clusterId
           ? this.#archived
           : await this.#enterHistory(clusterId);
-      const reader = await this.#open(client, archived, endpoint);
+      const reader = await this.#openWithTimeout(client, archived, endpoint);
       this.#reader = reader;
       const writer = this.#writer ?? (await this.#beginHistory(archived, reader));
       logger.info({ member: name, index: writer.nextIndex }, "archiving the log");
-      return (await this.#read(client, reader, writer)) === "left" ? endpoint : null;
+      return (await this.#readLog(client, reader, writer)) === "left" ? endpoint : null;
     } catch (thrown) {
       // Entries count as lost only if no member could open the stream with them, which leaves `#reader` null. If they disappear
       // in the middle of a stream, another member may still have them. The next session finds out.
@@ -154,44 +161,54 @@ export class ArchiveAgent {
   }
 
   /** Opens the stream of the log. Gives up on a member that accepts the stream but never begins it. */
-  async #open(client: Client, archived: Archived, endpoint: string): Promise<LogReader> {
+  async #openWithTimeout(client: Client, archived: Archived, endpoint: string): Promise<LogReader> {
     const { time, signal } = this.#options;
-    const silent = new AbortController();
-    const cancel = time.after(OPEN_MS_MAX, () => silent.abort(noContact(endpoint)));
+    const timeout = new AbortController();
+    const cancel = time.after(OPEN_MS_MAX, () => timeout.abort(noContactError(endpoint)));
     try {
-      return await this.#openAt(
+      return await this.#openStream(
         client,
         archived,
         endpoint,
-        AbortSignal.any([signal, silent.signal]),
+        AbortSignal.any([signal, timeout.signal]),
       );
     } finally {
       cancel();
     }
   }
 
-  /** Opens the stream where the archive ends, or at the member's oldest entry if there is no writer yet. */
-  async #openAt(
+  /**
+   * Opens the stream of the log. Without a writer, it begins at the member's oldest entry. Otherwise there are two steps:
+   * 1. Open a stream at the next entry to archive. This shows that a member can continue the archived log.
+   * 2. Replace it with a stream that begins a little earlier, if that member still has those entries.
+   */
+  async #openStream(
     client: Client,
     { clusterId }: Archived,
     endpoint: string,
     signal: AbortSignal,
   ): Promise<LogReader> {
-    const common = { reader: READER, clusterId, endpoint, maxDelayMs: DELAY_MS_MAX, signal };
+    const common = {
+      reader: LOG_READER_NAME,
+      clusterId,
+      endpoint,
+      maxDelayMs: DELAY_MS_MAX,
+      signal,
+    };
     const writer = this.#writer;
     if (writer === null) return await client.log.read(common);
-    const next = { ...common, fromIndex: writer.nextIndex, previousTerm: writer.lastTerm };
-    const reader = await client.log.read(next).catch((thrown: unknown) => {
+    const atNextEntry = { ...common, fromIndex: writer.nextIndex, previousTerm: writer.lastTerm };
+    const reader = await client.log.read(atNextEntry).catch((thrown: unknown) => {
       if (!(thrown instanceof LogGoneError)) throw thrown;
-      // This member may have a shorter log than the others.
-      return client.log.read({ ...next, endpoint: undefined });
+      // This member may have a shorter log than the others, so try any member.
+      return client.log.read({ ...atNextEntry, endpoint: undefined });
     });
-    // `reader` begins with the next entry. Replace it with a stream that begins earlier, if the member still has those entries.
-    // The last entry is read again to compare it with the archived one, and so are entries whose marks have not arrived.
+    // The last entry is read again to compare it with the archived one. Entries whose marks have not arrived are read again too,
+    // because a member sends a mark only together with its entry.
     const fromIndex = Math.min(writer.unmarkedIndex, writer.nextIndex - 1);
-    const again = { ...common, endpoint: reader.endpoint, fromIndex };
+    const atEarlierEntry = { ...common, endpoint: reader.endpoint, fromIndex };
     try {
-      const earlier = await client.log.read(again);
+      const earlier = await client.log.read(atEarlierEntry);
       reader.close();
       return earlier;
     } catch (thrown) {
@@ -205,7 +222,7 @@ export class ArchiveAgent {
    * Passes batches of entries to the writer until the stream ends, or until the archiver leaves the member. The loop waits for
    * the next batch or the next tick, whichever comes first. A tick yields null.
    */
-  async #read(client: Client, reader: LogReader, writer: LogWriter): Promise<"ended" | "left"> {
+  async #readLog(client: Client, reader: LogReader, writer: LogWriter): Promise<"ended" | "left"> {
     const { time, state, upkeep, intervalMs, signal } = this.#options;
     const watch = new MemberWatch({ client, reader, clocks: this.#clocks, time, signal });
     const batches = reader[Symbol.asyncIterator]();
@@ -220,12 +237,12 @@ export class ArchiveAgent {
       signal.throwIfAborted();
       state.progress.onTurn();
       if (next === null) {
-        if (watch.silentMs > PING_MS_MAX) throw noContact(reader.endpoint);
+        if (watch.silentMs > PING_MS_MAX) throw noContactError(reader.endpoint);
         const hasBadTimes = watch.silentMs > PING_MS_SLOW || watch.hasWrongClock;
         if (hasBadTimes && this.#tryToLeave()) return "left";
         this.#onTick(watch, writer);
-        // No segment is stored after a freeze. The archiver of the cluster that takes over does not start while new objects
-        // appear here. The entries are kept in memory, because the freeze may end.
+        // Once the log is stored up to a freeze, uploads stop. New objects here would keep the archiver of the cluster that takes
+        // over from starting. Later entries stay in memory, because the freeze may end.
         const isStoredUpToFreeze = watch.endsAt(writer.markedIndex);
         // Adding half a tick starts the upload at the tick that is closest to its time.
         if (!isStoredUpToFreeze && time.now() + TICK_MS / 2 >= storeAtMs) {
@@ -237,18 +254,14 @@ export class ArchiveAgent {
         continue;
       }
       if (next.done === true) return "ended";
-      if (writer.contradicts(next.value))
-        throw new ClientError(
-          "failedPrecondition",
-          `the log has ${OTHER_HISTORY_MARKER}: its entry ${writer.nextIndex - 1} is not the archived one`,
-        );
-      this.#hasRead = true;
+      if (writer.contradicts(next.value)) throw otherHistoryError(writer.nextIndex - 1);
+      this.#hasReadLog = true;
       const { mark } = next.value;
-      const isNew = mark !== null && mark.index >= writer.unmarkedIndex;
+      const isNewMark = mark !== null && mark.index >= writer.unmarkedIndex;
       const isConfirmed = mark === null || watch.confirms(mark);
       // The member flags a mark as late if its time may be much later than its entries. Another member may have a better time for
       // a late or untrusted mark. The first mark of a log is late at every member, so it is no reason to leave.
-      const isUnusableMark = isNew && (!isConfirmed || (mark.isLate && writer.markedIndex > 0));
+      const isUnusableMark = isNewMark && (!isConfirmed || (mark.isLate && writer.markedIndex > 0));
       if (isUnusableMark && !watch.isFrozen && this.#tryToLeave()) return "left";
       writer.add(next.value, isConfirmed);
       if (writer.isFull) {
@@ -266,7 +279,8 @@ export class ArchiveAgent {
   /** Returns whether the archiver may switch to another member now, and if so, records the time of the switch. */
   #tryToLeave(): boolean {
     const { time, source } = this.#options;
-    if (source.endpoints.length < 2 || time.now() - this.#leftAtMs < LEAVE_MS) return false;
+    if (source.endpoints.length < 2 || time.now() - this.#leftAtMs < LEAVE_INTERVAL_MS)
+      return false;
     this.#leftAtMs = time.now();
     return true;
   }
@@ -284,6 +298,7 @@ export class ArchiveAgent {
       if (seen.unixMs !== null) writer.onIdle(seen.index, seen.unixMs);
     });
     if (!watch.hasAnswered) return;
+    // The obstacle is a freeze or a wrong clock. Either one keeps new entries from being restored by their time.
     const { obstacle } = watch;
     if (obstacle !== null) {
       if (this.#untimedSinceMs === null) this.#onFailure("time", obstacle);
@@ -299,6 +314,7 @@ export class ArchiveAgent {
   /** Finds the history of this cluster in the archive, and the entry after which archiving continues. */
   async #enterHistory(clusterId: bigint): Promise<Archived> {
     const { archive, time, signal, upkeep, state } = this.#options;
+    // Finish the history of the previous cluster, if there was one. A tail records for how long no further entry followed.
     await this.#writer?.flush();
     await this.#writer?.storeTail();
     const { folder, history } = await findPlace(archive, clusterId, signal);
@@ -308,12 +324,12 @@ export class ArchiveAgent {
     const resume = history === null ? null : await findResume(archive, history, signal);
     state.enter(resume?.position.index ?? 0);
     if (resume !== null) state.onStored(resume.position.index, resume.mark);
-    // The last stretch of the archived log that has no gap.
-    const run = history === null ? undefined : runsOf(history).at(-1);
-    if (run !== undefined) {
-      // Only snapshots from this index on count as recent ones. If the last segment is damaged, no earlier snapshot counts,
-      // because a restore from it cannot get past that segment.
-      const intactFromIndex = resume?.isDamaged === true ? run.last + 1 : run.first;
+    const lastGaplessRange = history === null ? undefined : runsOf(history).at(-1);
+    if (lastGaplessRange !== undefined) {
+      // Only snapshots from this index on count as recent ones, because a restore cannot get past a gap or a damaged segment. So
+      // if the last segment is damaged, no earlier snapshot counts.
+      const intactFromIndex =
+        resume?.isDamaged === true ? lastGaplessRange.last + 1 : lastGaplessRange.first;
       await upkeep.enter(history, intactFromIndex);
     }
     this.#writer = resume === null ? null : this.#writerAfter(archived, resume);
@@ -370,7 +386,7 @@ export class ArchiveAgent {
   }
 
   /**
-   * Tells the cluster up to which entry the log is stored, along with its time. A successor continues after that entry. The
+   * Tells the cluster the last entry that is stored together with its mark. A successor continues after that entry. The
    * acknowledgment is repeated even without progress, because the cluster forgets a silent reader.
    */
   #acknowledge(): void {
@@ -428,8 +444,9 @@ export class ArchiveAgent {
     if (archived === null) return;
     const { archive, time, signal, state, logger } = this.#options;
     await this.#writer?.flush();
-    // This may also be a different cluster, since clusters that were started with the same flags have the same id.
-    await assertFolderIsFree(archive, this.#hasRead ? archived.folder : null, time, signal);
+    // This may also be a different cluster, since clusters that were started with the same flags have the same id. So check that
+    // no other archiver is writing here. The current history is exempt only if this process has been writing it.
+    await assertFolderIsFree(archive, this.#hasReadLog ? archived.folder : null, time, signal);
     this.#writer = null;
     const folder = folderAfter(archived.folder);
     this.#archived = { ...archived, folder };
@@ -443,6 +460,14 @@ export class ArchiveAgent {
   }
 }
 
-function noContact(endpoint: string): ClientError {
+function noContactError(endpoint: string): ClientError {
   return new ClientError("unavailable", `${endpoint} has lost contact with its cluster`);
+}
+
+/** Returns an error that `isOtherHistory` recognizes, for a log whose entry at `index` differs from the archived one. */
+function otherHistoryError(index: number): ClientError {
+  return new ClientError(
+    "failedPrecondition",
+    `the log has ${OTHER_HISTORY_MARKER}: its entry ${index} is not the archived one`,
+  );
 }

@@ -1,8 +1,10 @@
 /**
- * Reads gRPC messages (compression flag, 1 byte; length, 4 bytes big-endian; body) from the DATA of a stream. A message within
- * one frame is passed on without a copy. A message that is split over frames is copied into a buffer. That is either a spare
- * buffer from an earlier message, or a new one that grows with the bytes that have arrived, not with the length that the client
- * claims.
+ * Splits the DATA frames of one HTTP/2 stream into gRPC messages. A message is a prefix, which has a compression flag (1 byte)
+ * and a length (4 bytes, big-endian), followed by the body.
+ *
+ * A message within one frame is passed on without a copy. A message that is split over frames is gathered in a buffer. That is
+ * either a spare buffer, left over from an earlier message, or a new one. A new buffer grows with the bytes that have arrived, so
+ * a client cannot cause a large allocation just by claiming a large length.
  */
 import { MESSAGE_PREFIX_BYTES, readUint32 } from "../frame.ts";
 
@@ -13,8 +15,8 @@ const SPARE_BYTES_MIN = 2 * GATHER_BYTES_MIN;
 const SPARE_BYTES_MAX = 512 * 1024;
 
 /**
- * One spare buffer of each size, indexed by the size's binary logarithm. The links between members carry a split message in every
- * event-loop turn, and would otherwise allocate a buffer each time.
+ * At most one spare buffer of each size: `spares[13]` has 2 ** 13 bytes. All readers share them. The connections between members
+ * carry a split message in every turn of the event loop, and would otherwise allocate a buffer each time.
  */
 const spares: (Buffer | null)[] = [];
 
@@ -23,19 +25,19 @@ export function dropGatherBuffers(): void {
   spares.length = 0;
 }
 
-/** Takes a spare buffer for `bytes`, at most twice as large. Returns null if there is none. */
+/** Takes the spare buffer of the smallest size that holds `bytes`. Returns null if there is none of that size. */
 function takeSpare(bytes: number): Buffer | null {
   if (bytes > SPARE_BYTES_MAX) return null;
-  const place = log2RoundedUp(Math.max(bytes, SPARE_BYTES_MIN));
-  const spare = spares[place] ?? null;
-  spares[place] = null;
+  const exponent = log2RoundedUp(Math.max(bytes, SPARE_BYTES_MIN));
+  const spare = spares[exponent] ?? null;
+  spares[exponent] = null;
   return spare;
 }
 
-function giveSpare(buffer: Buffer): void {
+function maybeKeepAsSpare(buffer: Buffer): void {
   const { length } = buffer;
-  const isPower = (length & (length - 1)) === 0;
-  if (!isPower || length < SPARE_BYTES_MIN || length > SPARE_BYTES_MAX) return;
+  const isPowerOfTwo = (length & (length - 1)) === 0;
+  if (!isPowerOfTwo || length < SPARE_BYTES_MIN || length > SPARE_BYTES_MAX) return;
   spares[log2RoundedUp(length)] = buffer;
 }
 
@@ -48,7 +50,10 @@ export interface MessageSink {
   onMessage(compressed: boolean, body: Buffer): boolean;
   /** A message is larger than the limit. Nothing more is read. */
   onOversize(length: number): void;
-  /** The reader needs `bytes` more memory, or fewer if negative. If this returns false, nothing more is read. */
+  /**
+   * Reports that the reader is about to hold `bytes` more memory, or has released some if `bytes` is negative. The sink returns
+   * false to deny more memory, and then nothing more is read.
+   */
   onHold(bytes: number): boolean;
 }
 
@@ -63,17 +68,22 @@ export class MessageReader {
     this.#bytesMax = bytesMax;
   }
 
+  /** Whether a message has begun and is not complete yet. */
   get isPartial(): boolean {
     return this.#gathered > 0;
   }
 
-  /** Bytes still missing from the message that has begun; 0 if none has. While its length is unknown, the size of a prefix. */
+  /**
+   * How many bytes the incomplete message still lacks; 0 if there is none. While the prefix itself is incomplete, the length is
+   * unknown, and this is the size of a prefix.
+   */
   get missingBytes(): number {
     if (this.#gathered === 0 || this.#stopped) return 0;
     if (this.#gathered < MESSAGE_PREFIX_BYTES || this.#buffer === null) return MESSAGE_PREFIX_BYTES;
     return MESSAGE_PREFIX_BYTES + readUint32(this.#buffer, 1) - this.#gathered;
   }
 
+  /** Reads `bytes[from, end)`, the next data of the stream, and passes each complete message to `sink`. */
   read(bytes: Buffer, from: number, end: number, sink: MessageSink): void {
     let at = from;
     while (at < end && !this.#stopped) {
@@ -93,12 +103,12 @@ export class MessageReader {
     }
   }
 
-  /** Returns the memory. Call this when the stream ends. */
+  /** Stops reading, and releases the buffer of an incomplete message. Call this when the stream ends. */
   release(sink: MessageSink): void {
     this.#stopped = true;
     if (this.#buffer !== null) {
       sink.onHold(-this.#buffer.length);
-      giveSpare(this.#buffer);
+      maybeKeepAsSpare(this.#buffer);
     }
     this.#buffer = null;
     this.#gathered = 0;
@@ -109,11 +119,14 @@ export class MessageReader {
     sink.onOversize(length);
   }
 
-  /** Copies what the split message still needs. Returns the offset after it. */
+  /**
+   * Copies the next part of a split message into the buffer, and passes the message on if it is now complete. Returns the offset
+   * in `bytes` at which reading continues.
+   */
   #gather(bytes: Buffer, from: number, end: number, sink: MessageSink): number {
     let at = from;
     if (this.#gathered < MESSAGE_PREFIX_BYTES) {
-      at = this.#take(bytes, at, end, MESSAGE_PREFIX_BYTES, sink);
+      at = this.#fillBuffer(bytes, at, end, MESSAGE_PREFIX_BYTES, sink);
       if (this.#gathered < MESSAGE_PREFIX_BYTES || this.#buffer === null) return at;
     }
     const length = readUint32(this.#buffer as Buffer, 1);
@@ -122,7 +135,7 @@ export class MessageReader {
       return end;
     }
     const total = MESSAGE_PREFIX_BYTES + length;
-    at = this.#take(bytes, at, end, total, sink);
+    at = this.#fillBuffer(bytes, at, end, total, sink);
     const whole = this.#buffer;
     if (this.#gathered < total || whole === null) return at;
     this.#buffer = null;
@@ -130,34 +143,42 @@ export class MessageReader {
     sink.onHold(-whole.length);
     if (!sink.onMessage(whole[0] !== 0, whole.subarray(MESSAGE_PREFIX_BYTES, total)))
       this.#stopped = true;
-    giveSpare(whole);
+    maybeKeepAsSpare(whole);
     return at;
   }
 
-  /** Copies from `bytes[at, end)` until the buffer has `until` bytes. Returns the offset after the copied bytes. */
-  #take(bytes: Buffer, at: number, end: number, until: number, sink: MessageSink): number {
-    const stop = Math.min(end, at + until - this.#gathered);
-    const needed = this.#gathered + stop - at;
-    if (!this.#ensure(needed, until, sink)) return end;
-    bytes.copy(this.#buffer as Buffer, this.#gathered, at, stop);
+  /**
+   * Copies from `bytes[at, end)` until `goalBytes` are gathered, or the input ends. Returns the offset after the copied bytes.
+   */
+  #fillBuffer(
+    bytes: Buffer,
+    at: number,
+    end: number,
+    goalBytes: number,
+    sink: MessageSink,
+  ): number {
+    const copyEnd = Math.min(end, at + goalBytes - this.#gathered);
+    const needed = this.#gathered + copyEnd - at;
+    if (!this.#ensureCapacity(needed, goalBytes, sink)) return end;
+    bytes.copy(this.#buffer as Buffer, this.#gathered, at, copyEnd);
     this.#gathered = needed;
-    return stop;
+    return copyEnd;
   }
 
-  /** Makes the buffer large enough for `needed` bytes of a message of `total` bytes. Returns false if there is no memory. */
-  #ensure(needed: number, total: number, sink: MessageSink): boolean {
-    const held = this.#buffer?.length ?? 0;
-    if (needed <= held) return true;
+  /** Makes the buffer large enough for `needed` bytes of a message of `total` bytes. Returns false if the sink denies that. */
+  #ensureCapacity(needed: number, total: number, sink: MessageSink): boolean {
+    const oldSize = this.#buffer?.length ?? 0;
+    if (needed <= oldSize) return true;
     const spare = total > GATHER_BYTES_MIN ? takeSpare(total) : null;
-    const size = spare === null ? sizeFor(needed, total, held) : spare.length;
-    if (!sink.onHold(size - held)) {
+    const size = spare === null ? grownSize(needed, total, oldSize) : spare.length;
+    if (!sink.onHold(size - oldSize)) {
       this.#stopped = true;
       return false;
     }
     const grown = spare ?? allocate(size);
     if (this.#buffer !== null) {
       this.#buffer.copy(grown, 0, 0, this.#gathered);
-      giveSpare(this.#buffer);
+      maybeKeepAsSpare(this.#buffer);
     }
     this.#buffer = grown;
     return true;
@@ -165,16 +186,18 @@ export class MessageReader {
 }
 
 /**
- * Returns the new size of a buffer that has the size `held`, and must take `needed` bytes of a message of `total` bytes. The size
- * doubles up to `total`, so that copying stays cheap. If the buffer can become a spare, the size is rounded up to a power of two.
+ * Returns the size to which a buffer grows, to hold the first `needed` bytes of a message of `total` bytes. The size at least
+ * doubles, up to `total`, so that copying stays cheap. If the buffer can later become a spare, the size is rounded up to a power
+ * of two. For example, a message of 20 KiB that arrives in small parts gets buffers of 4, 8, 16, and 32 KiB.
  */
-function sizeFor(needed: number, total: number, held: number): number {
-  const doubled = Math.max(held * 2, GATHER_BYTES_MIN);
-  const least = Math.max(needed, Math.min(total, doubled));
-  if (total <= GATHER_BYTES_MIN || least > SPARE_BYTES_MAX) return least;
-  return 2 ** log2RoundedUp(least);
+function grownSize(needed: number, total: number, oldSize: number): number {
+  const doubled = Math.max(oldSize * 2, GATHER_BYTES_MIN);
+  const sizeMin = Math.max(needed, Math.min(total, doubled));
+  if (total <= GATHER_BYTES_MIN || sizeMin > SPARE_BYTES_MAX) return sizeMin;
+  return 2 ** log2RoundedUp(sizeMin);
 }
 
+/** Only small buffers may come from Node's shared pool. Larger ones may be kept as spares, and get their own memory. */
 function allocate(size: number): Buffer {
   return size <= GATHER_BYTES_MIN ? Buffer.allocUnsafe(size) : Buffer.allocUnsafeSlow(size);
 }

@@ -1,8 +1,17 @@
-/** Header blocks of replies. They do not use the compression table, so that constants serve all connections. */
+/**
+ * The HPACK-encoded headers and trailers of the server's gRPC replies. They do not use HPACK's dynamic table, which differs for
+ * each connection. So the common blocks are encoded once, and shared by all connections.
+ */
 import { FRAME_HEADER_BYTES, Flag, FrameType, writeFrameHeader } from "../frame.ts";
 import { encodeFields } from "../hpack.ts";
 import { Status } from "../service.ts";
 import { encodeStatusText } from "./status-text.ts";
+
+/**
+ * The longest status text, in characters. A character has up to three bytes in UTF-8, and so up to nine when percent-encoded. The
+ * block must fit into 16 KiB, the frame size that every client accepts.
+ */
+const STATUS_TEXT_MAX = 1_024;
 
 const HEADERS = [
   [":status", "200"],
@@ -13,7 +22,7 @@ const HEADERS = [
 export const HEADERS_BLOCK: Buffer = encodeFields(HEADERS);
 /** The trailers of a successful reply. */
 export const TRAILERS_OK_BLOCK: Buffer = encodeFields([["grpc-status", "0"]]);
-/** Whole frames with stream id 0. Copy them and write the id. */
+/** The two blocks above as whole frames, with stream id 0. The caller copies a frame, and writes the real id into the copy. */
 export const HEADERS_FRAME: Buffer = toFrame(HEADERS_BLOCK, Flag.endHeaders);
 export const TRAILERS_OK_FRAME: Buffer = toFrame(
   TRAILERS_OK_BLOCK,
@@ -33,17 +42,15 @@ function toFrame(block: Buffer, flags: number): Buffer {
 }
 
 /**
- * The block that ends a call: after the headers of a reply, or instead of them (`trailersOnly`). Long texts are cut, so that
- * the block fits into a frame.
+ * Returns the block that ends a call with a status. Normally these are the trailers. With `trailersOnly`, no headers were sent
+ * before, so the block contains them too. Long texts are cut, so that the block fits into a frame.
  */
 export function statusBlock(status: Status, text: string, trailersOnly: boolean): Buffer {
   if (status === Status.ok && text === "" && !trailersOnly) return TRAILERS_OK_BLOCK;
   const fields: (readonly [string, string])[] = trailersOnly ? [...HEADERS] : [];
   fields.push(["grpc-status", String(status)]);
   if (text !== "") fields.push(["grpc-message", encodeStatusText(text.slice(0, STATUS_TEXT_MAX))]);
+  // This is also the status for an unknown compression, for which gRPC requires a list of the supported ones.
   if (status === Status.unimplemented) fields.push(["grpc-accept-encoding", "identity,gzip"]);
   return encodeFields(fields);
 }
-
-/** In characters. Each can become nine bytes, and the block must fit into 16 KiB, the smallest legal frame size. */
-const STATUS_TEXT_MAX = 1_024;

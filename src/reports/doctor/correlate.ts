@@ -1,9 +1,12 @@
 /**
- * Attaches effects to the fault that explains them best. An effect is an election or a harm, and a harm is an event about failed
- * calls, slow calls, or an ended lease. An effect that no fault explains becomes a fault of its own.
+ * The step of `quorate ctl doctor` that links causes to effects. The doctor's rules have found faults, such as a slow disk or a
+ * crash. This file attaches each effect to the fault that explains it best. An effect that no fault explains becomes a fault of
+ * its own. `judge.ts` then turns the result into the report's findings.
  *
- * A minor fault has no severity, and is reported only if it explains something. An undated fault was seen just now, and its start
- * is unknown.
+ * - An effect is an election or a harm.
+ * - A harm is an event about failed calls, slow calls, or an ended lease.
+ * - A minor fault has no severity, and is reported only if it explains something.
+ * - An undated fault was seen just now, and its start is unknown.
  */
 import { isServerError } from "../../api/api-errors.ts";
 import { isClusterFault } from "../../api/lease-ends.ts";
@@ -27,10 +30,12 @@ import { counted, list } from "./words.ts";
 
 /** An election. Its period lasts from when the former leader was last heard from until the next leader took over. */
 export interface Election extends Period {
+  /** The names of the leaders before and after the election. */
   readonly former: string;
   readonly leader: string;
   readonly cause: string;
   readonly leaderlessMs: number;
+  /** The election timeout; the longest one if the members differ. */
   readonly timeoutMs: number;
 }
 
@@ -44,9 +49,9 @@ export interface Incident extends Fault {
 /** Two periods count as overlapping despite a gap this long, because events are sampled once a second, and clocks differ. */
 const SLACK_MS = 1_500;
 /** A call fails only at its timeout, which may be this long after the fault. */
-const TIMEOUT_MS = 8_000;
+const CALL_TIMEOUT_MS = 8_000;
 /** The thresholds of `isWidespread`. */
-const SLOW_CALLS = { count: 20, ms: 8_000, share: 0.1 };
+const WIDESPREAD_MIN = { count: 20, ms: 8_000, share: 0.1 };
 /** The causes of an election in which the leader was lost, rather than asked to transfer leadership. */
 const LEADER_LOSSES: ReadonlySet<string> = new Set([
   "leaderGone",
@@ -60,7 +65,8 @@ const NOTICE_MS = 6_000;
 
 /** The faults that take a member away from its peers. */
 const ABSENCES: readonly FaultKind[] = ["down", "crashed", "restarted", "paused", "partition"];
-const SLOW: readonly FaultKind[] = [
+/** The faults that make a member slow. */
+const SLOWDOWNS: readonly FaultKind[] = [
   "stuck",
   "slowDisk",
   "throttled",
@@ -72,7 +78,7 @@ const SLOW: readonly FaultKind[] = [
 const SUSPECTS: readonly FaultKind[] = [
   "noQuorum",
   ...ABSENCES,
-  ...SLOW,
+  ...SLOWDOWNS,
   "stalled",
   "slowNetwork",
   "unreachable",
@@ -94,12 +100,15 @@ export function correlate(evidence: Evidence, faults: readonly Fault[]): Inciden
 
 /** Attaches each election to the first incident that explains it, or to a new one. `incidents` has the likeliest causes first. */
 function attachElections(incidents: Incident[], evidence: Evidence): void {
-  const near = indexByTime([...incidents], (incident) => incident);
+  const incidentsNear = indexByTime([...incidents], (incident) => incident);
   for (const election of electionsOf(evidence)) {
-    const noQuorum = lostQuorum(election, near(election), evidence);
+    const noQuorum = lostQuorum(election, incidentsNear(election), evidence);
+    // A lost quorum explains the election better than the fault of any single member.
     const causes =
-      noQuorum === null ? near(election).filter((one) => explainsElection(one, election)) : [];
-    // A fault that had ended just before the election is the second choice. It counts at all only because clocks differ.
+      noQuorum === null
+        ? incidentsNear(election).filter((one) => explainsElection(one, election))
+        : [];
+    // Prefer a fault that lasted into the election. One that ended just before it is accepted only because clocks differ.
     const found = causes.find((one) => one.untilMs >= election.fromMs) ?? causes[0];
     const incident = found ?? addIncident(incidents, noQuorum ?? unexplainedElection(election));
     incident.elections.push(election);
@@ -108,20 +117,20 @@ function attachElections(incidents: Incident[], evidence: Evidence): void {
 
 /** Attaches each harm to the first incident that explains it, or to a new one. */
 function attachHarms(incidents: Incident[], evidence: Evidence): void {
-  // Faults that have caused an election are the first suspects for other effects.
+  // Incidents with an election are the first suspects. The sort is stable, so both groups keep the likeliest causes first.
   const suspects = incidents
     .filter(mayHarm)
     .toSorted((a, b) => Math.sign(b.elections.length) - Math.sign(a.elections.length));
   const suspectsNear = indexByTime(suspects, (one) => joined([one, ...one.elections]));
   const undated = suspects.filter(({ isUndated }) => isUndated === true);
-  const leaderAt = leadersOf(evidence);
+  const leaderAt = leaderLookup(evidence);
   for (const event of evidence.events.filter(isHarm)) {
     const period = periodOf(event, evidence);
-    // For an ended lease, the period begins at its last renewal.
-    const waited = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
+    // For an ended lease, the cause may lie as far back as its last renewal. For other harms, `lastSeenUnixMs` is 0.
+    const searchPeriod = { ...period, fromMs: event.lastSeenUnixMs || period.fromMs };
     const leader = leaderAt(period.untilMs);
-    const found = [...suspectsNear(waited), ...undated].find((one) =>
-      explainsHarm(one, event, waited, leader),
+    const found = [...suspectsNear(searchPeriod), ...undated].find((one) =>
+      explainsHarm(one, event, searchPeriod, leader),
     );
     if (found !== undefined) found.harms.push(event);
     // A few slow calls without a cause are not worth an incident.
@@ -154,7 +163,7 @@ function rankOf(fault: Fault): number {
 }
 
 /** Returns a function that names the last leader before a given time, as far as the members have recorded it. */
-function leadersOf({ events, members }: Evidence): (unixMs: number) => string | undefined {
+function leaderLookup({ events, members }: Evidence): (unixMs: number) => string | undefined {
   const elections = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
   const first = elections[0]?.formerLeader ?? members.find(({ status }) => status?.isLeader)?.name;
   return (unixMs) => elections.findLast((one) => one.unixMs <= unixMs)?.peer ?? first;
@@ -165,8 +174,8 @@ function leadersOf({ events, members }: Evidence): (unixMs: number) => string | 
  * one stall makes all calls in progress slow.
  */
 export function isWidespread({ count, allCalls, durationMs }: ShownEvent): boolean {
-  const isLarge = count >= SLOW_CALLS.count && durationMs >= SLOW_CALLS.ms;
-  return isLarge && allCalls > 0 && count >= allCalls * SLOW_CALLS.share;
+  const isLarge = count >= WIDESPREAD_MIN.count && durationMs >= WIDESPREAD_MIN.ms;
+  return isLarge && allCalls > 0 && count >= allCalls * WIDESPREAD_MIN.share;
 }
 
 function incidentOf(fault: Fault): Incident {
@@ -194,18 +203,25 @@ function isHarm({ kind, cause }: ShownEvent): boolean {
 function electionsOf({ events, members }: Evidence): Election[] {
   const timeoutMs = Math.max(...members.map(({ vitals }) => vitals?.electionMs ?? 0));
   const records = events.filter(({ kind, isSummary }) => kind === "election" && !isSummary);
-  return [...Map.groupBy(records, ({ term }) => term).values()].flatMap((views) => {
-    const winner = views.find(({ member, peer }) => member === peer);
+  return [...Map.groupBy(records, ({ term }) => term).values()].flatMap((termRecords) => {
+    // `member` has recorded the election, and `peer` has won it.
+    const winnerRecord = termRecords.find(({ member, peer }) => member === peer);
     // A transfer of leadership was requested, unless the leader gave up because it was impaired.
-    if (winner?.cause === "transfer" && !views.some(({ cause }) => cause === "impaired")) return [];
-    const losses = views.filter(({ cause }) => LEADER_LOSSES.has(cause));
+    if (
+      winnerRecord?.cause === "transfer" &&
+      !termRecords.some(({ cause }) => cause === "impaired")
+    )
+      return [];
+    const losses = termRecords.filter(({ cause }) => LEADER_LOSSES.has(cause));
     // If the winner has recorded no loss of the leader, the record with the shortest time without a leader is used.
-    const view =
-      losses.find((one) => one === winner) ?? losses.toSorted((a, b) => a.totalMs - b.totalMs)[0];
-    if (view === undefined) return [];
-    const { formerLeader: former, peer: leader, cause, unixMs, totalMs: leaderlessMs } = view;
-    // The former leader measures the time without a leader only from when it stepped down, so its wait before that is added.
-    const waitedMs = view.member === former ? 2 * timeoutMs : 0;
+    const record =
+      losses.find((one) => one === winnerRecord) ??
+      losses.toSorted((a, b) => a.totalMs - b.totalMs)[0];
+    if (record === undefined) return [];
+    const { formerLeader: former, peer: leader, cause, unixMs, totalMs: leaderlessMs } = record;
+    // A leader notices its own loss late: it may wait for its followers for up to two election timeouts before it steps down. So
+    // if the record is the former leader's, the period begins that much earlier.
+    const waitedMs = record.member === former ? 2 * timeoutMs : 0;
     const period = { fromMs: unixMs - leaderlessMs - waitedMs, untilMs: unixMs, isOngoing: false };
     return [{ ...period, former, leader, cause, leaderlessMs, timeoutMs }];
   });
@@ -215,7 +231,8 @@ function explainsElection(fault: Fault, election: Election): boolean {
   if (!SUSPECTS.includes(fault.kind) || fault.kind === "noQuorum") return false;
   const isWholeNetwork = fault.kind === "slowNetwork" && fault.member === null;
   if (!isWholeNetwork && !involves(fault, election.former)) return false;
-  // A `fromMs` of 0 marks a member that had not started yet, and so has not led.
+  // A `fromMs` of 0 marks a member that had not started yet, and so has not led. A fault of the kind "election" is itself an
+  // election without a known cause.
   if (fault.fromMs === 0 || fault.kind === "election") return false;
   // If the leader's process was gone, only a fault that ends a process explains the election.
   const endsProcess =
@@ -234,7 +251,8 @@ function lostQuorum(
   evidence: Evidence,
 ): Fault | null {
   const { voters, needed } = quorumOf(evidence);
-  // A voter counts as away if it was absent during any part of the middle half of the time without a leader.
+  // A voter counts as away if it was absent during any part of the middle half of the time without a leader: of 8 s, between
+  // second 2 and second 6. That half is expressed as the midpoint, with a quarter of the time as the slack on each side.
   const middleMs = election.untilMs - election.leaderlessMs / 2;
   const quarterMs = election.leaderlessMs / 4;
   const middle = { fromMs: middleMs, untilMs: middleMs, isOngoing: false };
@@ -258,15 +276,17 @@ function lostQuorum(
 }
 
 /**
- * Returns the period in which a fault kept its member from voting. One fault may stand for a series of pauses, between which the
- * member votes. So only the longest pause counts, unless the other pauses together can have delayed the election by an election
- * timeout.
+ * Returns the period in which a fault kept its member from voting. That is normally the fault's own period.
+ *
+ * But one fault may stand for a series of pauses, between which the member votes. Then only the longest pause counts. The whole
+ * series counts only if the other pauses add up to an election timeout, and the cluster had no leader for at least that long.
  */
 function absenceOf(fault: Fault, { leaderlessMs, timeoutMs }: Election): Period {
   // If the clock was set during the series, the longest pause can appear to lie outside of it.
   if (fault.pauses === undefined || !overlaps(fault.pauses.longest, fault, 0)) return fault;
   const { longest, othersMs } = fault.pauses;
-  return Math.min(othersMs, leaderlessMs) < timeoutMs ? longest : fault;
+  const delayByOthersMs = Math.min(othersMs, leaderlessMs);
+  return delayByOthersMs < timeoutMs ? longest : fault;
 }
 
 function unexplainedElection({ former, cause: loss, untilMs, leaderlessMs }: Election): Fault {
@@ -292,17 +312,18 @@ function explainsHarm(
   if (possibleCauses !== undefined)
     return possibleCauses.includes(kind) && explainsError(incident, event, period);
 
-  const waited = {
+  // A failed call may have been waiting for up to its timeout before the event began.
+  const waitPeriod = {
     ...period,
-    fromMs: period.fromMs - (event.kind === "failedCalls" ? TIMEOUT_MS : 0),
+    fromMs: period.fromMs - (event.kind === "failedCalls" ? CALL_TIMEOUT_MS : 0),
   };
-  if (elections.some((election) => overlaps(election, waited, SLACK_MS))) return true;
+  if (elections.some((election) => overlaps(election, waitPeriod, SLACK_MS))) return true;
   // A standby that cannot reach its primary fails linearizable reads.
   if (kind === "following")
-    return event.method.startsWith("KV/") && overlaps(incident, waited, SLACK_MS);
-  if (!SUSPECTS.includes(kind) || !overlaps(incident, waited, SLACK_MS)) return false;
+    return event.method.startsWith("KV/") && overlaps(incident, waitPeriod, SLACK_MS);
+  if (!SUSPECTS.includes(kind) || !overlaps(incident, waitPeriod, SLACK_MS)) return false;
   // A restart or a short burst does not explain calls that stay slow long after it.
-  const isOutlasted = !incident.isOngoing && period.untilMs > incident.untilMs + TIMEOUT_MS;
+  const isOutlasted = !incident.isOngoing && period.untilMs > incident.untilMs + CALL_TIMEOUT_MS;
   if (isMinor(incident) && isOutlasted && isWidespread(event)) return false;
   return affectsClients(incident, event, leader);
 }
@@ -311,9 +332,9 @@ function explainsHarm(
 function explainsError(fault: Fault, event: ShownEvent, period: Period): boolean {
   const { kind, member, severity } = fault;
   const isSevere = severity === "problem" || kind === "prefixLimit";
-  const isThere = kind !== "diskFull" || member === event.member;
-  const isThen = fault.isUndated === true || overlaps(fault, period, SLACK_MS);
-  return isSevere && isThere && isThen;
+  const isAtMember = kind !== "diskFull" || member === event.member;
+  const isAtTime = fault.isUndated === true || overlaps(fault, period, SLACK_MS);
+  return isSevere && isAtMember && isAtTime;
 }
 
 /** Whether the fault, given its kind and its place, can affect the clients in the event. The caller compares the times. */
@@ -324,7 +345,7 @@ function affectsClients(fault: Fault, event: ShownEvent, leader: string | undefi
     return member === event.member && event.cause !== "log" && event.cause !== "replicate";
   if (isMinor(fault) && kind !== "heavyCaller" && kind !== "restarted") return false;
   if (member === event.member) return true;
-  // Of all its links, a member needs only the one to the leader.
+  // A fault of links has their members in `ends`. Of all its links, a follower needs only the one to the leader.
   const isFollower = leader !== undefined && leader !== event.member;
   if (isFollower && fault.ends?.includes(leader) && involves(fault, event.member)) return true;
   if (event.kind === "leaseEnded" && event.cause === "memberLost") return ABSENCES.includes(kind);
@@ -337,8 +358,7 @@ function affectsClients(fault: Fault, event: ShownEvent, leader: string | undefi
 function unexplainedHarm(event: ShownEvent, period: Period): Fault {
   const { member, cause: why, count, durationMs } = event;
   if (event.kind === "leaseEnded") {
-    const slow = why === "serverSlow" ? "the cluster was too slow" : "their member was lost";
-    const reason = why === "leaderLost" ? "there was no leader" : slow;
+    const reason = whyNotRenewed(why);
     const cause = `Leases could not be renewed in time, because ${reason}.`;
     return {
       ...period,
@@ -349,11 +369,16 @@ function unexplainedHarm(event: ShownEvent, period: Period): Fault {
     };
   }
   const calls = `${counted(count, "call")} to ${member}`;
-  const first = event.method && ` The first was ${callText(event)}.`;
+  const firstCall = event.method && ` The first was ${callText(event)}.`;
   if (event.kind === "slowCalls") {
-    const cause = `${calls} took up to ${span(event.worstMs)}, mostly ${phaseText(why)}.${first}`;
+    const cause = `${calls} took up to ${span(event.worstMs)}, mostly ${phaseText(why)}.${firstCall}`;
     return { ...period, kind: "slowCalls", member, severity: "warning", cause, weight: count };
   }
-  const cause = `${calls} failed with ${errorText(why)} in ${span(durationMs)}.${first}`;
+  const cause = `${calls} failed with ${errorText(why)} in ${span(durationMs)}.${firstCall}`;
   return { ...period, kind: "failedCalls", member, severity: null, cause, weight: count };
+}
+
+function whyNotRenewed(endReason: string): string {
+  if (endReason === "leaderLost") return "there was no leader";
+  return endReason === "serverSlow" ? "the cluster was too slow" : "their member was lost";
 }

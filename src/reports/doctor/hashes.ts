@@ -1,6 +1,6 @@
 /**
- * Compares the members' data by their hashes. Each member reads its whole store for that, so large stores and troubled members
- * are skipped.
+ * Collects the voters' hashes, from which `quorate ctl doctor` tells whether their data is the same. A member reads its whole
+ * store to compute its hash, so large stores and troubled members are skipped.
  */
 import { size } from "../../base/columns.ts";
 import type { Client } from "../../client/client.ts";
@@ -20,7 +20,10 @@ export interface DepthOptions {
   readonly depth?: "quick" | "usual" | "full" | undefined;
 }
 
-/** Compares the voters' hashes at the newest revision that all of them have, and says why any voter was left out. */
+/**
+ * Gets the voters' hashes at the newest revision that all of them have. `hashes` is null unless at least two can be compared.
+ * `uncompared` tells the user why the data of some or all voters was not compared.
+ */
 export async function compareHashes(
   client: Client,
   { reached }: Survey,
@@ -31,14 +34,18 @@ export async function compareHashes(
   if (voters.length < 2) return { hashes: null, uncompared: null };
   if (depth === "quick")
     return { hashes: null, uncompared: "only `quorate ctl doctor` without --quick compares it" };
-  const largest = Math.max(...voters.map(({ status }) => status?.usedBytes ?? 0));
-  if (depth === "usual" && largest > HASHED_BYTES_MAX)
-    return { hashes: null, uncompared: `reading ${size(largest)} on each member needs --full` };
+  const largestBytes = Math.max(...voters.map(({ status }) => status?.usedBytes ?? 0));
+  if (depth === "usual" && largestBytes > HASHED_BYTES_MAX)
+    return {
+      hashes: null,
+      uncompared: `reading ${size(largestBytes)} on each member needs --full`,
+    };
 
   // For each voter, the reason why it is not compared, or null.
-  const whyLeftOut = new Map(voters.map((member) => [member.name, obstacleOf(member)]));
-  const fit = reached.filter(({ label }) => whyLeftOut.get(label) === null);
-  const asked = fit.length < 2 ? [] : fit;
+  const whyLeftOut = new Map(voters.map((member) => [member.name, whyNotAsked(member)]));
+  const askable = reached.filter(({ label }) => whyLeftOut.get(label) === null);
+  // A single hash could not be compared with anything.
+  const asked = askable.length < 2 ? [] : askable;
   const revision = Math.min(...asked.map(({ status }) => status.header?.revision ?? 0));
   const answers = await Promise.all(
     asked.map(async ({ label: name, endpoint }) => {
@@ -53,20 +60,29 @@ export async function compareHashes(
   );
   // Hashes can be compared only at the same compact revision, so only the largest group of such members is compared.
   const groups = Map.groupBy(answers.flat(), ({ compactRevision }) => compactRevision);
-  const [alike = [], ...others] = [...groups.values()].toSorted((a, b) => b.length - a.length);
-  for (const { name } of others.flat()) whyLeftOut.set(name, "compacted during the comparison");
-  const reasons = [...Map.groupBy(whyLeftOut, ([, why]) => why)].flatMap(([why, all]) =>
-    why === null ? [] : `${list(all.map(([name]) => name))} ${why}`,
+  const [largestGroup = [], ...otherGroups] = [...groups.values()].toSorted(
+    (a, b) => b.length - a.length,
   );
-  const compared = alike.map(({ name, hash }) => ({ name, hash }));
+  for (const { name } of otherGroups.flat())
+    whyLeftOut.set(name, "compacted during the comparison");
+  const reasons = describeLeftOut(whyLeftOut);
+  const compared = largestGroup.map(({ name, hash }) => ({ name, hash }));
   return {
     hashes: compared.length < 2 ? null : { revision, members: compared },
     uncompared: reasons.length === 0 ? null : reasons.join("; "),
   };
 }
 
+/** Returns one phrase for each reason, with the members to which it applies, such as "m1 and m2 had no leader". */
+function describeLeftOut(whyLeftOut: ReadonlyMap<string, string | null>): string[] {
+  const byReason = Map.groupBy(whyLeftOut, ([, why]) => why);
+  return [...byReason].flatMap(([why, entries]) =>
+    why === null ? [] : `${list(entries.map(([name]) => name))} ${why}`,
+  );
+}
+
 /** Returns why a member is not asked for its hash, as words that follow its name; null if it can be asked. */
-function obstacleOf({ status, vitals }: MemberEvidence): string | null {
+function whyNotAsked({ status, vitals }: MemberEvidence): string | null {
   if (status === null) return "did not answer";
   if (status.sidelined !== undefined) return "served no data";
   if (!status.hasLeader) return "had no leader";

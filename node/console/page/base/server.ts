@@ -1,4 +1,4 @@
-/** Polls the console's server while the tab is visible. */
+/** The hooks with which the console's pages get their data. They poll the console's server while the browser tab is visible. */
 import { useEffect, useState } from "preact/hooks";
 import type { Failure, Routes } from "../../api.ts";
 import { queryText } from "./route.ts";
@@ -7,11 +7,11 @@ import { store, stored } from "./stored.ts";
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 3_000;
 /**
- * After a request, the page waits at least this multiple of the request's duration. So a costly report keeps the cluster busy for
- * at most a quarter of the time.
+ * After a request, the page pauses for at least this multiple of the request's duration, up to `POLL_PAUSE_MS_MAX`. A report that
+ * takes 2 s is followed by a pause of 6 s, so it keeps the cluster busy for only a quarter of the time.
  */
-const REST_FACTOR = 3;
-const REST_MS_MAX = 60_000;
+const POLL_PAUSE_FACTOR = 3;
+const POLL_PAUSE_MS_MAX = 60_000;
 
 export type Answer<Name extends keyof Routes> = Routes[Name]["answer"];
 type QueryOf<Name extends keyof Routes> = {
@@ -39,23 +39,26 @@ export interface Polled<Data> {
   readonly error: ServerError | null;
 }
 
+/** The result of `useAnswer`. */
 export interface Asked<Data> extends Polled<Data> {
-  /** Whether `data` is older than `freshMs`, or was requested for an earlier `version`. */
+  /** Whether `data` is older than `freshMs`, or was requested for an earlier `version`. Both are in `PollOptions`. */
   readonly isStale: boolean;
 }
 
-interface Received<Data> extends Polled<Data> {
+/** What `useAnswer` keeps between renders. */
+interface PollState<Data> extends Polled<Data> {
   /** Identifies the route and the query, so that the answer to an earlier query is never shown for a new one. */
   readonly id: string;
   /** When `data` arrived. This is wall-clock time, because timers stand still while the machine sleeps. */
   readonly unixMs: number;
+  /** The `version` option for which `data` was requested. */
   readonly version: unknown;
 }
 
 export interface PollOptions {
   /** The time between two requests. If absent, a request is repeated only after a temporary error. */
   readonly everyMs?: number;
-  /** Skips the wait of `REST_FACTOR`. For requests that cost little, and are slow only while a member is down. */
+  /** Skips the pause of `POLL_PAUSE_FACTOR`. For requests that cost little, and are slow only while a member is down. */
   readonly isCheap?: boolean;
   /** How far the report reaches into the past. Each request sends the current time minus this as the parameter `since`. */
   readonly backMs?: number;
@@ -81,15 +84,15 @@ export function useAnswer<Name extends keyof Routes>(
 ): Asked<Answer<Name>> {
   const id = JSON.stringify([name, query, backMs]);
   const unanswered = { id, data: undefined, error: null, unixMs: 0, version };
-  const [state, setState] = useState<Received<Answer<Name>>>(unanswered);
+  const [state, setState] = useState<PollState<Answer<Name>>>(unanswered);
   // Sends one request. Returns the milliseconds until the next request, or undefined for no further request.
   const ask = async (signal: AbortSignal): Promise<number | undefined> => {
     const startedMs = performance.now();
     let waitMs = everyMs;
     try {
       const since = backMs === undefined ? undefined : Date.now() - backMs;
-      const limited = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
-      const response = await request(name, { ...query, since }, limited);
+      const signalWithTimeout = AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]);
+      const response = await request(name, { ...query, since }, signalWithTimeout);
       const data = (await response.json()) as Answer<Name>;
       setState({ id, data, error: null, unixMs: Date.now(), version });
     } catch (thrown) {
@@ -97,29 +100,39 @@ export function useAnswer<Name extends keyof Routes>(
       if (!signal.aborted) setState((old) => ({ ...(old.id === id ? old : unanswered), error }));
       if (error.isPassing) waitMs = RETRY_MS;
     }
-    const restMs = Math.min(REST_MS_MAX, REST_FACTOR * (performance.now() - startedMs));
-    return waitMs === undefined || isCheap ? waitMs : Math.max(waitMs, restMs);
+    const pauseMs = Math.min(
+      POLL_PAUSE_MS_MAX,
+      POLL_PAUSE_FACTOR * (performance.now() - startedMs),
+    );
+    if (waitMs === undefined || isCheap) return waitMs;
+    return Math.max(waitMs, pauseMs);
   };
   useRepeated(ask, [id, everyMs, version]);
-  const known = state.id === id ? state : unanswered;
-  const isOld = useIsPast(freshMs === undefined ? null : known.unixMs + freshMs);
-  return { data: known.data, error: known.error, isStale: isOld || known.version !== version };
+  // After the query has changed, `state` belongs to the earlier one until the new request ends.
+  const currentState = state.id === id ? state : unanswered;
+  const isOld = useIsPast(freshMs === undefined ? null : currentState.unixMs + freshMs);
+  return {
+    data: currentState.data,
+    error: currentState.error,
+    isStale: isOld || currentState.version !== version,
+  };
 }
 
 /** Returns whether the time `unixMs` has passed, and renders the component again when it does. Returns false for null. */
 function useIsPast(unixMs: number | null): boolean {
-  const [passed, setPassed] = useState<number | null>(null);
+  // The value of `unixMs` for which the timer has last fired.
+  const [firedForMs, setFiredForMs] = useState<number | null>(null);
   useEffect(() => {
     if (unixMs === null) return undefined;
-    const timer = window.setTimeout(() => setPassed(unixMs), unixMs - Date.now());
+    const timer = window.setTimeout(() => setFiredForMs(unixMs), unixMs - Date.now());
     return () => clearTimeout(timer);
   }, [unixMs]);
-  return unixMs !== null && (passed === unixMs || Date.now() >= unixMs);
+  return unixMs !== null && (firedForMs === unixMs || Date.now() >= unixMs);
 }
 
 /**
  * Runs `step`, waits for the milliseconds that it returns, and runs it again, until it returns undefined. Hiding the tab aborts
- * the step, and showing the tab starts it again.
+ * the step, and showing the tab starts it again. A change of `inputs` aborts and restarts it too.
  */
 export function useRepeated(
   step: (signal: AbortSignal) => Promise<number | undefined>,

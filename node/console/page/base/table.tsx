@@ -1,4 +1,7 @@
-/** A table that sorts by its columns. On a narrow screen, each row becomes a block of labeled cells. */
+/**
+ * The console's table, which the user can sort by its numeric columns. On a narrow screen, each row becomes a block of labeled
+ * cells.
+ */
 import type { ComponentChildren, VNode } from "preact";
 import { useState } from "preact/hooks";
 import { count, NONE } from "./format.ts";
@@ -38,7 +41,8 @@ export function Table<Row>(props: {
   const [sortedBy, setSortedBy] = useState<string | null>(null);
   const columns = props.columns.filter(({ cell }) => props.rows.some((row) => cell(row) !== null));
   const sortValueOf = columns.find(({ title }) => title === sortedBy)?.number;
-  // Rows without a number go last. With -Infinity, the difference between two such rows would be NaN.
+  // Rows without a number go last. Their rank is finite, because comparing two of them would otherwise give NaN. If no column is
+  // chosen, all rows have that rank, and keep their order.
   const rank = (row: Row): number => sortValueOf?.(row) ?? -Number.MAX_VALUE;
   const rows = props.rows.toSorted((a, b) => rank(b) - rank(a)).slice(0, ROWS_MAX);
 
@@ -68,7 +72,7 @@ export function Table<Row>(props: {
         </thead>
         <tbody>
           {rows.map((row) => (
-            <Cells
+            <TableRow
               key={props.idOf(row)}
               row={row}
               columns={columns}
@@ -86,7 +90,7 @@ export function Table<Row>(props: {
   );
 }
 
-function Cells<Row>(props: {
+function TableRow<Row>(props: {
   readonly row: Row;
   readonly columns: readonly Column<Row>[];
   readonly problem: string;

@@ -1,4 +1,4 @@
-/** Shows one key with its value, its versions, and the differences between them. */
+/** The part of the console's keys page that shows the selected key: its value, its versions, and the differences between them. */
 import type { VNode } from "preact";
 import { useState } from "preact/hooks";
 import { bytes, count } from "../base/format.ts";
@@ -16,14 +16,15 @@ const EVERY_MS = 2_000;
 type Version = Answer<"history">["versions"][number];
 
 interface DetailProps {
+  /** The key. Preact reserves the property `key` for itself. */
   readonly name: string;
   /** Only versions before this revision are listed. Undefined lists the newest versions. */
   readonly before: number | undefined;
 }
 
 export function Detail({ name, before }: DetailProps): VNode {
-  const stored = useAnswer("value", { key: name }, { everyMs: EVERY_MS });
-  const isKnown = stored.data !== undefined || stored.error !== null;
+  const current = useAnswer("value", { key: name }, { everyMs: EVERY_MS });
+  const hasLoaded = current.data !== undefined || current.error !== null;
   return (
     <>
       <section class="card detail" aria-label="Value">
@@ -37,7 +38,7 @@ export function Detail({ name, before }: DetailProps): VNode {
             <Icon name="close" />
           </a>
         </header>
-        <Loaded from={stored}>
+        <Loaded from={current}>
           {(data) =>
             data === null ? (
               <Empty icon="key" title="This key does not exist">
@@ -52,7 +53,9 @@ export function Detail({ name, before }: DetailProps): VNode {
           }
         </Loaded>
       </section>
-      {isKnown && <Versions name={name} before={before} newest={stored.data?.modRevision} />}
+      {hasLoaded && (
+        <Versions name={name} before={before} newestRevision={current.data?.modRevision} />
+      )}
     </>
   );
 }
@@ -92,21 +95,26 @@ function Facts({
   );
 }
 
-/** Lists the key's versions. `newest` is the revision of its current value. */
+/**
+ * Lists the key's versions. `newestRevision` is the revision of its current value, or undefined if it has none.
+ *
+ * The list is not polled. It follows the key by loading again whenever `newestRevision` changes. It stops following once the user
+ * clicks in it or pages back, because a busy key's list would otherwise keep moving. "Show the newest" resumes following.
+ */
 function Versions({
   name,
   before,
-  newest,
-}: DetailProps & { readonly newest: number | undefined }): VNode {
+  newestRevision,
+}: DetailProps & { readonly newestRevision: number | undefined }): VNode {
   const [wasClicked, setWasClicked] = useState(false);
-  // The list stops following new versions once the user clicks in it or pages back. Otherwise a busy key's list would keep
-  // moving.
   const isFollowing = before === undefined && !wasClicked;
-  // The value of `newest` for which the list was loaded. Changing it loads the list again.
-  const [loadedFor, setLoadedFor] = useState(newest);
+  // The value of `newestRevision` for which the list was requested. A change of the option `version` repeats the request.
+  const [loadedFor, setLoadedFor] = useState(newestRevision);
   const history = useAnswer("history", { key: name, before }, { version: loadedFor });
-  if (isFollowing && history.data !== undefined && loadedFor !== newest) setLoadedFor(newest);
-  const hasNewer = before !== undefined || loadedFor !== newest;
+  // The first request is left to finish, so that frequent writes cannot keep aborting it.
+  if (isFollowing && history.data !== undefined && loadedFor !== newestRevision)
+    setLoadedFor(newestRevision);
+  const hasNewer = before !== undefined || loadedFor !== newestRevision;
   const tools = hasNewer && !isFollowing && (
     <a class="button" href={linkWith({ before: undefined })} onClick={() => setWasClicked(false)}>
       Show the newest
@@ -152,18 +160,18 @@ function VersionRow({
 }: VersionProps & { readonly isFirst: boolean }): VNode {
   const { revision, kind, unixMs, isTimeVague, by, undoCommand } = version;
   // Whether the user has opened or closed the row; null before the first click.
-  const [choice, setChoice] = useState<boolean | null>(null);
+  const [isOpenByClick, setIsOpenByClick] = useState<boolean | null>(null);
   const isDeletion = kind === "deleted";
-  const isEmpty = isDeletion && undoCommand === null;
+  const hasNothingToShow = isDeletion && undoCommand === null;
   // The first row starts open to show its change, unless that change created the key.
-  const isOpen = !isEmpty && (choice ?? (isFirst && kind !== "created"));
+  const isOpen = !hasNothingToShow && (isOpenByClick ?? (isFirst && kind !== "created"));
   return (
     <li>
       <button
         class="version"
         aria-expanded={isOpen}
-        disabled={isEmpty}
-        onClick={() => setChoice(!isOpen)}
+        disabled={hasNothingToShow}
+        onClick={() => setIsOpenByClick(!isOpen)}
       >
         <Icon name="chevron" />
         <Badge tone={CHANGE_TONES[kind]}>{kind}</Badge>
@@ -176,7 +184,7 @@ function VersionRow({
           </span>
         )}
       </button>
-      {isOpen && !isDeletion && <Opened name={name} version={version} />}
+      {isOpen && !isDeletion && <VersionContent name={name} version={version} />}
       {isOpen && undoCommand !== null && (
         <Command
           lead={
@@ -191,11 +199,12 @@ function VersionRow({
   );
 }
 
-function Opened({ name, version: { revision } }: VersionProps): VNode {
-  const opened = useAnswer("version", { key: name, revision }, {});
+/** Shows what a version has changed, or its whole value if there is no diff. */
+function VersionContent({ name, version: { revision } }: VersionProps): VNode {
+  const answer = useAnswer("version", { key: name, revision }, {});
   const [showsWhole, setShowsWhole] = useState(false);
   return (
-    <Loaded from={opened}>
+    <Loaded from={answer}>
       {(data) => {
         if (data === null) return <p class="more">This version has just been compacted.</p>;
         if (data.diff === null) return <Value value={data.value} />;

@@ -28,6 +28,7 @@ import { clientCell, keysCell, remainingCell } from "./cells.tsx";
 
 const EVERY_MS = 3_000;
 
+/** The page's four views. A parameter of the URL chooses one of them. */
 const VIEW: Choice<"leases" | "ended" | "locks" | "watchers"> = {
   parameter: "view",
   title: "View",
@@ -51,7 +52,7 @@ type ViewProps = Pick<Route, "query">;
 
 export function LeasesPage({ query }: ViewProps): VNode {
   const view = chosen(VIEW, query);
-  const View = { leases: Leases, ended: Ended, locks: Locks, watchers: Watchers }[view];
+  const ChosenView = { leases: Leases, ended: EndedLeases, locks: Locks, watchers: Watchers }[view];
   return (
     <>
       <PageHead
@@ -60,7 +61,7 @@ export function LeasesPage({ query }: ViewProps): VNode {
       >
         <Choices choice={VIEW} value={view} />
       </PageHead>
-      <View query={query} />
+      <ChosenView query={query} />
     </>
   );
 }
@@ -76,6 +77,7 @@ const LEASE_COLUMNS: readonly Column<ShownLease>[] = [
   { title: "Expires in", cell: remainingCell, number: ({ remainingSeconds }) => remainingSeconds },
 ];
 
+/** Lists the leases. If the URL has the parameter `lease`, as a link from a key does, lists only that lease. */
 function Leases({ query: { lease } }: ViewProps): VNode {
   const report = useAnswer("leases", {}, { everyMs: EVERY_MS });
   const tools = lease !== undefined && (
@@ -115,23 +117,19 @@ function Leases({ query: { lease } }: ViewProps): VNode {
 
 const ENDED_COLUMNS: readonly Column<EndedLease>[] = [
   { title: "Ended", cell: ({ endedUnixMs }) => <Time unixMs={endedUnixMs} /> },
-  {
-    title: "Reason",
-    cell: ({ reason, isClusterFault }) => {
-      const isPlanned = reason === "revoked" || reason === "neverRenewed";
-      return (
-        <Badge tone={isClusterFault ? "problem" : isPlanned ? "info" : "warning"}>
-          {REASONS[reason]}
-        </Badge>
-      );
-    },
-  },
+  { title: "Reason", cell: reasonCell },
   { title: "Lease", cell: ({ id }) => <code>{id}</code>, isWide: true },
   { title: "Keys", cell: keysCell, isWide: true },
   { title: "Details", cell: ({ text }) => <p class="prose">{text}</p>, isWide: true },
 ];
 
-function Ended({ query }: ViewProps): VNode {
+function reasonCell({ reason, isClusterFault }: EndedLease): VNode {
+  const isPlanned = reason === "revoked" || reason === "neverRenewed";
+  const toneWithoutFault = isPlanned ? "info" : "warning";
+  return <Badge tone={isClusterFault ? "problem" : toneWithoutFault}>{REASONS[reason]}</Badge>;
+}
+
+function EndedLeases({ query }: ViewProps): VNode {
   const period = chosen(PERIOD, query);
   const report = useAnswer("endedLeases", {}, { everyMs: EVERY_MS, backMs: PERIOD_MS[period] });
   return (
@@ -156,6 +154,7 @@ function Ended({ query }: ViewProps): VNode {
   );
 }
 
+/** An election is listed as a lock. Its holder is the leader, and `holder.value` is what that leader has proclaimed. */
 const LOCK_COLUMNS: readonly Column<ShownLock>[] = [
   {
     title: "Name",
