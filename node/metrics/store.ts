@@ -5,15 +5,15 @@ import { exponentialBounds } from "../stats/histogram.ts";
 import type { Member } from "../member/member.ts";
 
 export function exposeStore(registry: Registry, member: Member): void {
-  exposeSizes(registry, member);
+  exposeStateAndHashes(registry, member);
   exposeOperations(registry, member);
   exposeCompactions(registry, member);
   exposeWatchers(registry, member);
-  exposeDeliveries(registry, member);
+  exposeWatchSendLoop(registry, member);
   exposeLeases(registry, member);
 }
 
-function exposeSizes(registry: Registry, member: Member): void {
+function exposeStateAndHashes(registry: Registry, member: Member): void {
   const { gauge, histogram } = prefixed(registry, "");
   gauge(
     "etcd_mvcc_db_total_size_in_bytes",
@@ -123,7 +123,7 @@ function exposeCompactions(registry: Registry, { stats }: Member): void {
   );
 }
 
-function exposeDeliveries(registry: Registry, { stats }: Member): void {
+function exposeWatchSendLoop(registry: Registry, { stats }: Member): void {
   const { watches } = stats;
   const { histogram } = prefixed(registry, "etcd_debugging_server_watch_send_loop_");
   histogram(

@@ -1,4 +1,7 @@
-/** Metrics `quorate_prefix_…` of what fills the store, from the member's last periodic count. */
+/**
+ * The metrics `quorate_prefix_…`, which show what fills the store. From time to time, the member counts its keys and their sizes
+ * by prefix (`recorder/usage.ts`). A scrape reports the last such count, `member.usage.last`, and does not start a new one.
+ */
 import type { Registry } from "prom-client";
 import { type UsageGroup, usageGroup, UsageKind } from "../../src/api/gen/usage.ts";
 import { toKey } from "../../src/base/bytes.ts";
@@ -16,7 +19,7 @@ const OTHER = "other";
 export function exposeUsage(registry: Registry, member: Member): void {
   const gauge = (name: string, help: string, read: (group: UsageGroup) => number): void =>
     exposeLabeled(registry, "gauge", `quorate_prefix_${name}`, help, ["prefix"], () =>
-      groupsOf(member).map(([prefix, group]): Sample => [{ prefix }, read(group)]),
+      labeledGroupsOf(member).map(([prefix, group]): Sample => [{ prefix }, read(group)]),
     );
   gauge(
     "bytes",
@@ -32,7 +35,7 @@ export function exposeUsage(registry: Registry, member: Member): void {
   gauge(
     "writes_per_second",
     "Puts and deletes of keys with this prefix, in up to five minutes before the count.",
-    // `writesMs` is the time in which the writes happened. If it is unknown or 0, the rate is 0.
+    // `writesMs` is the time in which the writes happened. If it is unknown or 0, dividing by Infinity makes the rate 0.
     ({ writes }) => (1000 * writes) / (member.usage.last?.writesMs || Infinity),
   );
   exposeLabeled(
@@ -56,13 +59,14 @@ export function exposeUsage(registry: Registry, member: Member): void {
   );
 }
 
-/** Returns the largest prefixes that may be named, and one group for all other keys. Empty before the first count. */
-function groupsOf(member: Member): (readonly [label: string, group: UsageGroup])[] {
+/** Returns the largest prefixes that may be shown, and one group for all other keys. Empty before the first count. */
+function labeledGroupsOf(member: Member): (readonly [label: string, group: UsageGroup])[] {
   const { last } = member.usage;
   if (last === null) return [];
+  // The count has rows for several ways to group keys. Metrics use only the grouping by Kubernetes resource or first segment.
   const rows = last.rows
     .filter((row) => row.kind === UsageKind.keysWithPrefix && isRowOf(BY_RESOURCE, row))
-    .filter(({ name }) => mayName(member, toKey(name)))
+    .filter(({ name }) => mayShowPrefix(member, toKey(name)))
     .slice(0, PREFIXES_MAX);
   return [
     ...rows.map((row) => [printable(row.name), row] as const),
@@ -74,7 +78,7 @@ function groupsOf(member: Member): (readonly [label: string, group: UsageGroup])
  * Whether `prefix` may appear as a label. A scrape has no user, and needs no certificate on --listen-metrics-urls. So by default,
  * no prefix is shown if authentication is enabled, and only Kubernetes' prefixes are shown if clients need certificates.
  */
-function mayName({ config, machine }: Member, prefix: string): boolean {
+function mayShowPrefix({ config, machine }: Member, prefix: string): boolean {
   // A prefix that does not end with a slash is only the beginning of a long key.
   if (!prefix.endsWith("/")) return false;
   if (config.prefixMetrics !== "auto") return config.prefixMetrics === "on";

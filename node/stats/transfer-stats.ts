@@ -16,22 +16,22 @@ export class TransferStats {
   readonly byPeer: Map<MemberId, Transfers> = new Map();
 
   /** Call the returned function once when the transfer has ended. */
-  begin(peer: MemberId, nowMs: number): (nowMs: number, ok: boolean, bytes: number) => void {
-    const transfers = this.#of(peer);
+  begin(peer: MemberId, startMs: number): (endMs: number, ok: boolean, bytes: number) => void {
+    const transfers = this.#transfersOf(peer);
     transfers.inFlight++;
     return (endMs, ok, bytes) => {
       transfers.inFlight--;
       transfers.bytes += bytes;
       if (ok) {
         transfers.succeeded++;
-        transfers.seconds.observe((endMs - nowMs) / 1000);
+        transfers.seconds.observe((endMs - startMs) / 1000);
       } else {
         transfers.failed++;
       }
     };
   }
 
-  #of(peer: MemberId): Transfers {
+  #transfersOf(peer: MemberId): Transfers {
     let transfers = this.byPeer.get(peer);
     if (transfers === undefined) {
       const seconds = new Histogram(exponentialBounds(0.1, 2, 10));

@@ -1,4 +1,7 @@
-/** Reconciles one QuorateBackup that is a VolumeSnapshot. */
+/**
+ * Reconciles a QuorateBackup that is taken as a VolumeSnapshot of one member's volume. This file observes and acts, and
+ * `volume-backup-plan.ts` decides.
+ */
 import { withBackupDefaults } from "../api/apply-defaults.ts";
 import type { QuorateBackup, QuorateCluster } from "../api/gen/types.ts";
 import type { Claim } from "../cluster/model/kube-types.ts";
@@ -29,12 +32,14 @@ export async function reconcileVolumeBackup(
   const { phase } = backup.status ?? {};
   if (phase === "Complete" || phase === "Failed") return NOTHING_MORE;
   const { status, action, afterMs } = planVolumeBackup(await observe(context, backup));
+  // The status announces the action, so it is written first. Null means that it has not changed.
   if (status !== null) await reportStatus(context, backup, status);
   try {
     await act(context.kube, action);
   } catch (thrown) {
     if (!isRefusal(thrown) || status === null) throw thrown;
-    // Marks the backup as failed. While it counts as running, it keeps members from being restarted.
+    // The API server has rejected the action that the status announced. Mark the backup as failed, because a backup that counts
+    // as running keeps members from being restarted.
     const current = { ...backup, status };
     const message = `Kubernetes rejects the VolumeSnapshot: ${thrown.message}`;
     const refused = failed({ backup: current, now: context.wall() }, "Refused", message);
@@ -50,10 +55,14 @@ async function observe(
 ): Promise<ObservedVolumeBackup> {
   const { kube, wall } = context;
   const { name, namespace = "" } = backup.metadata;
-  const at = (object: string): ObjectRef => ({ namespace, name: object });
+  const refTo = (objectName: string): ObjectRef => ({ namespace, name: objectName });
+  // The CRD of VolumeSnapshots may not be installed.
   const isServed = await kube.serves(VOLUME_SNAPSHOT);
-  const snapshot = isServed ? await kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, at(name)) : null;
-  const cluster = await kube.get<QuorateCluster>(QUORATE_CLUSTER, at(backup.spec.clusterRef.name));
+  const snapshot = isServed ? await kube.get<VolumeSnapshot>(VOLUME_SNAPSHOT, refTo(name)) : null;
+  const cluster = await kube.get<QuorateCluster>(
+    QUORATE_CLUSTER,
+    refTo(backup.spec.clusterRef.name),
+  );
   const claimName = snapshot?.spec.source.persistentVolumeClaimName;
   const needsSource = isServed && snapshot === null && cluster !== null;
   return {
@@ -65,7 +74,7 @@ async function observe(
     claim:
       claimName === undefined
         ? null
-        : await kube.get<Claim>(PERSISTENT_VOLUME_CLAIM, at(claimName)),
+        : await kube.get<Claim>(PERSISTENT_VOLUME_CLAIM, refTo(claimName)),
     source: needsSource ? await findSource(context, backup, cluster) : "",
   };
 }
@@ -128,12 +137,13 @@ async function act(kube: KubeApi, action: VolumeAction): Promise<void> {
         if (!(thrown instanceof KubeError) || thrown.code !== "alreadyExists") throw thrown;
       }
       return;
+    // Removes the VolumeSnapshot's owner, so that it stays when its QuorateBackup is deleted.
     case "release": {
       const { resourceVersion } = action.snapshot.metadata;
       const patch = { metadata: { ownerReferences: [], resourceVersion } };
       await kube.mergePatch(VOLUME_SNAPSHOT, refOf(action.snapshot), patch);
       return;
     }
-    default:
+    default: // The action "none".
   }
 }

@@ -1,9 +1,11 @@
 /**
- * Runs kubectl with a fixed context, so that a change of the current context during a build does not redirect the installation.
+ * Runs kubectl for `npm run deploy` and `npm run undeploy`. The context is chosen once, so that a change of the current context
+ * while the image is being built does not redirect the installation.
  */
 import type { KubeObject } from "../kube/api.ts";
 import { type Command, Failure, capture, requireProgram } from "./programs.ts";
 
+/** A context in the kubeconfig. */
 export interface Context {
   readonly cluster: string;
   readonly namespace?: string;
@@ -18,14 +20,17 @@ interface Kubeconfig {
   readonly "current-context"?: string;
 }
 
+/** The context and the namespace that the user has asked for. They default to kubectl's current ones. */
 export interface Target {
   readonly context?: string;
   readonly namespace?: string;
 }
 
 export class Kubectl {
+  /** The name of the context. */
   readonly name: string;
   readonly context: Context;
+  /** The URL of the API server; empty if the kubeconfig does not have the context's cluster. */
   readonly server: string;
   /** The namespace of commands that name none. */
   readonly namespace: string;
@@ -63,7 +68,7 @@ export class Kubectl {
     return objectsOf(this.send(["get", ...AS_JSON], objects));
   }
 
-  /** Runs a command on objects that name their own namespaces. */
+  /** Runs a command with `items` as its input, and returns its output. Each item must name its own namespace, if it has one. */
   send(args: readonly string[], items: readonly KubeObject[]): string {
     if (items.length === 0) return "";
     const list = JSON.stringify({ apiVersion: "v1", kind: "List", items });

@@ -22,7 +22,8 @@ export interface ReflectorOptions {
   readonly digest?: (object: KubeObject) => string;
   /**
    * Called with the new version of an object, or with its last version if it was deleted. After a change it is called for the old
-   * version first, because a changed label or owner may map that version to another key. Must not throw and must return quickly.
+   * version first: if a label or the owner has changed, the old version may belong to another resource, such as another cluster,
+   * which must be reconciled too. Must not throw and must return quickly.
    */
   readonly onChange: (object: KubeObject) => void;
   /** Called when a watch restarts, for metrics. */
@@ -37,13 +38,14 @@ const WATCH_SECONDS_MAX = 600;
 
 export class Reflector {
   readonly #options: ReflectorOptions;
+  /** By namespace and name (`keyOf`). */
   readonly #objects = new Map<string, KubeObject>();
   /** The current run, which lasts from `start` to `stop`; null while stopped. Results of earlier runs are ignored. */
   #run: AbortController | null = null;
   #synced = false;
   /** Where the next watch continues; null: list first. */
   #resourceVersion: string | null = null;
-  #waiting: (() => void)[] = [];
+  #syncWaiters: (() => void)[] = [];
 
   constructor(options: ReflectorOptions) {
     this.#options = options;
@@ -62,7 +64,7 @@ export class Reflector {
   /** Resolves when the first list is complete. */
   whenSynced(): Promise<void> {
     if (this.#synced) return Promise.resolve();
-    return new Promise((resolve) => this.#waiting.push(resolve));
+    return new Promise((resolve) => this.#syncWaiters.push(resolve));
   }
 
   /**
@@ -86,17 +88,17 @@ export class Reflector {
     const { time, random, onRestart } = this.#options;
     let failures = 0;
     while (this.#run === run) {
-      const began = time.now();
+      const startedAt = time.now();
       let waitMs = 0;
       try {
         if (this.#resourceVersion === null) await this.#list(run);
         await this.#watch(run);
-        failures = time.now() - began < WATCH_MS_MIN ? failures + 1 : 0;
+        failures = time.now() - startedAt < WATCH_MS_MIN ? failures + 1 : 0;
         if (this.#run === run) onRestart?.("end");
       } catch (thrown) {
         if (this.#run !== run) return;
         // An attempt that has lasted for a while starts the backoff over.
-        failures = time.now() - began < WATCH_MS_MIN ? failures + 1 : 1;
+        failures = time.now() - startedAt < WATCH_MS_MIN ? failures + 1 : 1;
         waitMs = this.#onError(thrown);
       }
       if (failures > 0) waitMs = Math.max(waitMs, backoffMs(BACKOFF, failures, random));
@@ -109,8 +111,10 @@ export class Reflector {
     const { logger, resource, onRestart } = this.#options;
     const error = thrown instanceof KubeError ? thrown : new KubeError("internal", String(thrown));
     // After these errors events may have been missed.
-    const relist = ["expired", "internal", "invalid", "notFound", "forbidden"].includes(error.code);
-    if (relist) this.#resourceVersion = null;
+    const mustRelist = ["expired", "internal", "invalid", "notFound", "forbidden"].includes(
+      error.code,
+    );
+    if (mustRelist) this.#resourceVersion = null;
     onRestart?.(error.code === "expired" ? "expired" : "error");
     const fields = { resource: resource.plural, code: error.code, reason: error.message };
     if (error.code === "expired")
@@ -135,7 +139,7 @@ export class Reflector {
     }
     for (const object of items) this.#put(object);
     this.#synced = true;
-    for (const resolve of this.#waiting.splice(0)) resolve();
+    for (const resolve of this.#syncWaiters.splice(0)) resolve();
   }
 
   async #watch(run: AbortController): Promise<void> {
@@ -166,21 +170,20 @@ export class Reflector {
   #put(object: KubeObject): void {
     const { trim = (whole: KubeObject): KubeObject => whole, digest, onChange } = this.#options;
     const key = keyOf(object);
-    const before = this.#objects.get(key);
-    if (before?.metadata.resourceVersion === object.metadata.resourceVersion) return;
+    const previous = this.#objects.get(key);
+    if (previous?.metadata.resourceVersion === object.metadata.resourceVersion) return;
     const kept = trim(object);
     this.#objects.set(key, kept);
-    if (before !== undefined && digest !== undefined && digest(before) === digest(kept)) return;
-    // The old version may have another label or owner, so its key is affected too.
-    if (before !== undefined) onChange(before);
+    if (previous !== undefined && digest !== undefined && digest(previous) === digest(kept)) return;
+    if (previous !== undefined) onChange(previous);
     onChange(kept);
   }
 
   #remove(object: KubeObject): void {
     const key = keyOf(object);
-    const before = this.#objects.get(key) ?? object;
+    const previous = this.#objects.get(key) ?? object;
     this.#objects.delete(key);
-    this.#options.onChange(before);
+    this.#options.onChange(previous);
   }
 
   #selection(): { namespace: string | null; labelSelector?: string } {

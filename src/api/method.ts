@@ -1,4 +1,7 @@
-/** Descriptions of RPCs and messages, for code that handles any of them. */
+/**
+ * Describes RPCs and protobuf messages at run time, for code that works with any of them, such as the JSON gateway. The generated
+ * files in `gen` have the descriptions.
+ */
 
 type MethodKind = "unary" | "serverStream" | "bidiStream";
 
@@ -10,12 +13,12 @@ export interface MethodSpec<Request, Response, Kind extends MethodKind = MethodK
   readonly service: string;
   readonly name: string;
   readonly kind: Kind;
-  /** Paths of the JSON gateway; empty if it does not serve the method. */
+  /** The REST paths at which the JSON gateway serves the method; empty if it does not. */
   readonly rest: readonly string[];
   /** Names of the messages in `gen/registry.ts`. */
   readonly requestType: string;
   readonly responseType: string;
-  /** Encoders return a view of the shared buffer, valid until anything else is encoded. */
+  /** All encoders write into one buffer (`writer.ts`). They return a view of it, valid until anything else is encoded. */
   readonly encodeRequest: (message: Request) => Uint8Array;
   readonly decodeRequest: (buffer: Uint8Array, start?: number, end?: number) => Request;
   readonly encodeResponse: (message: Response) => Uint8Array;
@@ -47,7 +50,7 @@ export interface FieldSpec {
   /** Name of the message or enum; null for other types. */
   readonly typeName: string | null;
   readonly repeated: boolean;
-  /** True for a 64-bit integer that is a bigint. */
+  /** Whether a 64-bit integer is represented as a bigint, as IDs are, instead of as a number. */
   readonly id: boolean;
   /** The oneof's name in the `.proto` file; null if the field is in none. */
   readonly oneof: string | null;
@@ -62,6 +65,7 @@ export interface AnyMessage {
   readonly decode: (buffer: Uint8Array, start?: number, end?: number) => object;
 }
 
+/** Bundles the functions of one message type and erases that type, so that all messages fit into one registry. */
 export function defineMessage<T extends object>(
   fullName: string,
   create: (init?: Partial<T> | null) => T,

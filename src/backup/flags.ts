@@ -15,7 +15,7 @@ const POSITIVE = { sign: "positive" } as const;
  * enforces that one and reports it to the operator.
  */
 const DEADLINE_SECONDS = 86_400;
-/** The shortest --interval, because the cluster gets an acknowledgment at most once a second. */
+/** The shortest --interval. The archiver tells the cluster at most once a second which entries it has stored. */
 const INTERVAL_MS_MIN = 1_000;
 
 export const STORE = {
@@ -114,6 +114,7 @@ export const ONE_TIME = {
   result: flag.text(null, "also write the result to this file", FILE),
 };
 
+/** How to reach a running cluster. */
 export const CONNECTION = {
   endpoints: flag.text(null, "client URLs of all members", URLS),
   "tls-dir": flag.text(null, "folder with ca.crt, tls.crt and tls.key", DIR),
@@ -197,6 +198,7 @@ export const AGENT = {
   host: flag.text(null, "listen only on this address", { placeholder: "ADDRESS" }),
 };
 
+/** For `archive extract` and `archive prove`, which restore the archive to a temporary folder. */
 export const WORK = { ...QUORATE, dir: flag.text(null, "folder for temporary files", DIR) };
 export const EXTRACT = { prefix: flag.text(null, "print only the keys with this prefix") };
 
@@ -206,10 +208,12 @@ export const OWNER = {
   "backup-uid": flag.text(null, "UID of the QuorateBackup"),
 };
 
+/** The files that `transfer exists` looks for. These keys name objects in the bucket or directory, not keys of a cluster. */
 export const KEYS = {
   keys: flag.list("", "comma-separated keys of the files in the store"),
 };
 
+/** The flags of `transfer backup`. */
 export const BACKUP = {
   ...OWNER,
   "backup-namespace": flag.text(null, "namespace of the QuorateBackup"),
@@ -221,6 +225,7 @@ export const BACKUP = {
   verify: flag.boolean(false, "read the stored snapshot back and verify it"),
 };
 
+/** The stored snapshot to restore or verify. */
 export const SNAPSHOT = {
   key: flag.text(
     null,
@@ -238,11 +243,13 @@ export const RELAY_KEY = {
   ),
 };
 
+/** For commands that can read the store through a relay. */
 export const RELAYED = {
   ...RELAY_KEY,
   relay: flag.text(null, "read the store through this relay", { placeholder: "HOST:PORT" }),
 };
 
+/** The flags of `transfer verify`. */
 export const CHECK = {
   ...QUORATE,
   "check-program": flag.boolean(false, "also check that the members' program can restore archives"),

@@ -1,4 +1,7 @@
-/** HTTP/1.1 on the same port as HTTP/2, by node:http. */
+/**
+ * Serves HTTP/1.1 on the same port as gRPC. The server detects the protocol of each new connection, and passes those that use
+ * HTTP/1.1 to `accept`. node:http then parses their requests.
+ */
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Crowding } from "./crowding.ts";
 import { addressOf, certificateOf, isSecure, type ServerSocket } from "./peer.ts";
@@ -9,9 +12,12 @@ import { createHttpServer } from "./node-http.ts";
 import type { HttpHandler, HttpHead, HttpStreams, HttpUpgrade, Limits } from "./service.ts";
 
 export interface Http1Options {
+  /** Answers a request once its whole body has arrived. */
   readonly handler: HttpHandler | null;
+  /** Is asked before `handler`. Takes WebSockets, and the requests whose body it reads as it arrives. */
   readonly streams: HttpStreams | null;
   readonly limits: Limits;
+  /** Closes idle connections when the server is near its connection limit. */
   readonly crowding: Crowding;
   readonly onError: (error: unknown, where: string) => void;
 }
@@ -25,6 +31,7 @@ export class Http1 {
   readonly #options: Http1Options;
   readonly #server: Server;
   readonly #connections: Map<ServerSocket, Http1Connection> = new Map();
+  /** The memory for unanswered requests, which all connections share. */
   readonly #budget: Http1Budget;
 
   constructor(options: Http1Options) {
@@ -100,7 +107,7 @@ export class Http1 {
     );
     try {
       const receiver = this.#options.streams?.open(toHead(request), stream) ?? null;
-      if (receiver === null) this.#gather(request, stream);
+      if (receiver === null) this.#collectAndHandle(request, stream);
       else stream.attach(receiver);
     } catch (error) {
       this.#options.onError(error, request.url ?? "");
@@ -108,8 +115,8 @@ export class Http1 {
     }
   }
 
-  /** Collects the whole request, and calls the handler. */
-  #gather(request: IncomingMessage, stream: Http1Stream): void {
+  /** Collects the body, and calls the handler. Rejects a body that is too large, or that the memory budget cannot hold. */
+  #collectAndHandle(request: IncomingMessage, stream: Http1Stream): void {
     const { handler, limits, onError } = this.#options;
     const connection = this.#connections.get(request.socket);
     /** Null after the body was rejected. */
@@ -148,7 +155,8 @@ function isWebSocket(request: IncomingMessage): boolean {
 
 function toHead(request: IncomingMessage): HttpHead {
   const target = request.url ?? "";
-  const headers = toMap(request);
+  const headers = headersOf(request);
+  // For the target `http://example.com/health`, the host is `example.com`, and the target becomes `/health`.
   const [origin, host] = ABSOLUTE_FORM.exec(target) ?? [];
   if (host !== undefined) headers.set("host", host);
   return {
@@ -161,7 +169,7 @@ function toHead(request: IncomingMessage): HttpHead {
   };
 }
 
-function toMap(request: IncomingMessage): Map<string, string> {
+function headersOf(request: IncomingMessage): Map<string, string> {
   const out = new Map<string, string>();
   for (const [name, value] of Object.entries(request.headers)) {
     if (value !== undefined) out.set(name, typeof value === "string" ? value : value.join(", "));

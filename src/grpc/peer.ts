@@ -1,3 +1,7 @@
+/**
+ * Tells the server who is at the other end of a connection: its address and its certificate. As in gRPC, a peer is any client of
+ * the server, and not only another member.
+ */
 import type { Duplex } from "node:stream";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { ThreadSocket } from "./threads/thread-socket.ts";

@@ -1,5 +1,9 @@
 /**
- * Loads the index from a checkpoint, which is a saved copy of the index (`checkpoint.ts`), and from the records written since.
+ * Loads the index of keys when the store is opened, so that a starting member does not have to read all records. Most of the
+ * index comes from a checkpoint, which is a saved copy of it. The rest comes from the records that were written since.
+ *
+ * `checkpoint.ts` describes the format. As in etcd, a `main` revision numbers a write, and a `sub` revision numbers the changes
+ * within that write. `header.main` is the store's revision at the time of the checkpoint.
  */
 import type { Backend } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
@@ -34,6 +38,9 @@ const BLOCK_BYTES_MAX = 1024 * 1024 * 1024;
  * Fills `index` from a checkpoint and the records above its revision. Returns null if the checkpoint cannot be used: it is
  * damaged, incomplete or newer than the store, or there was a compaction above its revision. Then `index` is incomplete and
  * must be discarded. Throws QuorateError "corruption" if a record is damaged.
+ *
+ * `progress` has the revisions of the last compaction that was scheduled, and of the last one that has finished. The result has
+ * the newest revision that the index covers, and the leases of the live keys.
  */
 export async function loadCheckpoint(
   source: CheckpointSource,
@@ -42,19 +49,27 @@ export async function loadCheckpoint(
 ): Promise<(Rebuilt & { readonly header: CheckpointHeader }) | null> {
   const { backend, buffer, index } = parts;
   const restored = await readCheckpoint(source, index, (header) => {
-    const compacted = Math.max(progress.scheduled, progress.finished);
-    return header.appliedIndex <= buffer.appliedIndex && compacted <= header.main;
+    const compactRevision = Math.max(progress.scheduled, progress.finished);
+    return header.appliedIndex <= buffer.appliedIndex && compactRevision <= header.main;
   });
   if (restored === null) return null;
   const { header, leases, keysWithUnknownLease } = restored;
   const builder = new IndexBuilder(index, leases);
-  const from = toRecordKey(Bucket.keys, toRevisionKey((header.main + 1) as Revision, 0, false));
-  await backend.scan(Bucket.keys, (recordKey, value) => builder.add(recordKey, value), from);
-  builder.index(); // Adds the records that it has only collected so far.
+  const firstNewerRecord = toRecordKey(
+    Bucket.keys,
+    toRevisionKey((header.main + 1) as Revision, 0, false),
+  );
+  await backend.scan(
+    Bucket.keys,
+    (recordKey, value) => builder.add(recordKey, value),
+    firstNewerRecord,
+  );
+  builder.index(); // The builder adds records to the index in batches. This adds the last batch.
   // A compaction has finished since the checkpoint was written. Repeat it on the index, whose copy still has those revisions.
   if (progress.finished > header.compactRevision) {
-    for (let at: Key | null = OPEN_END; at !== null;) {
-      at = index.compactSlice(at, progress.finished, Number.MAX_SAFE_INTEGER);
+    // As a start, `OPEN_END` is the lowest key.
+    for (let from: Key | null = OPEN_END; from !== null;) {
+      from = index.compactSlice(from, progress.finished, Number.MAX_SAFE_INTEGER);
     }
   }
   const isCompacting = progress.scheduled !== progress.finished;
@@ -71,13 +86,15 @@ export async function loadCheckpoint(
     if (lease !== 0n) leases.set(key, lease);
   }
   const hasNewerRecords = builder.main > header.main;
+  // The checkpoint has all changes of its revision, and `SUB_MAX` stands for the end of a revision.
   const newest = hasNewerRecords
     ? { main: builder.main, sub: builder.sub }
     : { main: header.main, sub: SUB_MAX };
   return { ...newest, leases, header };
 }
 
-interface Restored {
+/** What a checkpoint contains besides the keys and their revisions, which go straight into the index. */
+interface LoadedCheckpoint {
   readonly header: CheckpointHeader;
   readonly leases: Map<Key, bigint>;
   /** Keys for which the lease must be read from the record. */
@@ -89,14 +106,16 @@ async function readCheckpoint(
   source: CheckpointSource,
   index: TreeIndex,
   isUsable: (header: CheckpointHeader) => boolean,
-): Promise<Restored | null> {
+): Promise<LoadedCheckpoint | null> {
   const head = await readBlock(source);
-  if (head === null || head.byte() !== Block.header || head.number() !== CHECKPOINT_FORMAT) {
+  if (head === null || head.byte() !== Block.header || head.varint() !== CHECKPOINT_FORMAT) {
     return null;
   }
-  const appliedIndex = head.number();
-  const main = head.number();
-  const header: CheckpointHeader = { appliedIndex, main, compactRevision: head.number() - 1 };
+  const appliedIndex = head.varint();
+  const main = head.varint();
+  // This revision is -1 before the first compaction. The format has no negative numbers, so it stores the revision plus 1.
+  const compactRevision = head.varint() - 1;
+  const header: CheckpointHeader = { appliedIndex, main, compactRevision };
   if (!isUsable(header)) return null;
   const keys = new KeyReader(index);
   for (;;) {
@@ -105,7 +124,7 @@ async function readCheckpoint(
     const kind = block.byte();
     if (kind === Block.end) {
       const { leases, keysWithUnknownLease, count } = keys;
-      return block.number() === count ? { header, leases, keysWithUnknownLease } : null;
+      return block.varint() === count ? { header, leases, keysWithUnknownLease } : null;
     }
     if (kind !== Block.keys || !keys.readAll(block)) return null;
   }
@@ -135,7 +154,7 @@ class Payload {
     return this.bytes[this.at++] ?? 0;
   }
 
-  number(): number {
+  varint(): number {
     let value = 0;
     for (let scale = 1; ; scale *= 0x80) {
       const byte = this.bytes[this.at++] ?? 0;
@@ -145,6 +164,7 @@ class Payload {
   }
 }
 
+/** Reads the blocks of keys into the index, and collects the leases of those keys. */
 class KeyReader {
   readonly leases = new Map<Key, bigint>();
   readonly keysWithUnknownLease: Key[] = [];
@@ -158,27 +178,28 @@ class KeyReader {
   /** Adds all keys of the block to the index. Returns false if the keys are not in ascending order. */
   readAll(block: Payload): boolean {
     while (block.at < block.bytes.length) {
-      const length = block.number();
+      const length = block.varint();
       const from = block.at;
       block.at += length;
-      this.#lease(block, from);
-      if (!this.#revisions(block, [from, from + length])) return false;
+      this.#readLease(block, from);
+      if (!this.#readRevisions(block, [from, from + length])) return false;
       this.count++;
     }
     return true;
   }
 
   /** Reads a key's revisions into the index. `key` has its offsets in the block. Returns false if the key is out of order. */
-  #revisions(block: Payload, key: readonly [number, number]): boolean {
+  #readRevisions(block: Payload, key: readonly [number, number]): boolean {
     const index = this.#index;
-    const generations = block.number();
-    if (generations === 0) {
-      const main = block.number();
-      const sub = block.number();
-      // This put has created the key, so it is also the create revision, and has version 1.
+    const generationCount = block.varint();
+    if (generationCount === 0) {
+      // This short form is for a key whose only revision is the put that created it.
+      const main = block.varint();
+      const sub = block.varint();
+      // The last argument is the create revision and the version.
       return index.restoreNext(block.bytes, key, [main, sub], [main, 1]);
     }
-    const history = readGenerations(block, generations);
+    const history = readGenerations(block, generationCount);
     const newest = history.mains.length - 1;
     const revision = [history.mains[newest] as number, history.subAt(newest)] as const;
     const { create, version } = history;
@@ -188,7 +209,7 @@ class KeyReader {
   }
 
   /** Reads the lease that follows a key. `from` is the offset of that key, which ends at the block's current offset. */
-  #lease(block: Payload, from: number): void {
+  #readLease(block: Payload, from: number): void {
     const end = block.at;
     const tag = block.byte();
     if (tag === LeaseTag.none) return;
@@ -200,22 +221,27 @@ class KeyReader {
   }
 }
 
-function readGenerations(block: Payload, generations: number): Generation {
+/**
+ * Reads the generations of a key, each of which is its life from a creation to a deletion. They are stored oldest first. Returns
+ * the newest one, which links to those before it. `generationCount` is at least 1.
+ */
+function readGenerations(block: Payload, generationCount: number): Generation {
   let newest: Generation | null = null;
-  for (let generation = 0; generation < generations; generation++) {
-    const create = block.number();
-    newest = new Generation(create, block.number(), newest);
+  for (let generation = 0; generation < generationCount; generation++) {
+    const create = block.varint();
+    const version = block.varint();
+    newest = new Generation(create, version, newest);
     const flags = block.byte();
-    const count = block.number();
+    const count = block.varint();
     const mains = withRoom(Array.from({ length: count }, () => 0));
     let main = 0;
     for (let at = 0; at < count; at++) {
-      main += block.number(); // Each is stored as the difference from the one before.
+      main += block.varint(); // Each is stored as the difference from the one before.
       mains[at] = main;
     }
     newest.mains = mains;
     if ((flags & GenerationFlag.subs) !== 0) {
-      newest.subs = withRoom(mains.map(() => block.number()));
+      newest.subs = withRoom(mains.map(() => block.varint()));
     }
     newest.ended = (flags & GenerationFlag.ended) !== 0;
   }

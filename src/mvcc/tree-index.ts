@@ -2,7 +2,12 @@
  * The index of all keys with their revisions: a B+tree. Inner nodes count the live (not deleted) keys below each child, so that
  * the current number of keys in a range is known after one descent for each bound. A leaf has one slot for each of its keys.
  *
- * The index remembers where `#seek` found the last key. The methods `sizeLast`, `cacheLast`, and `uncacheLast` work on that slot.
+ * As in etcd, a change is identified by (main, sub): `main` is the revision of a write, and `sub` numbers the changes within that
+ * write. Each change is stored as a record, outside the index. A slot has the revisions of its key, and may also have the size
+ * and a cached copy of the key's newest record.
+ *
+ * The index has a cursor, which `#seek` moves to the slot of a key. The methods `sizeLast`, `cacheLast`, and `uncacheLast` take
+ * no key, and work on the slot at which the previous call has left the cursor.
  *
  * Everything here is synchronous. Callers divide a long walk into slices, and continue each from the last key, because the nodes
  * may change in between.
@@ -31,20 +36,22 @@ export class TreeIndex {
   #keyCount = 0;
   /** The path of the last `#seek`: inner nodes from the root down, and the position of the child in each. */
   readonly #path: Inner[] = [];
-  readonly #pathAt: number[] = [];
+  readonly #childPositions: number[] = [];
+  /** The length of the path. The two arrays are reused, so they may have stale elements beyond it. */
   #depth = 0;
   /** The result of the last `#seek`: the slot of the key, or the one at which it would be inserted. */
   #leaf: Leaf = this.#root as Leaf;
   #slot = 0;
   /** The lowest key that belongs to the next leaf; null if this is the last one. */
-  #upper: Key | null = null;
-  /** Whether path, leaf and upper bound are still valid. They are not after a node was split, merged or removed. */
+  #nextLeafKey: Key | null = null;
+  /** Whether the path, `#leaf`, and `#nextLeafKey` are still valid. They are not after a node was split, merged or removed. */
   #isPathValid = false;
   /**
    * The key of the last `#seek`, while the path is valid. It saves repeated searches: a transaction compares a key, writes it,
    * and looks up its prev_kv.
    */
-  #sought: Key | null = null;
+  #soughtKey: Key | null = null;
+  /** Whether the index has `#soughtKey`. */
   #isFound = false;
 
   constructor(cacheBytesMax: number) {
@@ -70,7 +77,7 @@ export class TreeIndex {
   /** The size of the current record of `key`; 0 if the key is absent or deleted, and null if the size is not known. */
   sizeOf(key: Key): number | null {
     if (!this.#seek(key) || !this.#leaf.isLive(this.#slot)) return 0;
-    return this.#leaf.sizes[this.#slot] || null;
+    return this.#leaf.sizes[this.#slot] || null; // The leaf stores an unknown size as 0.
   }
 
   /** The cached record of `key`, which counts as used now; null if there is none. */
@@ -108,6 +115,7 @@ export class TreeIndex {
       generation.version++;
       if (history === null) leaf.setHistory(slot, generation);
     } else {
+      // The key was deleted, so the put creates it again, with version 1.
       const generation = new Generation(main, 1, history);
       generation.append(main, sub);
       leaf.setHistory(slot, generation);
@@ -205,7 +213,7 @@ export class TreeIndex {
 
   /**
    * Appends the next key of a checkpoint, with a put as its only revision. The key is in the bytes [from, end) of `bytes`.
-   * Returns false if it is not above all keys so far.
+   * `create` and `version` are its create revision and its version. Returns false if it is not above all keys so far.
    */
   restoreNext(
     bytes: Buffer,
@@ -213,14 +221,14 @@ export class TreeIndex {
     [main, sub]: readonly [number, number],
     [create, version]: readonly [number, number],
   ): boolean {
-    let leaf = this.#lastLeaf(bytes, from, end);
+    let leaf = this.#seekLastLeaf(bytes, from, end);
     if (leaf === null) return false;
     if (leaf.isFull) {
       // A split after the last slot adds an empty leaf, which is the last one from then on.
       this.#slot = leaf.count;
       this.#splitLeaf(keyIn(bytes, from, end));
       this.#isPathValid = false;
-      leaf = this.#lastLeaf(bytes, from, end) as Leaf;
+      leaf = this.#seekLastLeaf(bytes, from, end) as Leaf;
     }
     this.#slot = leaf.count;
     leaf.append(bytes, from, end, main, sub);
@@ -249,8 +257,8 @@ export class TreeIndex {
   /** The current number of live keys in [from, end). */
   countLive(from: Key, end: Key): number {
     if (end !== OPEN_END && end <= from) return 0;
-    const before = from === "" ? 0 : this.#liveBefore(from);
-    return (end === OPEN_END ? this.liveCount : this.#liveBefore(end)) - before;
+    const liveBeforeRange = from === "" ? 0 : this.#liveBefore(from);
+    return (end === OPEN_END ? this.liveCount : this.#liveBefore(end)) - liveBeforeRange;
   }
 
   /** Visits the keys [from, end) in order, leaf by leaf. Returns false if the visitor has stopped. */
@@ -278,30 +286,30 @@ export class TreeIndex {
    * to continue, or null at the end.
    */
   compactSlice(from: Key, main: number, slotsMax: number): Key | null {
-    const vanished: Key[] = [];
+    const keysWithoutRevisions: Key[] = [];
     let visited = 0;
     let next: Key | null = null;
     this.visit(from, OPEN_END, (leaf, first, end) => {
-      if (leaf.histories !== null) compactLeaf(leaf, first, end, main, vanished);
+      if (leaf.histories !== null) compactLeaf(leaf, first, end, main, keysWithoutRevisions);
       visited += end - first;
       if (visited < slotsMax) return true;
       next = successor(leaf.keyAt(end - 1));
       return false;
     });
-    for (const key of vanished) this.#remove(key);
+    for (const key of keysWithoutRevisions) this.#remove(key);
     return next;
   }
 
   #cacheAt(leaf: Leaf, slot: number, record: Uint8Array): void {
     const entry = leaf.cachedAt(slot);
-    const made =
+    const newEntry =
       entry === null ? this.cache.add(leaf.keyAt(slot), record) : this.cache.replace(entry, record);
-    if (made !== entry) leaf.setCached(slot, made);
+    if (newEntry !== entry) leaf.setCached(slot, newEntry);
   }
 
   /** Sets `#leaf` and `#slot` to the position of `key`. Returns false if the key is absent. */
   #seek(key: Key): boolean {
-    if (this.#isPathValid && key === this.#sought) return this.#isFound;
+    if (this.#isPathValid && key === this.#soughtKey) return this.#isFound;
     if (this.#isPathValid && this.#belongsToLeaf(key)) {
       const { keys, count } = this.#leaf;
       const next = this.#slot + 1;
@@ -315,7 +323,7 @@ export class TreeIndex {
       this.#descend(key);
       this.#slot = this.#leaf.lowerBound(key);
     }
-    this.#sought = key;
+    this.#soughtKey = key;
     this.#isFound = this.#slot < this.#leaf.count && this.#leaf.keys.equals(this.#slot, key);
     return this.#isFound;
   }
@@ -323,40 +331,45 @@ export class TreeIndex {
   /** Whether `key` belongs to the leaf of the last descent. */
   #belongsToLeaf(key: Key): boolean {
     const { keys, count } = this.#leaf;
-    return count > 0 && (this.#upper === null || key < this.#upper) && keys.compare(0, key) <= 0;
+    return (
+      count > 0 &&
+      (this.#nextLeafKey === null || key < this.#nextLeafKey) &&
+      keys.compare(0, key) <= 0
+    );
   }
 
   #descend(key: Key): void {
     let node = this.#root;
     let depth = 0;
-    let upper: Key | null = null;
+    let nextLeafKey: Key | null = null;
     while (node instanceof Inner) {
       const at = node.childFor(key);
-      if (at < node.separators.length) upper = node.separators[at] as Key;
+      if (at < node.separators.length) nextLeafKey = node.separators[at] as Key;
       this.#path[depth] = node;
-      this.#pathAt[depth] = at;
+      this.#childPositions[depth] = at;
       depth++;
       node = node.children[at] as Node;
     }
     this.#depth = depth;
     this.#leaf = node;
-    this.#upper = upper;
+    this.#nextLeafKey = nextLeafKey;
     this.#isPathValid = true;
   }
 
   /** Moves the path to the last leaf and returns that leaf. Returns null if the key in `bytes` is not above all keys. */
-  #lastLeaf(bytes: Buffer, from: number, end: number): Leaf | null {
-    this.#sought = null;
-    if (!this.#isPathValid || this.#upper !== null) this.#descend(keyIn(bytes, from, end));
+  #seekLastLeaf(bytes: Buffer, from: number, end: number): Leaf | null {
+    this.#soughtKey = null;
+    if (!this.#isPathValid || this.#nextLeafKey !== null) this.#descend(keyIn(bytes, from, end));
     const isAbove = this.#leaf.count === 0 || this.#leaf.keys.endsBelow(bytes, from, end);
-    return this.#upper === null && isAbove ? this.#leaf : null;
+    return this.#nextLeafKey === null && isAbove ? this.#leaf : null;
   }
 
+  /** Adds `change` to the number of live keys in the cursor's leaf, and in all inner nodes above it. */
   #addLive(change: number): void {
     this.#leaf.live += change;
     for (let depth = this.#depth - 1; depth >= 0; depth--) {
       const lives = (this.#path[depth] as Inner).liveCounts;
-      const at = this.#pathAt[depth] as number;
+      const at = this.#childPositions[depth] as number;
       lives[at] = (lives[at] as number) + change;
     }
   }
@@ -385,6 +398,10 @@ export class TreeIndex {
     this.#insertChild(this.#depth - 1, atEnd ? key : right.keyAt(0), right);
   }
 
+  /**
+   * Adds `right`, the new half of a split node, to the inner node at `depth` of the path. Splits that node in turn if it
+   * overflows. A `depth` of -1 means that the root was split, so the tree gets a new root.
+   */
   #insertChild(depth: number, separator: Key, right: Node): void {
     if (depth < 0) {
       const root = new Inner();
@@ -395,7 +412,7 @@ export class TreeIndex {
       return;
     }
     const parent = this.#path[depth] as Inner;
-    const at = this.#pathAt[depth] as number;
+    const at = this.#childPositions[depth] as number;
     parent.insertAfter(at, separator, right);
     if (parent.children.length <= INNER_MAX) return;
     // As in `#splitLeaf`: if the new child is the last one, the node stays full, and only that child moves to the new node.
@@ -413,7 +430,7 @@ export class TreeIndex {
     this.#isPathValid = false;
     if (this.#depth === 0) return;
     const parent = this.#path[this.#depth - 1] as Inner;
-    const at = this.#pathAt[this.#depth - 1] as number;
+    const at = this.#childPositions[this.#depth - 1] as number;
     if (this.#leaf.count === 0) {
       this.#removeChild(this.#depth - 1);
     } else if (this.#leaf.count < LEAF_MAX >> 2) {
@@ -423,9 +440,10 @@ export class TreeIndex {
     }
   }
 
+  /** Removes the empty child from the inner node at `depth` of the path, and then that node too if it has no child left. */
   #removeChild(depth: number): void {
     const parent = this.#path[depth] as Inner;
-    parent.removeChild(this.#pathAt[depth] as number);
+    parent.removeChild(this.#childPositions[depth] as number);
     if (parent.children.length === 0) {
       if (depth === 0) this.#root = new Leaf();
       else this.#removeChild(depth - 1);
@@ -440,6 +458,7 @@ export class TreeIndex {
     }
   }
 
+  /** The number of live keys that are lower than `key`. */
   #liveBefore(key: Key): number {
     let live = 0;
     let node = this.#root;

@@ -48,17 +48,18 @@ export interface Overview extends Report {
 export async function readOverview(client: Client): Promise<Overview> {
   const unixMs = Date.now();
   const { reached, unreached } = await surveyMembers(client);
-  const term = Math.max(...reached.map(({ status }) => status.raftTerm));
-  const applied = Math.max(...reached.map(({ status }) => status.raftAppliedIndex));
+  const newestTerm = Math.max(...reached.map(({ status }) => status.raftTerm));
+  const newestIndex = Math.max(...reached.map(({ status }) => status.raftAppliedIndex));
   const roleOf = ({ id, isLearner, status }: ReachedMember): MemberOverview["role"] => {
     if (isLearner) return "learner";
-    return status.leader === id && status.raftTerm === term ? "leader" : "follower";
+    // A member of an older term may still believe that it leads.
+    return status.leader === id && status.raftTerm === newestTerm ? "leader" : "follower";
   };
   const members: MemberOverview[] = [
     ...reached.map((member) => ({
       ...namesOf(member),
       role: roleOf(member),
-      status: statusOf(member, applied),
+      status: statusOf(member, newestIndex),
       reason: null,
     })),
     ...unreached.map((member) => ({

@@ -1,8 +1,11 @@
 /**
- * Reads the certificates that the other end of a TLS connection has shown, and works around two bugs of Node.js 24.
- * `getPeerCertificate` and `toLegacyObject` crash the process for a curve without a NIST name, such as secp256k1, so they must
- * never see what a stranger has sent. `getPeerX509Certificate` works once, and leaks the memory of every certificate but the
- * leaf.
+ * Reads the certificates that the other end of a TLS connection has presented ("shown") in the handshake. The leaf is that end's
+ * own certificate, and the others belong to CAs. The checks of certificates, such as those in `chain.ts`, use these functions to
+ * work around two bugs of Node.js 24:
+ *
+ * - `getPeerCertificate` and `toLegacyObject` crash the process if a key is on a curve without a NIST name, such as secp256k1.
+ *   They must therefore never see a certificate that has not been checked.
+ * - `getPeerX509Certificate` works only once for each socket, and leaks the memory of every certificate but the leaf.
  */
 import { X509Certificate } from "node:crypto";
 import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
@@ -20,6 +23,7 @@ interface SocketHandle {
 export function leafOf(socket: TLSSocket & SocketHandle): X509Certificate | null {
   // This uses the private method, because the public one wraps a client's session in a format of its own.
   const session = socket.ssl?.getSession?.();
+  // The session is a DER sequence, in which the field `peer` has the tag [3].
   const fields = session === undefined ? [] : readAll(readOne(session).content);
   const peer = fields.find(({ tag }) => tag === contextTag(3, true));
   return peer === undefined ? null : new X509Certificate(peer.content);
@@ -33,7 +37,11 @@ export function takeShown(socket: TLSSocket): X509Certificate[] {
   return shown;
 }
 
-/** Makes `getPeerCertificate` return this leaf, whose key must have been checked, and the serials of the others. */
+/**
+ * Replaces the socket's `getPeerCertificate` with a function that cannot crash, and that returns `leaf` with `others` as its
+ * chain of issuers. The caller must have checked the curve of the leaf's key, because the leaf goes through `toLegacyObject`. The
+ * others do not: they get only their raw bytes and their serial numbers, which the check for revoked certificates needs.
+ */
 export function keepChain(
   socket: TLSSocket,
   leaf: X509Certificate,
@@ -41,12 +49,15 @@ export function keepChain(
 ): void {
   const first = leaf.toLegacyObject() as DetailedPeerCertificate;
   let last = first;
-  for (const { raw, serialNumber } of others)
-    last = last.issuerCertificate = { raw, serialNumber } as DetailedPeerCertificate;
+  for (const { raw, serialNumber } of others) {
+    const issuer = { raw, serialNumber } as DetailedPeerCertificate;
+    last.issuerCertificate = issuer;
+    last = issuer;
+  }
   socket.getPeerCertificate = () => first;
 }
 
-/** The certificate of the other end and those above it; empty if it has shown none. */
+/** Lists a result of `getPeerCertificate` and its issuers, the leaf first. Empty if the other end has shown no certificate. */
 export function chainOf(leaf: Partial<DetailedPeerCertificate>): DetailedPeerCertificate[] {
   const chain: DetailedPeerCertificate[] = [];
   let at = leaf as DetailedPeerCertificate | undefined;

@@ -43,6 +43,7 @@ export const SNAPSHOT_FILE_COMMANDS = [
     misuse: "snapshot restore requires exactly one argument",
     async run({ flags, io }, [path]) {
       const bumpsRevision = (flags["bump-revision"] ?? 0) > 0;
+      // The two flags must be given together, or not at all.
       if (bumpsRevision !== flags["mark-compacted"])
         throw badArgs("--mark-compacted required if --bump-revision > 0, and only then");
       const { restore } = await import("../offline/snapshot-restore.ts");
@@ -57,7 +58,7 @@ export const HASHKV_COMMAND = command({
   help: "hashes the key history of a snapshot",
   flags: {
     rev: flag.integer(0, "hash the history up to this revision; 0 means the latest revision", {
-      negative: 0,
+      negative: 0, // A negative number is read as 0.
     }),
   },
   formats: FORMATS,
@@ -81,6 +82,7 @@ export const DEFRAG_FLAGS = {
   ),
 };
 
+/** Implements `defrag --data-dir`, which defragments the store of a stopped member. */
 export async function defragDirectory(
   ctl: Context,
   dataDir: string,

@@ -15,23 +15,29 @@ import { showRange } from "./kv.ts";
 /** The TTL of a candidate's lease, as in etcdctl. */
 const ELECT_TTL_SECONDS = 60;
 
-async function showKey(ctl: Context, client: Client, key: string, missing: string): Promise<void> {
+/** Prints `key` and its value, or fails with `missingMessage` if the key does not exist. */
+async function showKey(
+  ctl: Context,
+  client: Client,
+  key: string,
+  missingMessage: string,
+): Promise<void> {
   const answer = await client.call(KV.range, toRangeRequest(key), "read");
-  if (answer.kvs.length === 0) throw new CtlError(Exit.error, missing);
+  if (answer.kvs.length === 0) throw new CtlError(Exit.error, missingMessage);
   showRange(ctl, answer);
 }
 
 /** Resolves when either signal is aborted. */
-function aborted(a: AbortSignal, b: AbortSignal): Promise<void> {
-  const both = AbortSignal.any([a, b]);
+function untilAborted(a: AbortSignal, b: AbortSignal): Promise<void> {
+  const either = AbortSignal.any([a, b]);
   return new Promise((resolve) => {
-    if (both.aborted) resolve();
-    both.addEventListener("abort", () => resolve(), { once: true });
-    // The timer keeps the process alive.
+    if (either.aborted) resolve();
+    either.addEventListener("abort", () => resolve(), { once: true });
+    // The timer keeps the process alive. If a signal was aborted before this call, no event follows, so the timer stops itself.
     const timer = setInterval(() => {
-      if (both.aborted) clearInterval(timer);
+      if (either.aborted) clearInterval(timer);
     }, 1_000);
-    both.addEventListener("abort", () => clearInterval(timer), { once: true });
+    either.addEventListener("abort", () => clearInterval(timer), { once: true });
   });
 }
 
@@ -83,6 +89,7 @@ function descriptorOf(stream: Writable): number | "pipe" {
   return "fd" in stream && typeof stream.fd === "number" ? stream.fd : "pipe";
 }
 
+/** Implements `elect --listen`: prints each new leader until the command is interrupted. */
 async function observe(ctl: Context, client: Client, name: string): Promise<void> {
   const { signal } = ctl.io;
   for await (const { key } of client.election(name).observe({ signal })) {
@@ -102,7 +109,7 @@ async function campaign(
   const election = client.election(name, { ttl: ELECT_TTL_SECONDS });
   const leadership = await election.campaign(proposal, { signal });
   await showKey(ctl, client, leadership.key, "elect: session expired");
-  await aborted(signal, leadership.lost);
+  await untilAborted(signal, leadership.lost);
   if (!signal.aborted) throw new CtlError(Exit.error, "elect: session expired");
   await leadership.resign();
 }
@@ -119,6 +126,7 @@ export const LOCK_COMMANDS = [
       ),
     },
     atSignal: "completes",
+    // With a program to run, the command does not print the key, so every output format is accepted.
     formats: ({ args }) => (args.length > 1 ? undefined : FIELD_FORMATS),
     async run(ctl) {
       const [name, program, ...args] = ctl.args;
@@ -136,7 +144,7 @@ export const LOCK_COMMANDS = [
         return Exit.success;
       }
       await showKey(ctl, client, held.key, "lock lost on init");
-      await aborted(signal, held.lost);
+      await untilAborted(signal, held.lost);
       if (!signal.aborted) throw new CtlError(Exit.error, "session expired");
       await held.unlock();
       return Exit.success;

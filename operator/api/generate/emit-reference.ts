@@ -1,4 +1,7 @@
-/** Writes the reference of the custom resources: fields, validation, conditions with their reasons, labels and annotations. */
+/**
+ * Writes the Markdown of `docs/reference/kubernetes.md` for `npm run generate`: the fields of the custom resources, their
+ * validation, conditions with their reasons, labels, and annotations. The functions that return `string[]` return lines.
+ */
 import { KEY_DOCS } from "../labels.ts";
 import {
   BACKUP_REASONS,
@@ -18,7 +21,7 @@ import { OPERATIONS } from "../operations.ts";
 
 export function emitReference(resources: readonly ResourceSchema[]): string {
   return [
-    ...resources.flatMap((schema) => [...resourceSection(schema), ...conditionsOf(schema)]),
+    ...resources.flatMap((schema) => [...resourceSection(schema), ...conditionSection(schema)]),
     ...transferSection(),
     ...eventSection(),
     ...labelSection(),
@@ -57,12 +60,12 @@ function resourceSection({
     "",
     "| spec | type | default | |",
     "| --- | --- | --- | --- |",
-    ...rowsOf(spec, ""),
+    ...specRows(spec, ""),
     "",
     "The API server rejects what breaks these rules:",
     "",
     ...rules.map(({ message }) => `- ${escape(message)}`),
-    ...grouped(validationsOf(spec, "spec")),
+    ...validationList(validationsOf(spec, "spec")),
     "",
     "| status | type | |",
     "| --- | --- | --- |",
@@ -71,10 +74,10 @@ function resourceSection({
   ];
 }
 
-const TRANSFERS = "[reasons of transfers](#reasons-of-transfers)";
+const TRANSFER_REASONS_LINK = "[reasons of transfers](#reasons-of-transfers)";
 
 /** The conditions of a resource with their reasons. */
-function conditionsOf({ resource: { kind } }: ResourceSchema): string[] {
+function conditionSection({ resource: { kind } }: ResourceSchema): string[] {
   const heading = [`### ${kind} conditions`, ""];
   switch (kind) {
     case "QuorateCluster":
@@ -83,7 +86,7 @@ function conditionsOf({ resource: { kind } }: ResourceSchema): string[] {
       return [
         ...heading,
         "`Complete`, `Failed`, `Reconciling` and `Stalled` have the phase as their reason, one of these, or one of the",
-        `${TRANSFERS}. A backup that cannot begin within \`activeDeadlineSeconds\` fails.`,
+        `${TRANSFER_REASONS_LINK}. A backup that cannot begin within \`activeDeadlineSeconds\` fails.`,
         "",
         ...reasonTable(reasonRows(BACKUP_REASONS)),
       ];
@@ -108,7 +111,7 @@ function conditionsOf({ resource: { kind } }: ResourceSchema): string[] {
         "",
         ...reasonTable(reasonRows(USER_REASONS)),
       ];
-    default:
+    default: // QuorateTask
       return [
         ...heading,
         "`Complete`, `Failed`, `Reconciling` and `Stalled` have the phase as their reason. The message says what the task waits for, or",
@@ -139,15 +142,15 @@ function clusterConditions(): string[] {
     "| condition | True means |",
     "| --- | --- |",
     ...Object.entries(CLUSTER_CONDITIONS).map(([type, row]) => {
-      const only = "onlyWith" in row ? ` Only with \`${row.onlyWith}\`.` : "";
-      return `| \`${type}\` | ${escape(row.means)}${only} |`;
+      const restriction = "onlyWith" in row ? ` Only with \`${row.onlyWith}\`.` : "";
+      return `| \`${type}\` | ${escape(row.means)}${restriction} |`;
     }),
     "",
     "`Ready`, `Reconciling` and `Stalled` follow kstatus, so tools that wait for a resource understand them. The column Status of",
     "`kubectl get qc` is the reason of `Ready`. A reason of `Reconciling` moves to `Stalled` when a step takes longer than ten minutes.",
-    `A cluster that begins with a backup also has the ${TRANSFERS}.`,
+    `A cluster that begins with a backup also has the ${TRANSFER_REASONS_LINK}.`,
     "",
-    ...reasonTable(merged(rows)),
+    ...reasonTable(mergeReasonRows(rows)),
     "### Operations",
     "",
     "`status.operation.type` names the operation under way. `Ready` has it as its reason while the operation does not wait.",
@@ -160,13 +163,13 @@ function clusterConditions(): string[] {
 }
 
 /** Sorts the rows by reason, and merges rows that differ only in their conditions. */
-function merged(rows: readonly ReasonRow[]): ReasonRow[] {
+function mergeReasonRows(rows: readonly ReasonRow[]): ReasonRow[] {
   const byText = new Map<string, ReasonRow>();
   for (const row of rows) {
     const key = [row.reason, row.means, row.remedy].join("|");
-    const before = byText.get(key);
+    const earlier = byText.get(key);
     const conditions =
-      before === undefined ? row.conditions : `${before.conditions}, ${row.conditions}`;
+      earlier === undefined ? row.conditions : `${earlier.conditions}, ${row.conditions}`;
     byText.set(key, { ...row, conditions });
   }
   return [...byText.values()].toSorted((a, b) => a.reason.localeCompare(b.reason, "en"));
@@ -228,33 +231,35 @@ function reasonTable(rows: readonly ReasonRow[]): string[] {
 }
 
 /** One row for each field, followed by the fields inside it. */
-function rowsOf(node: ObjectNode, prefix: string): string[] {
+function specRows(node: ObjectNode, prefix: string): string[] {
   return Object.entries(node.fields).flatMap(([name, field]) => {
     const path = `${prefix}${name}`;
     // Removes the sentence "Defaults to …" that `withDefault` has appended, because the default has a column of its own.
-    const doc = field.doc.replace(withDefault("", field), "");
+    const defaultSentence = withDefault("", field);
+    const doc = field.doc.replace(defaultSentence, "");
     const cells = [`\`${path}\``, typeOf(field), defaultOf(field), escape(doc)];
-    return [`| ${cells.join(" | ")} |`, ...inside(field, path, rowsOf)];
+    return [`| ${cells.join(" | ")} |`, ...nestedRows(field, path, specRows)];
   });
 }
 
+/** Like `specRows`, but without the column for defaults. */
 function statusRows(node: ObjectNode, prefix: string): string[] {
   return Object.entries(node.fields).flatMap(([name, field]) => {
     const path = `${prefix}${name}`;
     return [
       `| \`${path}\` | ${typeOf(field)} | ${escape(field.doc)} |`,
-      ...inside(field, path, statusRows),
+      ...nestedRows(field, path, statusRows),
     ];
   });
 }
 
 /** Returns the rows for the fields nested in `node`. For a list or a map, those are the fields of its items. */
-function inside(
+function nestedRows(
   node: Node,
   path: string,
   rows: (node: ObjectNode, prefix: string) => string[],
 ): string[] {
-  if (node.kind === "list" || node.kind === "map") return inside(node.item, `${path}[]`, rows);
+  if (node.kind === "list" || node.kind === "map") return nestedRows(node.item, `${path}[]`, rows);
   return node.kind === "object" ? rows(node, `${path}.`) : [];
 }
 
@@ -264,7 +269,7 @@ function typeOf(node: Node): string {
       if (node.enum !== undefined) return node.enum.map((word) => `\`${word}\``).join(", ");
       return node.format === "date-time" ? "time" : "string";
     case "integer":
-      return range(node.minimum, node.maximum);
+      return integerType(node.minimum, node.maximum);
     case "boolean":
     case "quantity":
     case "object":
@@ -278,7 +283,7 @@ function typeOf(node: Node): string {
   }
 }
 
-function range(minimum: number | undefined, maximum: number | undefined): string {
+function integerType(minimum: number | undefined, maximum: number | undefined): string {
   if (maximum !== undefined) return `integer, ${minimum ?? ""} to ${maximum}`;
   return "integer";
 }
@@ -292,8 +297,8 @@ function defaultOf({ kind, required, value, implied }: Node): string {
   // The operator may choose another value than an implied string. The field's description says how.
   if (typeof implied === "string") return "";
   // An implied object such as `{ operatorCA: {} }` selects one of several alternatives. The cell names that alternative.
-  const [only] = Object.keys((implied ?? {}) as object);
-  if (only !== undefined) return `\`${only}\` *(implied)*`;
+  const [alternative] = Object.keys((implied ?? {}) as object);
+  if (alternative !== undefined) return `\`${alternative}\` *(implied)*`;
   if (value === undefined || kind === "object") return "";
   return `\`${String(value as string | number | boolean)}\``;
 }
@@ -304,6 +309,7 @@ interface Validation {
   readonly message: string;
 }
 
+/** Collects the rules and patterns of `node`, and of everything nested in it. */
 function validationsOf(node: Node, path: string): Validation[] {
   const own = (node.rules ?? []).map(({ message, fieldPath = "" }) => ({
     path: `${path}${fieldPath}`,
@@ -318,8 +324,8 @@ function validationsOf(node: Node, path: string): Validation[] {
   return [...own, ...fields.flatMap(([name, field]) => validationsOf(field, `${path}.${name}`))];
 }
 
-/** Each message once, with all fields that it applies to. */
-function grouped(all: readonly Validation[]): string[] {
+/** Returns one list item for each distinct message, with all fields that it applies to. */
+function validationList(all: readonly Validation[]): string[] {
   const paths = new Map<string, string[]>();
   for (const { path, message } of all) {
     const known = paths.get(message);

@@ -1,4 +1,4 @@
-/** Spec and status of QuorateTask. */
+/** The schema of QuorateTask, from which its CRD, its types, and its reference are generated. Each `rule` is written in CEL. */
 import { boolean, choice, int32, int64, list, object, string, time } from "./node.ts";
 import type { BooleanNode, Node, ObjectNode, Rule } from "./node.ts";
 import {
@@ -11,6 +11,7 @@ import {
   restoreSource,
 } from "./shared.ts";
 
+/** Returns the field `acknowledgeDataLoss`, which the user must set to true. */
 function acknowledgement(doc: string): BooleanNode {
   return boolean(doc, {
     required: true,
@@ -35,7 +36,7 @@ const ACTIONS: Readonly<Record<string, Node>> = {
         {
           maxItems: 7,
           minItems: 1,
-          keys: [],
+          keys: [], // Makes the list a set.
         },
       ),
     },
@@ -106,7 +107,7 @@ const ACTIONS: Readonly<Record<string, Node>> = {
   ),
 };
 
-const ONE_OF = Object.keys(ACTIONS).join(", ");
+const ACTION_NAMES = Object.keys(ACTIONS).join(", ");
 
 /** Tells `ofThisCluster` that the field has a list of pod names instead of a single name. */
 const IS_LIST = true;
@@ -114,10 +115,11 @@ const IS_LIST = true;
 /** Returns a rule that rejects the pods of another cluster. The name of a pod begins with the name of its cluster. */
 function ofThisCluster(action: string, field: string, isList = false): Rule {
   const path = `self.${action}.${field}`;
-  const prefix = "(self.clusterRef.name + '-')";
+  // The parentheses are those of the call to `startsWith`.
+  const prefixArgument = "(self.clusterRef.name + '-')";
   const hasPrefix = isList
-    ? `${path}.all(pod, pod.startsWith${prefix})`
-    : `${path}.startsWith${prefix}`;
+    ? `${path}.all(pod, pod.startsWith${prefixArgument})`
+    : `${path}.startsWith${prefixArgument}`;
   return {
     rule: `!has(self.${action}) || !has(${path}) || ${hasPrefix}`,
     message: `${action}.${field} must name pods of the cluster in clusterRef, such as kv-0 for the cluster kv: correct one of the two`,
@@ -127,7 +129,7 @@ function ofThisCluster(action: string, field: string, isList = false): Rule {
 
 export const TASK_SPEC: ObjectNode = object(
   "QuorateTaskSpec",
-  `The task to run. Set exactly one of these actions: ${ONE_OF}. Cannot be updated.`,
+  `The task to run. Set exactly one of these actions: ${ACTION_NAMES}. Cannot be updated.`,
   {
     clusterRef: localReference("The QuorateCluster to act on.", { required: true }),
     ttlSecondsAfterFinished: int32(
@@ -145,7 +147,7 @@ export const TASK_SPEC: ObjectNode = object(
     rules: [
       {
         rule: exactlyOne(Object.keys(ACTIONS)),
-        message: `exactly one action must be set: keep one of ${ONE_OF}, and create another task for each of the others`,
+        message: `exactly one action must be set: keep one of ${ACTION_NAMES}, and create another task for each of the others`,
       },
       {
         rule: "self == oldSelf",

@@ -22,7 +22,10 @@ export interface CheckJobInput extends JobBase {
   readonly origin: SnapshotLocation;
   /** The name of the relay, a Job that serves a backup claim to other nodes. Absent if the snapshot is read directly. */
   readonly relay?: string | undefined;
-  /** Whether the Job runs this operator's own `quorate-operator`. That program of earlier releases has no `--check-program`. */
+  /**
+   * Whether the Job runs this operator's own `quorate-operator`. Any other may be from an earlier release, which does not have
+   * the flag `--check-program`.
+   */
   readonly isOwnProgram?: boolean;
   readonly deadlineSeconds: number;
 }
@@ -50,12 +53,12 @@ export async function readCheck(
   ref: ObjectRef,
   now: number,
 ): Promise<Exclude<CheckProgress, { readonly kind: "absent" }> | null> {
-  const seen = await readJob(kube, ref);
-  if (seen === null || seen.job.metadata.deletionTimestamp !== undefined) return null;
-  const outcome = jobOutcome(seen.job, seen.pods, now);
+  const jobWithPods = await readJob(kube, ref);
+  if (jobWithPods === null || jobWithPods.job.metadata.deletionTimestamp !== undefined) return null;
+  const outcome = jobOutcome(jobWithPods.job, jobWithPods.pods, now);
   switch (outcome.kind) {
     case "running":
-      return await readRunningJob(kube, seen, outcome.note, now);
+      return await readRunningJob(kube, jobWithPods, outcome.note, now);
     case "held":
       return outcome;
     case "failed":
@@ -65,7 +68,7 @@ export async function readCheck(
         ? { kind: "sound", sizeBytes: outcome.result.sizeBytes }
         : { kind: "sound" };
     default:
-      // Success is enough, even if the pod with the detailed result is gone.
+      // The outcome is "lost": the Job has succeeded, but the pod with the detailed result is gone. The success is enough.
       return { kind: "sound" };
   }
 }

@@ -1,12 +1,14 @@
 /**
- * Reads the outcome of a Job that transfers a snapshot. A Job ends only when all its containers have ended, but an injected
- * container, such as the proxy of a service mesh, may run forever. So the outcome comes from the transfer container, and the
- * operator ends the rest.
+ * Recognizes transfer Jobs that are stuck. Such a Job transfers a snapshot for a backup or a restore.
+ *
+ * A Job ends only when all its containers have ended, but an injected container, such as the proxy of a service mesh, may run
+ * forever. A pod in that state is called "held". The operator then takes the outcome from the transfer container alone, and
+ * deletes the pod or the Job.
  */
 import { type Claim, type Pod, hasStopped } from "./kube-types.ts";
 import { isTerminating } from "./kube-types.ts";
 
-/** The container that transfers. */
+/** The name of the container that runs the transfer. */
 export const TRANSFER_CONTAINER = "transfer";
 /** `app.kubernetes.io/name` of Jobs and their pods. */
 export const TRANSFER_NAME = "quorate-transfer";
@@ -35,20 +37,25 @@ function keepsDeletedClaim(pod: Pod, claims: ReadonlyMap<string, Claim>): boolea
 }
 
 /**
- * Returns the names of the Jobs that only another container keeps from ending, and of finished Jobs that block the deletion of
- * one of `claims`.
+ * Returns the names of the transfer Jobs that have done their work, but keep a volume until the operator deletes them. There are
+ * two cases:
+ *
+ * - The Job's pod is held by another container.
+ * - The pod has stopped, but blocks the deletion of one of `claims`.
  */
 export function heldJobs(
   pods: readonly Pod[],
   claims: ReadonlyMap<string, Claim>,
 ): readonly string[] {
-  const held = pods.filter(
+  const blockingPods = pods.filter(
     (pod) =>
       pod.metadata.labels?.["app.kubernetes.io/name"] === TRANSFER_NAME &&
       (isHeld(pod) || (!isTerminating(pod) && keepsDeletedClaim(pod, claims))),
   );
-  return [...new Set(held.flatMap(({ metadata }) => metadata.labels?.[JOB_NAME_LABEL] ?? []))];
+  return [
+    ...new Set(blockingPods.flatMap(({ metadata }) => metadata.labels?.[JOB_NAME_LABEL] ?? [])),
+  ];
 }
 
-/** The reason for a Job whose pod was deleted but does not disappear, usually because its machine is off. */
+/** The reason with which a transfer fails if its pod was deleted but does not disappear, usually because its node is off. */
 export const NODE_LOST = "NodeLost";

@@ -1,9 +1,17 @@
 /**
- * Moves a running cluster to TLS or away from it. A member's transport says whether it serves TLS, plaintext, or both, and
- * `pinned.transport` is the transport of the pod template.
+ * Plans the steps that turn TLS on or off in a running cluster. As in all planners, a result of null means that there is nothing
+ * to do here now.
  *
- * There are three kinds of steps (`model/transport.ts`): "switch" changes the template, "roll" waits for a normal rollout to
- * restart the pods with that template, and "move" changes the members' peer URLs.
+ * A transport says whether a member serves TLS, plaintext, or both. The spec has the wanted transport, each pod has the one that
+ * it was started with, and `journal.pinned.transport` is that of the pod template. There are three kinds of steps
+ * (`model/transport.ts`):
+ *
+ * - "switch" changes the template's transport. It has nothing to do with the switch to a standby.
+ * - "roll" waits for a normal rollout to restart the pods with that template.
+ * - "move" changes the scheme of the members' peer URLs.
+ *
+ * For example, to turn TLS on, the operator switches to a transport that serves both, rolls, moves the peer URLs to https,
+ * switches to TLS alone, and rolls again.
  */
 import { SECRET } from "../../kube/resources.ts";
 import { type Action, stalled, wait } from "../model/action.ts";
@@ -34,17 +42,21 @@ export function transportStepOf(view: ClusterView): TransportStep {
 export function planTlsMigrationStart(view: ClusterView): Action | null {
   const { observed, journal } = view;
   const step = transportStepOf(view);
-  // A changed template would start a failed rollout again.
-  if (step.kind === "none" || step.kind === "roll" || journal.failed !== null) return null;
+  if (step.kind === "none" || step.kind === "roll") return null;
+  // After a rollout has failed, a changed template would start it again.
+  if (journal.failed !== null) return null;
+  // Wait until the member list is known, and the StatefulSet controller has seen the current template.
   if (view.memberList === null || updateRevision(view) === null) return null;
   if (isBackupReading(observed))
     return wait("AwaitBackup", "a backup is reading from a member at its current URL");
   if (step.kind === "switch") {
+    // Members cannot leave plaintext without certificates. `planTlsMigrationWait` reports the one that is missing.
     if (journal.pinned.transport === "Plaintext" && missingCertificate(view) !== null) return null;
     return write(view, { pinned: { ...journal.pinned, transport: step.to } });
   }
   const unhealthy = view.slots.filter(({ member, isHealthy }) => member !== null && !isHealthy);
-  // One member may be unhealthy if it still has its old URL, since that URL may be the cause.
+  // A move needs healthy members, with one exception: a single member may be unhealthy if its peer URL still has the old scheme,
+  // since that URL may be the cause.
   if (unhealthy.length > 1) return null;
   const [onlyUnhealthy] = unhealthy;
   if (onlyUnhealthy !== undefined && onlyUnhealthy.peerUrl.startsWith(`${step.scheme}:`))
@@ -58,14 +70,17 @@ export function planTlsMigrationStart(view: ClusterView): Action | null {
   });
 }
 
-/** Reports why the move is not complete. Called last, when the plan has nothing else to do. */
+/** Reports why TLS is not yet fully turned on or off. Called last, when the plan has nothing else to do. */
 export function planTlsMigrationWait(view: ClusterView): Action | null {
   const step = transportStepOf(view);
-  const { transport: current } = view.journal.pinned;
+  const { transport: inTemplate } = view.journal.pinned;
   const missing =
-    step.kind === "switch" && current === "Plaintext" ? missingCertificate(view) : null;
+    step.kind === "switch" && inTemplate === "Plaintext" ? missingCertificate(view) : null;
   if (missing !== null) return stalled("AwaitCertificate", missing);
-  const hasPodToRestart = view.slots.some(({ transport }) => (transport ?? current) !== current);
+  // A slot without a pod has no transport. It needs no restart, because its next pod gets the template's transport.
+  const hasPodToRestart = view.slots.some(
+    ({ transport }) => (transport ?? inTemplate) !== inTemplate,
+  );
   if ((step.kind === "none" && !hasPodToRestart) || view.journal.failed !== null) return null;
   return wait(
     "AwaitRestarts",
@@ -78,7 +93,7 @@ export function planTlsMigrationWait(view: ClusterView): Action | null {
 export function planCertificateCleanup(view: ClusterView): Action | null {
   const { observed, journal } = view;
   if (isWithTls(view)) return null;
-  // The accepted spec has kept its TLS settings while members still used them. They are removed first.
+  // The journal's copy of the spec has kept its TLS settings while members still used them. Remove those before the Secrets.
   const { tls, ...spec } = view.spec;
   if (tls !== undefined) return write(view, { accepted: { ...journal.accepted, spec } });
   const names = clusterNames(observed.cluster.metadata.name);

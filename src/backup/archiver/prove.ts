@@ -33,10 +33,11 @@ export interface ProveOptions {
 
 /** How long to wait for the archive to reach the member's revision. */
 const CATCH_UP_MS = 120_000;
-const LOOK_MS = 2_000;
+/** The pause between two attempts to fetch the archive during that wait. */
+const FETCH_RETRY_MS = 2_000;
 
-/** What a member has said about its data. */
-interface Hashed {
+/** A member's answer to HashKV, and the ID of its cluster. */
+interface HashedState {
   readonly clusterId: bigint;
   readonly revision: number;
   readonly compactRevision: number;
@@ -55,20 +56,23 @@ export async function proveArchive(
   const { revision, clusterId } = expected;
   log(`restoring revision ${revision}`);
   const folder = await mkdtemp(join(options.folder, "prove-"));
-  const record = async (outcome: "provedAt" | "differedAt", hash: number | null): Promise<void> => {
-    const { folder: history } = await findPlace(archive, clusterId, source.signal);
-    const key = proofKey(history, time.wall(), randomBytes(4).toString("hex"));
+  const storeProof = async (
+    outcome: "provedAt" | "differedAt",
+    hash: number | null,
+  ): Promise<void> => {
+    const { folder: historyFolder } = await findPlace(archive, clusterId, source.signal);
+    const key = proofKey(historyFolder, time.wall(), randomBytes(4).toString("hex"));
     const proof = { revision, hash, [outcome]: new Date(time.wall()).toISOString() };
     await archive.createJson(key, proof, source.signal);
   };
   try {
     const hash = await hashOfArchive(options, folder, expected).catch(async (thrown: unknown) => {
       if (thrown instanceof TransferError && thrown.reason === "SnapshotDamaged")
-        await record("differedAt", null);
+        await storeProof("differedAt", null);
       throw thrown;
     });
     const isEqual = hash === expected.hash;
-    await record(isEqual ? "provedAt" : "differedAt", hash);
+    await storeProof(isEqual ? "provedAt" : "differedAt", hash);
     if (isEqual) return { kind: "archiveProve", revision, hash };
     throw new TransferError(
       "SnapshotDamaged",
@@ -79,7 +83,7 @@ export async function proveArchive(
   }
 }
 
-async function hashOfMember(source: SourceOptions): Promise<Hashed> {
+async function hashOfMember(source: SourceOptions): Promise<HashedState> {
   const client = await openClient(source);
   try {
     const { endpoint, clusterId } = await chooseSource(client, source);
@@ -93,10 +97,11 @@ async function hashOfMember(source: SourceOptions): Promise<Hashed> {
   }
 }
 
+/** Restores the archive in `folder`, up to the revision that the member has hashed. Returns the hash of the restored data. */
 async function hashOfArchive(
   { archive, source, quorate, time, log }: ProveOptions,
   folder: string,
-  { clusterId, revision, compactRevision }: Hashed,
+  { clusterId, revision, compactRevision }: HashedState,
 ): Promise<number> {
   const { signal } = source;
   const target = { kind: "revision", revision } as const;
@@ -104,21 +109,22 @@ async function hashOfArchive(
     archive,
     target,
     clusterId: clusterId.toString(16),
+    // Leaves out the clusters that this one has replaced, in which the same revision means other data.
     isOwnOnly: true,
     signal,
     log,
   };
-  const end = time.now() + CATCH_UP_MS;
+  const deadline = time.now() + CATCH_UP_MS;
   const fetchDir = join(folder, "archive");
   // The archive lags behind the cluster, so it may not have the revision yet.
   let files = null;
   while (files === null) {
     files = await fetchArchive(wanted, fetchDir).catch((thrown: unknown) => {
-      const isEarly = thrown instanceof TransferError && thrown.reason === "NotFound";
-      if (!isEarly || time.now() > end) throw thrown;
+      const isNotArchivedYet = thrown instanceof TransferError && thrown.reason === "NotFound";
+      if (!isNotArchivedYet || time.now() > deadline) throw thrown;
       return null;
     });
-    if (files === null) await sleep(time, LOOK_MS, signal);
+    if (files === null) await sleep(time, FETCH_RETRY_MS, signal);
     signal.throwIfAborted();
   }
   const dataDir = join(folder, "data");

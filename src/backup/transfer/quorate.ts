@@ -1,4 +1,8 @@
-/** Runs the program `quorate` as a child process: only the member's program reads and writes data directories. */
+/**
+ * Runs the program `quorate` as a child process, for example to restore a snapshot. Transfers and the archiver need it because
+ * only the member's program reads and writes data directories. Parameters named `quorate` are the command that starts it: the
+ * executable, followed by any arguments that come before the subcommand.
+ */
 import { spawn } from "node:child_process";
 import { TransferError } from "./result.ts";
 
@@ -30,17 +34,17 @@ export interface BuiltMember {
 const ERROR_CHARACTERS = 2_000;
 const EXIT_USAGE = 2;
 
-/** Creates `dataDir`, completely or not at all. `more`: further flags. */
+/** Creates `dataDir` from the snapshot in `file`, completely or not at all. */
 export async function restoreMember(
   quorate: readonly string[],
   file: string,
   dataDir: string,
   member: RestoredMember,
   signal: AbortSignal,
-  more: readonly string[] = [],
+  extraFlags: readonly string[] = [],
 ): Promise<BuiltMember> {
   // A cluster that follows another gets no bump, because it must continue with the revisions of the followed cluster.
-  const bump = member.bumpRevision > 0 && member.follow === undefined;
+  const bumpsRevision = member.bumpRevision > 0 && member.follow === undefined;
   const args = [
     "snapshot",
     "restore",
@@ -53,32 +57,38 @@ export async function restoreMember(
     `--initial-advertise-peer-urls=${member.peerUrls}`,
     `--incarnation=${member.incarnation}`,
     ...(member.follow === undefined ? [] : [`--follow=${member.follow}`]),
-    ...(bump ? [`--bump-revision=${member.bumpRevision}`, "--mark-compacted"] : []),
-    ...more,
+    ...(bumpsRevision ? [`--bump-revision=${member.bumpRevision}`, "--mark-compacted"] : []),
+    ...extraFlags,
   ];
-  return toBuilt(await runQuorate(quorate, args, signal));
+  return parseBuiltMember(await runQuorate(quorate, args, signal));
 }
 
-/** Returns the standard output. Rejects with what the program says if it fails. */
+/**
+ * Returns the program's standard output. If the program fails, rejects with the end of its error output. Every exit code but that
+ * of a usage error is taken to mean that the snapshot is damaged.
+ */
 export async function runQuorate(
   quorate: readonly string[],
   args: readonly string[],
   signal: AbortSignal,
 ): Promise<string> {
-  const [program = "", ...first] = quorate;
-  const { code, endedBy, stdout, stderr } = await run(program, [...first, ...args], signal);
+  const [program = "", ...leadingArgs] = quorate;
+  const { code, endedBy, stdout, stderr } = await run(program, [...leadingArgs, ...args], signal);
   if (code === 0) return stdout;
   const text = stderr.trim().slice(-ERROR_CHARACTERS);
   // The message names only the subcommand, such as `snapshot restore`, without flags and paths.
-  const name = args.filter((argument) => /^[a-z]+$/.test(argument)).join(" ");
+  const subcommand = args.filter((argument) => /^[a-z]+$/.test(argument)).join(" ");
   // A signal, for example after the program has run out of memory, says nothing about the snapshot.
   if (code === null)
-    throw new TransferError("Failed", `quorate ${name} was ended by ${endedBy}. ${text}`.trim());
+    throw new TransferError(
+      "Failed",
+      `quorate ${subcommand} was ended by ${endedBy}. ${text}`.trim(),
+    );
   const reason = code === EXIT_USAGE ? "Misconfigured" : "SnapshotDamaged";
-  throw new TransferError(reason, `quorate ${name}: ${text || `exited with code ${code}`}`);
+  throw new TransferError(reason, `quorate ${subcommand}: ${text || `exited with code ${code}`}`);
 }
 
-function toBuilt(stdout: string): BuiltMember {
+function parseBuiltMember(stdout: string): BuiltMember {
   const parsed = JSON.parse(stdout) as Partial<BuiltMember>;
   const { clusterId, memberId, revision } = parsed;
   if (clusterId === undefined || memberId === undefined || revision === undefined)

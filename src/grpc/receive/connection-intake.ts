@@ -7,7 +7,9 @@
  * message waits for its turn (`intake.ts`), and is then "admitted": it gets enough window for all of its bytes. So the client
  * waits instead of getting an error.
  *
- * `heldBytes` is the memory that the connection's unfinished messages and headers use.
+ * `heldBytes` is the memory that the connection's unfinished messages and headers use. `missingBytes` is the part of a stream's
+ * current message that the client has yet to send. `engine.intake` is the server's one `Intake`, which lets the connections take
+ * turns. Frames are written to `writer.output`, and `writer.touch` schedules the flush that sends them.
  */
 import type { NumberMap } from "../../base/number-map.ts";
 import { writeInitialWindow, writeWindowUpdate } from "../send/control-frames.ts";
@@ -30,20 +32,22 @@ const CHECK_BYTES = 262_144;
  */
 const PROGRESS_BYTES = 4_096;
 /** If a connection's unfinished messages and headers need more memory than this, its windows become small. */
-const MEMORY_BYTES = 8 * 1024 * 1024;
+const SHRINK_AT_HELD_BYTES = 8 * 1024 * 1024;
 /** After this time a connection may send its next large message even if other clients use all the memory. */
 const WAIT_MS_MAX = 1_000;
 /** An admitted message counts as stalled when none of its bytes have arrived for this time. */
 const STALL_MS = 1_000;
 
-/** A message for which the client has got the whole window. */
+/** A message for which the client has been given enough window to send all of it. */
 interface AdmittedMessage {
+  /** The bytes that were still missing at the admission. */
   readonly bytes: number;
+  /** When the message was admitted. */
   readonly sinceMs: number;
   /** When `bodyBytes`, the number of bytes that have arrived, last changed. */
   progressAtMs: number;
   bodyBytes: number;
-  /** Nothing arrived for `STALL_MS`, so that another message may be sent in its place. */
+  /** Whether nothing has arrived for `STALL_MS`. Another message may then be admitted in its place. */
   stalled: boolean;
 }
 
@@ -53,23 +57,23 @@ export class ConnectionIntake {
   readonly #writer: ConnectionWriter;
   readonly #streams: Pick<NumberMap<Stream>, "values">;
   /** Received since the last WINDOW_UPDATE for the connection; at most CONNECTION_WINDOW_BYTES. */
-  #receivedBytes = 0;
+  #usedConnectionWindowBytes = 0;
   /** Received since the last check of the memory in use. */
   #uncheckedBytes = 0;
   /** The server's SETTINGS_INITIAL_WINDOW_SIZE. A stream's window is this minus its `receivedBytes`. */
-  #initialBytes: number = STREAM_WINDOW_BYTES;
+  #initialWindowBytes: number = STREAM_WINDOW_BYTES;
   /**
    * The number of SETTINGS frames that the client has not acknowledged, starting with the one that opens the connection. Until it
    * has, it may use the old window.
    */
-  #unacknowledged = 1;
+  #unacknowledgedSettings = 1;
   /** Streams whose message needs more window than they have, in order, each with the time at which it began to wait. */
   readonly #waiting: Map<Stream, number> = new Map();
   readonly #admitted: Map<Stream, AdmittedMessage> = new Map();
   /** Total size of the admitted messages that have not stalled. */
   #admittedBytes = 0;
   /** When a large message last got its window. */
-  #admittedAtMs = Number.NEGATIVE_INFINITY;
+  #lastAdmissionMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     engine: Engine,
@@ -88,37 +92,41 @@ export class ConnectionIntake {
 
   /** The most that the client may have sent on a stream since the last WINDOW_UPDATE for it. */
   get streamBytesMax(): number {
-    return this.#unacknowledged > 0 ? STREAM_WINDOW_BYTES : this.#initialBytes;
+    return this.#unacknowledgedSettings > 0 ? STREAM_WINDOW_BYTES : this.#initialWindowBytes;
   }
 
   #hasFullWindows(): boolean {
-    return this.#initialBytes === STREAM_WINDOW_BYTES;
+    return this.#initialWindowBytes === STREAM_WINDOW_BYTES;
   }
 
   onSettingsAcknowledged(): void {
-    if (this.#unacknowledged > 0) this.#unacknowledged--;
+    if (this.#unacknowledgedSettings > 0) this.#unacknowledgedSettings--;
+    // `shrinkWindows` does nothing while a SETTINGS frame is unacknowledged, so an earlier call may have had no effect.
     if (this.#engine.intake.isMemoryShort) this.shrinkWindows();
   }
 
   /** Counts received DATA. The connection's window is always returned, because a small request may be behind a large one. */
   onData(bytes: number, heldBytes: number): void {
-    this.#receivedBytes += bytes;
-    if (this.#receivedBytes > CONNECTION_WINDOW_BYTES) {
+    this.#usedConnectionWindowBytes += bytes;
+    if (this.#usedConnectionWindowBytes > CONNECTION_WINDOW_BYTES) {
       throw new ConnectionError(ErrorCode.flowControlError, "more than the connection's window");
     }
     this.#uncheckedBytes += bytes;
     if (this.#uncheckedBytes >= CHECK_BYTES) {
       this.#uncheckedBytes = 0;
       const { intake } = this.#engine;
+      // If the server is short of memory, the windows of all connections shrink. If only this connection holds too much, only its
+      // own do. A server that is not `isLimited` never makes clients wait.
       if (intake.isMemoryShort) intake.shrinkWindows();
-      else if (intake.isLimited && heldBytes >= MEMORY_BYTES) this.shrinkWindows();
+      else if (intake.isLimited && heldBytes >= SHRINK_AT_HELD_BYTES) this.shrinkWindows();
     }
-    if (this.#receivedBytes >= CONNECTION_WINDOW_BYTES / 4) this.#returnConnectionWindow();
+    if (this.#usedConnectionWindowBytes >= CONNECTION_WINDOW_BYTES / 4)
+      this.#returnConnectionWindow();
   }
 
   #returnConnectionWindow(): void {
-    writeWindowUpdate(this.#writer.output, 0, this.#receivedBytes);
-    this.#receivedBytes = 0;
+    writeWindowUpdate(this.#writer.output, 0, this.#usedConnectionWindowBytes);
+    this.#usedConnectionWindowBytes = 0;
     this.#writer.touch();
   }
 
@@ -127,16 +135,17 @@ export class ConnectionIntake {
    * stream wait for admission if windows are small and the rest of its message does not fit.
    */
   onTaken(stream: Stream): void {
-    const missing = stream.consumer?.missingBytes ?? 0;
-    const windowBytes = this.#initialBytes - stream.receivedBytes;
+    const missingBytes = stream.consumer?.missingBytes ?? 0;
+    const windowBytes = this.#initialWindowBytes - stream.receivedBytes;
     const admitted = this.#admitted.get(stream);
     if (admitted !== undefined) {
       // The admitted message is still arriving, and already has all the window that it needs.
-      if (missing > 0 && missing <= windowBytes) return;
+      if (missingBytes > 0 && missingBytes <= windowBytes) return;
       this.#endAdmission(stream, admitted);
     }
-    if (this.#hasFullWindows() || missing <= windowBytes) {
-      const isHalfUsed = stream.receivedBytes >= this.#initialBytes / 2;
+    const mayContinue = this.#hasFullWindows() || missingBytes <= windowBytes;
+    if (mayContinue) {
+      const isHalfUsed = stream.receivedBytes >= this.#initialWindowBytes / 2;
       if (isHalfUsed) this.#widenStream(stream, stream.receivedBytes);
     } else if (!this.#waiting.has(stream)) {
       this.#waiting.set(stream, this.#engine.clock.now());
@@ -152,55 +161,69 @@ export class ConnectionIntake {
     if (this.#waiting.delete(stream) && this.#waiting.size === 0) this.#engine.intake.leave(this);
   }
 
-  /** Admits the first waiting message if it fits into `roomBytes`. Returns whether it did. */
+  /**
+   * Admits the first waiting message if `#mayAdmit` allows it, and returns whether it did. `roomBytes` is how many more bytes of
+   * large messages the whole server accepts now.
+   */
   admitNext(roomBytes: number): boolean {
     const [next] = this.#waiting;
     if (next === undefined) return false;
     const [stream, sinceMs] = next;
     const nowMs = this.#engine.clock.now();
-    const missing = stream.consumer?.missingBytes ?? 0;
-    const hasWaitedLong = nowMs - Math.max(sinceMs, this.#admittedAtMs) >= WAIT_MS_MAX;
-    if (!this.#mayAdmit(missing, roomBytes, hasWaitedLong)) return false;
+    const missingBytes = stream.consumer?.missingBytes ?? 0;
+    const hasWaitedLong = nowMs - Math.max(sinceMs, this.#lastAdmissionMs) >= WAIT_MS_MAX;
+    if (!this.#mayAdmit(missingBytes, roomBytes, hasWaitedLong)) return false;
     this.#waiting.delete(stream);
-    this.#admittedAtMs = nowMs;
-    const windowBytes = this.#initialBytes - stream.receivedBytes;
-    if (missing > windowBytes) this.#widenStream(stream, missing - windowBytes);
+    this.#lastAdmissionMs = nowMs;
+    const windowBytes = this.#initialWindowBytes - stream.receivedBytes;
+    if (missingBytes > windowBytes) this.#widenStream(stream, missingBytes - windowBytes);
     const { bodyBytes } = stream;
     const admitted = {
-      bytes: missing,
+      bytes: missingBytes,
       sinceMs: nowMs,
       progressAtMs: nowMs,
       bodyBytes,
       stalled: false,
     };
     this.#admitted.set(stream, admitted);
-    this.#countAdmitted(missing);
+    this.#countAdmitted(missingBytes);
     return true;
   }
 
-  #mayAdmit(missing: number, roomBytes: number, hasWaitedLong: boolean): boolean {
+  #mayAdmit(missingBytes: number, roomBytes: number, hasWaitedLong: boolean): boolean {
     // A connection without an admitted message may send one of any size if there is any room, and after a long wait even if there
     // is none. So clients that never finish their messages cannot block the others.
     if (this.#admittedBytes === 0) return roomBytes > 0 || hasWaitedLong;
     const connectionBytesMax = LARGE_MESSAGES_BYTES / 2;
-    return missing <= roomBytes && this.#admittedBytes + missing <= connectionBytesMax;
+    return missingBytes <= roomBytes && this.#admittedBytes + missingBytes <= connectionBytesMax;
   }
 
   /**
-   * Called about once a second. Restores the full windows when memory is no longer short. While other messages wait, an admitted
-   * message that stalls no longer counts against the limits. If an admitted message is still incomplete after
-   * `keepaliveTimeoutMs`, its call fails.
+   * Called about once a second. Tells a slow client that its bytes arrive. If windows are small, it also checks the admitted
+   * messages while others wait, and restores the full windows when memory is no longer short.
    */
   sweep(nowMs: number, heldBytes: number): void {
     // On a slow link, a client's checks that the server is alive wait behind the client's own large message. The WINDOW_UPDATE
     // tells the client that its bytes still arrive.
-    if (heldBytes > 0 && this.#receivedBytes >= PROGRESS_BYTES) this.#returnConnectionWindow();
+    if (heldBytes > 0 && this.#usedConnectionWindowBytes >= PROGRESS_BYTES)
+      this.#returnConnectionWindow();
     if (this.#hasFullWindows()) return;
     if (this.#waiting.size === 0) {
-      const isMemoryShort = heldBytes >= MEMORY_BYTES / 2 || this.#engine.intake.isMemoryShort;
+      const isMemoryShort =
+        heldBytes >= SHRINK_AT_HELD_BYTES / 2 || this.#engine.intake.isMemoryShort;
       if (this.#admitted.size === 0 && !isMemoryShort) this.#restoreWindows();
       return;
     }
+    this.#checkAdmitted(nowMs);
+    // Even if nothing else happens, connections that have waited for `WAIT_MS_MAX` must get their turn.
+    this.#engine.wake();
+  }
+
+  /**
+   * Keeps slow messages from blocking those that wait. An admitted message that has stalled no longer counts against the limits.
+   * If a message is still incomplete `keepaliveTimeoutMs` after its admission, its call fails.
+   */
+  #checkAdmitted(nowMs: number): void {
     for (const [stream, admitted] of this.#admitted) {
       if (stream.bodyBytes !== admitted.bodyBytes) {
         admitted.bodyBytes = stream.bodyBytes;
@@ -213,8 +236,6 @@ export class ConnectionIntake {
         stream.consumer?.onOverdue();
       }
     }
-    // Even if nothing else happens, connections that have waited for `WAIT_MS_MAX` must get their turn.
-    this.#engine.wake();
   }
 
   close(): void {
@@ -226,18 +247,18 @@ export class ConnectionIntake {
 
   /** Makes the windows small, and checks for each open stream whether its message still fits. */
   shrinkWindows(): void {
-    if (this.#initialBytes === SMALL_WINDOW_BYTES || this.#unacknowledged > 0) return;
-    this.#setInitial(SMALL_WINDOW_BYTES);
+    if (this.#initialWindowBytes === SMALL_WINDOW_BYTES || this.#unacknowledgedSettings > 0) return;
+    this.#setInitialWindow(SMALL_WINDOW_BYTES);
     for (const stream of this.#streams.values()) if (!stream.remoteEnded) this.onTaken(stream);
   }
 
   #restoreWindows(): void {
-    if (this.#unacknowledged === 0) this.#setInitial(STREAM_WINDOW_BYTES);
+    if (this.#unacknowledgedSettings === 0) this.#setInitialWindow(STREAM_WINDOW_BYTES);
   }
 
-  #setInitial(bytes: number): void {
-    this.#initialBytes = bytes;
-    this.#unacknowledged++;
+  #setInitialWindow(bytes: number): void {
+    this.#initialWindowBytes = bytes;
+    this.#unacknowledgedSettings++;
     writeInitialWindow(this.#writer.output, bytes);
     this.#writer.touch();
   }
