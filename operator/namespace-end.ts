@@ -12,54 +12,55 @@ import { stateOfNamespace } from "./kube/finalizer.ts";
 import type { ReconcileResult } from "./kube/queue.ts";
 import { GROUP, QUORATE_BACKUP, QUORATE_CLUSTER, QUORATE_USER } from "./kube/resources.ts";
 
-/** The kinds that may have a finalizer. */
-const HELD: readonly Resource[] = [QUORATE_CLUSTER, QUORATE_BACKUP, QUORATE_USER];
-/** The time between two checks of a namespace. */
-const LOOK_MS = 1_500;
-/** How many objects are patched at the same time. */
-const AT_ONCE = 16;
+const KINDS_WITH_FINALIZERS: readonly Resource[] = [QUORATE_CLUSTER, QUORATE_BACKUP, QUORATE_USER];
+const NAMESPACE_CHECK_INTERVAL_MS = 1_500;
+const CONCURRENT_PATCHES_MAX = 16;
 
 export function namespaceController(): ControllerDefinition {
   return {
     name: "namespaces",
-    sources: HELD.map((resource) => ({
+    sources: KINDS_WITH_FINALIZERS.map((resource) => ({
       resource,
       trim: ({ apiVersion, kind, metadata }) => ({ apiVersion, kind, metadata }),
       keysOf: ({ metadata: { namespace, finalizers = [] } }) =>
-        namespace !== undefined && finalizers.some(isOwn) ? [namespace] : [],
+        namespace !== undefined && finalizers.some(isOperatorFinalizer) ? [namespace] : [],
     })),
     build: ({ api }) => ({
       // This controller's keys are the names of namespaces, and such a key has no namespace part. The periodic resync also passes
       // the keys of the watched objects, which are ignored.
       reconcile: async ({ namespace, name }) =>
-        namespace === null ? await lookAt(api, name) : { afterMs: null },
+        namespace === null ? await checkNamespace(api, name) : { afterMs: null },
     }),
   };
 }
 
 /**
  * Removes the finalizers if the namespace is being deleted. Asks to run again until the namespace is gone, because another object
- * may get a finalizer at any time.
+ * may get a finalizer at any time. It also stops asking if the state is "unknown": the operator may not read the namespace.
  */
-async function lookAt(kube: KubeApi, namespace: string): Promise<ReconcileResult> {
+async function checkNamespace(kube: KubeApi, namespace: string): Promise<ReconcileResult> {
   const state = await stateOfNamespace(kube, namespace);
-  if (state === "ending") await release(kube, namespace);
-  return { afterMs: state === "present" || state === "ending" ? LOOK_MS : null };
+  if (state === "ending") await removeAllFinalizers(kube, namespace);
+  return {
+    afterMs: state === "present" || state === "ending" ? NAMESPACE_CHECK_INTERVAL_MS : null,
+  };
 }
 
-async function release(kube: KubeApi, namespace: string): Promise<void> {
+async function removeAllFinalizers(kube: KubeApi, namespace: string): Promise<void> {
   const lists = await Promise.all(
-    HELD.map(async (resource) => {
+    KINDS_WITH_FINALIZERS.map(async (resource) => {
       const { items } = await kube.list(resource, { namespace });
       return items.map((object) => ({ resource, object }));
     }),
   );
-  const held = lists
+  const withFinalizers = lists
     .flat()
-    .filter(({ object }) => object.metadata.finalizers?.some(isOwn) ?? false);
-  for (let at = 0; at < held.length; at += AT_ONCE)
+    .filter(({ object }) => object.metadata.finalizers?.some(isOperatorFinalizer) ?? false);
+  for (let at = 0; at < withFinalizers.length; at += CONCURRENT_PATCHES_MAX)
     await Promise.all(
-      held.slice(at, at + AT_ONCE).map(async (each) => await removeFinalizers(kube, each)),
+      withFinalizers
+        .slice(at, at + CONCURRENT_PATCHES_MAX)
+        .map(async (each) => await removeFinalizers(kube, each)),
     );
 }
 
@@ -68,11 +69,11 @@ async function removeFinalizers(
   { resource, object }: { readonly resource: Resource; readonly object: KubeObject },
 ): Promise<void> {
   const { name, namespace = "", resourceVersion, finalizers = [] } = object.metadata;
-  const others = finalizers.filter((each) => !isOwn(each));
+  const others = finalizers.filter((each) => !isOperatorFinalizer(each));
   const patch = { metadata: { finalizers: others, resourceVersion } };
   await kube.mergePatch(resource, { namespace, name }, patch);
 }
 
-function isOwn(finalizer: string): boolean {
+function isOperatorFinalizer(finalizer: string): boolean {
   return finalizer.startsWith(`${GROUP}/`);
 }

@@ -1,6 +1,7 @@
 /**
- * Converts etcd's data directory into a member's data directory, in place. Only `member` and the WAL directory change, because
- * the data directory may be a mount point, and because kubeadm rolls an upgrade back by replacing `member`.
+ * Converts etcd's data directory into a member's data directory, in place. serve.ts does this when a member starts on etcd's
+ * data, and revert.ts converts back. Only the subdirectory `member` and the WAL directory change, because the data directory may
+ * be a mount point, and because kubeadm rolls an upgrade back by replacing `member`.
  *
  * 1. Write `ADOPTING`. Build the store from etcd's database and the entries that the database lacks. Then create a log and the
  *    identity. etcd ignores these files and may serve again after an interruption, so each attempt starts over.
@@ -64,53 +65,55 @@ import { quietOptions } from "./quiet-options.ts";
  */
 const NEW_LOG = "adopting";
 /**
- * The cluster version selects the rules by which entries are applied. This version selects etcd's own rules, which the pending
- * entries need: those that etcd's WAL has and its database lacks. An earlier version would select the rules of Quorate's first
- * releases.
+ * The cluster version under which the pending entries are applied, which are those that etcd's WAL has and its database lacks.
+ * They must have the effect that they would have in etcd. The cluster version selects the rules for applying entries: this one
+ * selects etcd's rules, and an earlier one would select those of Quorate's first releases.
  */
-const RULES_VERSION = "3.7.0";
+const ETCD_RULES_VERSION = "3.7.0";
 /** The values of --v2-deprecation with which etcd deletes the keys of the v2 API. */
 const DROPPING_V2: readonly string[] = ["write-only-drop-data", "gone"];
-const NOTE = `Quorate has adopted this data directory. This file keeps etcd from starting on it.
+const SNAP_NOTE = `Quorate has adopted this data directory. This file keeps etcd from starting on it.
 To go back to etcd with the current data, stop Quorate and run: quorate revert --data-dir=DIR [--wal-dir=DIR]
 `;
 
 /**
- * Adopts etcd's data directory, and resolves with the result of `check`. `check` runs before anything changes, and should reject
- * if the member could not start anyway. If step 1 or 2 fails, the directory is left as it was.
+ * Adopts etcd's data directory, and resolves with the result of `checkCanStart`. That function runs before anything changes, and
+ * should reject if the member could not start anyway, as with unreadable certificates. If step 1 or 2 fails, the directory is
+ * left as it was.
  */
 export async function adopt<T>(
   config: Config,
   logger: Logger,
-  check: () => Promise<T>,
+  checkCanStart: () => Promise<T>,
 ): Promise<T> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
-  await using held = new AsyncDisposableStack();
-  held.adopt(await takeLock(dataDir), (lock) => lock.close());
-  if (!needsAdoption(dataDir)) return await check(); // another process was faster
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.adopt(await takeLock(dataDir), (lock) => lock.close());
+  if (!needsAdoption(dataDir)) return await checkCanStart(); // another process was faster
   // The name of the directories in which etcd's files are kept.
-  let kept = dataDir.readText("ADOPTING")?.trim() ?? null;
-  let checked: T;
+  let keptName = dataDir.readText("ADOPTING")?.trim() ?? null;
+  let checkResult: T;
   // If `snap` already has that name, an earlier attempt has completed step 2, and only step 3 is left.
-  if (kept !== null && existsSync(join(dataDir.member, kept))) checked = await check();
+  if (keptName !== null && existsSync(join(dataDir.member, keptName)))
+    checkResult = await checkCanStart();
   else {
-    kept = freeName(dataDir, "kept-etcd");
+    keptName = freeName(dataDir, "kept-etcd");
     try {
-      checked = await takeOver({ config, logger, dataDir }, kept, check);
+      checkResult = await buildAndLockOut({ config, logger, dataDir }, keptName, checkCanStart);
     } catch (error) {
-      const isSnapRenamed = existsSync(join(dataDir.member, kept));
+      const isSnapRenamed = existsSync(join(dataDir.member, keptName));
       if (isSnapRenamed) throw error; // too late to undo, so the next start completes the attempt
       dropAttempt(dataDir);
       rmSync(dataDir.lockPath, { recursive: true, force: true });
       throw error;
     }
   }
-  await finish(dataDir, kept);
+  await finish(dataDir, keptName);
   logger.warn(
-    { kept: [dataDir.member, dataDir.wal].map((directory) => join(directory, kept)) },
+    { kept: [dataDir.member, dataDir.wal].map((directory) => join(directory, keptName)) },
     "adopted etcd's data directory; its files are kept, and 'quorate revert' converts the current data back",
   );
-  return checked;
+  return checkResult;
 }
 
 interface Adoption {
@@ -120,20 +123,24 @@ interface Adoption {
 }
 
 /** Steps 1 and 2: builds the member's data beside etcd's, and then locks etcd out. */
-async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promise<T>): Promise<T> {
+async function buildAndLockOut<T>(
+  adoption: Adoption,
+  keptName: string,
+  checkCanStart: () => Promise<T>,
+): Promise<T> {
   const { config, logger, dataDir } = adoption;
   const { root, member, wal } = dataDir;
-  const explain = (error: unknown): never => {
-    throw explained(error, root);
+  const throwAdoptionError = (error: unknown): never => {
+    throw adoptionError(error, root);
   };
-  await using held = new AsyncDisposableStack();
+  await using cleanup = new AsyncDisposableStack();
   const paths = { database: databaseOf(dataDir), wal, lock: join(member, ETCD_LOCK) };
-  const etcd = await openStoppedEtcd(paths, held).catch(explain);
+  const etcd = await openStoppedEtcd(paths, cleanup).catch(throwAdoptionError);
   // The data is complete only if no other etcd member can have entries that this member lacks.
-  if (!etcd.isComplete && !config.forceNewCluster) throw oneOfSeveral(root, etcd);
+  if (!etcd.isComplete && !config.forceNewCluster) throw notSoleMemberError(root, etcd);
   if (etcd.v2Keys.length > 0 && !DROPPING_V2.includes(config.v2Deprecation))
-    throw hasV2Keys(root, etcd);
-  const checked = await check();
+    throw v2KeysError(root, etcd);
+  const checkResult = await checkCanStart();
   if (etcd.v2Keys.length > 0)
     logger.warn(
       { keys: etcd.v2Keys.length },
@@ -143,10 +150,12 @@ async function takeOver<T>(adoption: Adoption, kept: string, check: () => Promis
   logger.info(found, "adopting etcd's data directory");
   const { options, failed } = quietOptions(config);
   dropAttempt(dataDir);
-  await Promise.race([createData(options, dataDir, etcd, kept), failed]).catch(explain);
+  await Promise.race([createData(options, dataDir, etcd, keptName), failed]).catch(
+    throwAdoptionError,
+  );
   raiseFence(wal);
-  renameSync(snapOf(dataDir), join(member, kept));
-  return checked;
+  renameSync(snapOf(dataDir), join(member, keptName));
+  return checkResult;
 }
 
 /** Step 1: creates the store, the log, and the identity. */
@@ -154,15 +163,16 @@ async function createData(
   options: OpenOptions,
   dataDir: DataDir,
   etcd: StoppedEtcd,
-  kept: string,
+  keptName: string,
 ): Promise<void> {
-  dataDir.writeText("ADOPTING", kept);
+  dataDir.writeText("ADOPTING", keptName);
   const { incarnation, clusterVersion } = await copyDatabase(etcd, dataDir.storePath());
   const { clusterId, memberId } = etcd.log;
   const identity: Identity = {
     clusterId,
     memberId: memberId as MemberId,
     incarnation,
+    // The values for a member without an operator. They have nothing to do with the fence that keeps etcd from starting.
     ...NO_FENCE,
   };
   if (etcd.pending.length > 0)
@@ -174,10 +184,11 @@ async function createData(
 }
 
 /**
- * Copies etcd's database into the store at `path`, and returns the incarnation and the cluster version. Here, the incarnation is
- * an ID that must be equal for two members to connect. It is a hash of the data, so all members that were restored from one
- * snapshot share it. Members with other data never connect to them, even though etcd gives members with the same URLs the same
- * IDs.
+ * Copies etcd's database into the store at `path`, and returns the incarnation and the cluster version.
+ *
+ * This incarnation is not the operator's count of recoveries, but an ID that two members must share in order to connect. etcd's
+ * own IDs are not enough for that, because members with the same URLs get the same IDs, whatever their data. So the incarnation
+ * is a hash of the data: all members that were restored from one snapshot share it, and members with other data do not.
  */
 async function copyDatabase(
   etcd: StoppedEtcd,
@@ -202,7 +213,7 @@ async function copyDatabase(
       key.writeBigUInt64BE(member.id);
       store.add(toRecordKey(Bucket.members, key), encodeStoredMember(member));
     }
-    await store.finish(appliedIndex, termOf(etcd));
+    await store.finish(appliedIndex, startingTerm(etcd));
     const { clusterVersion } = reading.facts();
     // With `| 2n`, the result cannot be 1, which is the incarnation of a cluster that was not restored.
     return { incarnation: hash.digest().readBigUInt64BE() | 2n, clusterVersion };
@@ -212,10 +223,11 @@ async function copyDatabase(
 }
 
 /**
- * Returns the term to continue with: etcd's last term, because clients have seen it. Freshly restored members all get the same
- * term, even if etcd has sought votes on some of them.
+ * Returns the term to continue with. That is normally etcd's last term, because clients have seen it. The exception is a member
+ * that was just restored from a snapshot. Its peers are adopted too, and all must begin with the same term, although etcd may
+ * have raised the term of some by campaigning.
  */
-function termOf({ log }: StoppedEtcd): number {
+function startingTerm({ log }: StoppedEtcd): number {
   return isFreshlyRestored(log) ? BOOTSTRAP_TERM : Math.max(log.term, BOOTSTRAP_TERM);
 }
 
@@ -230,9 +242,9 @@ async function applyPending(
     memberId: etcd.log.memberId as MemberId,
   });
   try {
-    machine.versions.setCluster(RULES_VERSION);
+    machine.versions.setCluster(ETCD_RULES_VERSION);
     const replay = { machine, clusterVersion, electionMs: options.config.electionMs };
-    const term = termOf(etcd);
+    const term = startingTerm(etcd);
     for (const entry of etcd.pending) {
       let data: Uint8Array;
       try {
@@ -251,7 +263,7 @@ async function applyPending(
 }
 
 /** Step 3: replaces etcd's remaining files with the note and the new log. */
-async function finish(dataDir: DataDir, kept: string): Promise<void> {
+async function finish(dataDir: DataDir, keptName: string): Promise<void> {
   const { member, wal } = dataDir;
   if (!dataDir.hasLog && !existsSync(join(wal, NEW_LOG)))
     throw new QuorateError(
@@ -264,12 +276,12 @@ async function finish(dataDir: DataDir, kept: string): Promise<void> {
   // database, or if that cannot be determined, the user must choose which data to keep.
   if (existsSync(database) && (await isUsedDatabase(database).catch(() => true)))
     throw twoStores(dataDir);
-  // An etcd that failed at the fence has left an empty database, which is deleted. An existing note is never deleted, because the
-  // fence may already be gone.
+  // If `snap` is a directory, an etcd that failed at the fence has left an empty database in it, which is deleted. If it is a
+  // file, it is the note of an earlier attempt, and is not deleted: the fence may be gone, so that only the note stops etcd.
   if (statSync(snapOf(dataDir), { throwIfNoEntry: false })?.isDirectory() === true)
     rmSync(snapOf(dataDir), { recursive: true });
-  replaceFileNow(snapOf(dataDir), NOTE);
-  moveFiles(wal, join(wal, kept), (name) => ETCD_WAL_ENTRY.test(name));
+  replaceFileNow(snapOf(dataDir), SNAP_NOTE);
+  moveFiles(wal, join(wal, keptName), (name) => ETCD_WAL_ENTRY.test(name));
   moveFiles(join(wal, NEW_LOG), wal, () => true);
   for (const path of [join(wal, NEW_LOG), join(member, ETCD_LOCK)])
     rmSync(path, { recursive: true, force: true });
@@ -286,7 +298,7 @@ function dropAttempt(dataDir: DataDir): void {
   dataDir.writeText("ADOPTING", null);
 }
 
-function explained(thrown: unknown, root: string): QuorateError {
+function adoptionError(thrown: unknown, root: string): QuorateError {
   const error = QuorateError.from(explainDisk(thrown, root));
   const head = `cannot adopt etcd's data in ${root}, and nothing was changed`;
   if (error instanceof DiskError)
@@ -298,14 +310,14 @@ function explained(thrown: unknown, root: string): QuorateError {
 
 const BY_SNAPSHOT = 'save a snapshot and run "quorate snapshot restore". If not, restore a backup';
 
-function hasV2Keys(root: string, { v2Keys }: StoppedEtcd): QuorateError {
+function v2KeysError(root: string, { v2Keys }: StoppedEtcd): QuorateError {
   return new QuorateError(
     "configuration",
     `${root} holds keys of etcd's v2 API (${v2Keys.length}, such as ${JSON.stringify(v2Keys[0])}). Quorate does not have that API, so nothing was changed. Start etcd here again, move its applications to the v3 API, and delete these keys. To drop the keys instead, set --v2-deprecation=${DROPPING_V2[0]}`,
   );
 }
 
-function oneOfSeveral(root: string, { members, log }: StoppedEtcd): QuorateError {
+function notSoleMemberError(root: string, { members, log }: StoppedEtcd): QuorateError {
   const nameOf = ({ name, id }: Member): string => name || id.toString(16);
   const others = members.list().filter(({ id }) => id !== log.memberId);
   const names = others.length === 0 ? "" : ` (with ${others.map(nameOf).join(", ")})`;

@@ -1,5 +1,6 @@
 /**
- * Converts the data directory of a cluster's only member to etcd's format, in place, with the same ids.
+ * Implements `quorate revert`, which converts the data directory of a cluster's only member to etcd's format, in place. The
+ * cluster and the member keep their IDs. adopt.ts converts in the other direction.
  *
  * 1. Write etcd's files under other names. The member may serve again after an interruption, so each attempt starts over.
  *
@@ -46,17 +47,17 @@ import { quietOptions } from "./quiet-options.ts";
 
 /** The directory for etcd's new files, below both the member's directory and that of the WAL. */
 const NEW_FILES = "reverting";
-const KEPT = "kept-quorate";
+/** Quorate's files are kept in numbered directories, such as `kept-quorate.1`, in the same two places. */
+const KEPT_PREFIX = "kept-quorate";
 
 /** Resolves with the name under which Quorate's files are kept. Rejects with "configuration" if the member runs, or has peers. */
 export async function revert(config: Config, signal: AbortSignal): Promise<string> {
   const dataDir = new DataDir(config.dataDir, config.walDir);
-  await using held = new AsyncDisposableStack();
-  held.defer(() => giveToOwner(dataDir));
-  // The name of the directories in which Quorate's files are kept.
-  let kept = dataDir.readText("REVERTING")?.trim() ?? null;
+  await using cleanup = new AsyncDisposableStack();
+  cleanup.defer(() => giveToOwner(dataDir));
+  let keptName = dataDir.readText("REVERTING")?.trim() ?? null;
   // If `REVERTING` exists, an earlier attempt has completed step 2, and only step 3 is left.
-  if (kept !== null) held.adopt(await takeLock(dataDir), (lock) => lock.close());
+  if (keptName !== null) cleanup.adopt(await takeLock(dataDir), (lock) => lock.close());
   else {
     refuseUnfinishedRestore(dataDir);
     if (!dataDir.hasMember) {
@@ -65,9 +66,9 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
     }
     refuseTwoStores(dataDir);
     // This is checked before the member is opened, because opening would change its files.
-    if (readPeers(dataDir).length > 0) throw oneOfSeveral(dataDir);
+    if (readPeers(dataDir).length > 0) throw notSoleMemberError(dataDir);
     const { options, failed } = quietOptions(config);
-    const opened = held.adopt(await openMember(options), ({ unlock }) => unlock());
+    const opened = cleanup.adopt(await openMember(options), ({ unlock }) => unlock());
     try {
       await Promise.race([writeEtcdFiles(opened, signal), failed]);
     } catch (error) {
@@ -77,17 +78,18 @@ export async function revert(config: Config, signal: AbortSignal): Promise<strin
       await opened.machine.close();
       await opened.wal.close();
     }
-    kept = freeName(dataDir, KEPT);
-    dataDir.writeText("REVERTING", kept);
+    keptName = freeName(dataDir, KEPT_PREFIX);
+    dataDir.writeText("REVERTING", keptName);
   }
-  finish(dataDir, kept);
-  return kept;
+  finish(dataDir, keptName);
+  return keptName;
 }
 
 /** Step 1: writes etcd's database, snapshot file, and WAL into the directories for new files. */
 async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void> {
   const { dataDir, identity, machine, wal, hardState } = opened;
-  // Entries after the commit index are applied only once the committed ones have shown that this member is the only one.
+  // In a cluster of one, every entry in the log will be committed. So the committed entries are applied first, to show that this
+  // member is alone, and then the rest. The rest may add a member, which is why the check is repeated.
   await replayLog(machine, wal, hardState.commit, signal);
   requireSoleMember(opened);
   await replayLog(machine, wal, wal.lastIndex(), signal);
@@ -114,8 +116,8 @@ async function writeEtcdFiles(opened: Opened, signal: AbortSignal): Promise<void
   giveToOwner(dataDir);
 }
 
-/** Step 3: puts etcd's files in place, and moves Quorate's files into directories named `kept`. */
-function finish(dataDir: DataDir, kept: string): void {
+/** Step 3: puts etcd's files in place, and moves Quorate's files into directories named `keptName`. */
+function finish(dataDir: DataDir, keptName: string): void {
   const { member, wal } = dataDir;
   const [newSnap, newWal] = [join(member, NEW_FILES), join(wal, NEW_FILES)];
   if (!existsSync(newWal) && walFilesOf(wal).length === 0)
@@ -129,16 +131,17 @@ function finish(dataDir: DataDir, kept: string): void {
     // etcd keeps its database in `member/snap`. Whatever has that name now is either the file that Quorate left when it took over
     // etcd's data, or the remains of an etcd that failed to start.
     rmSync(snapOf(dataDir), { recursive: true, force: true });
-    moveFiles(wal, join(wal, kept), (name) => ETCD_WAL_ENTRY.test(name));
+    // Any WAL files of etcd that are here now do not belong to the new database, so they are moved aside.
+    moveFiles(wal, join(wal, keptName), (name) => ETCD_WAL_ENTRY.test(name));
     renameSync(newSnap, snapOf(dataDir));
     syncDirectoryNow(member);
   }
   moveFiles(newWal, wal, () => true);
-  moveFiles(wal, join(wal, kept), (name) => LOG_FILE.test(name));
-  // etcd uses `wal` too, and this process still holds `LOCK`.
+  moveFiles(wal, join(wal, keptName), (name) => LOG_FILE.test(name));
+  // Two of Quorate's entries stay in `member`: `wal`, because etcd uses it too, and `LOCK`, because this process still holds it.
   const isMoved = (name: string): boolean =>
     MEMBER_ENTRY.test(name) && !["wal", "LOCK"].includes(name);
-  moveFiles(member, join(member, kept), isMoved);
+  moveFiles(member, join(member, keptName), isMoved);
   dropNewFiles(dataDir);
   removeFence(wal);
   dataDir.writeText("REVERTING", null);
@@ -157,27 +160,32 @@ function dropNewFiles({ member, wal }: DataDir): void {
 function giveToOwner({ member, wal }: DataDir): void {
   const owner = process.getuid?.() === 0 ? statSync(member, { throwIfNoEntry: false }) : undefined;
   if (owner === undefined || owner.uid === 0) return;
-  const give = (directory: string, isGiven: (name: string) => boolean): void => {
-    for (const name of existsSync(directory) ? readdirSync(directory).filter(isGiven) : []) {
+  const giveRecursively = (directory: string, isSelected: (name: string) => boolean): void => {
+    const names = existsSync(directory) ? readdirSync(directory).filter(isSelected) : [];
+    for (const name of names) {
       const path = join(directory, name);
-      const found = lstatSync(path, { throwIfNoEntry: false });
-      if (found?.uid === 0) lchownSync(path, owner.uid, owner.gid);
-      if (found?.isDirectory() === true) give(path, () => true);
+      const stats = lstatSync(path, { throwIfNoEntry: false });
+      if (stats?.uid === 0) lchownSync(path, owner.uid, owner.gid);
+      if (stats?.isDirectory() === true) giveRecursively(path, () => true);
     }
   };
-  const isNew = (name: string): boolean => name === NEW_FILES || name.startsWith(KEPT);
-  give(member, (name) => isNew(name) || (MEMBER_ENTRY.test(name) && name !== "wal"));
-  give(wal, (name) => isNew(name) || LOG_FILE.test(name));
+  const isCreatedByRevert = (name: string): boolean =>
+    name === NEW_FILES || name.startsWith(KEPT_PREFIX);
+  giveRecursively(
+    member,
+    (name) => isCreatedByRevert(name) || (MEMBER_ENTRY.test(name) && name !== "wal"),
+  );
+  giveRecursively(wal, (name) => isCreatedByRevert(name) || LOG_FILE.test(name));
 }
 
 /** Returns this member's record. Throws "configuration" unless it is the only member of the cluster. */
 function requireSoleMember({ dataDir, identity, machine }: Opened): Member {
   const [self, other] = machine.members.list();
   if (self?.id === identity.memberId && other === undefined) return self;
-  throw oneOfSeveral(dataDir);
+  throw notSoleMemberError(dataDir);
 }
 
-function oneOfSeveral({ root }: DataDir): QuorateError {
+function notSoleMemberError({ root }: DataDir): QuorateError {
   return new QuorateError(
     "configuration",
     `${root} belongs to one member of a larger cluster: run "quorate snapshot save", and restore that file for each member with etcd's own etcdutl`,

@@ -6,6 +6,7 @@
  * the `free` ones in `server.extraArgs`. The optional second argument names the field of `Config` that gets the flag's value.
  *
  * 0 and negative values mean what they mean to etcd. The options `zero` and `negative` give the values that replace them.
+ * A flag for URLs yields parsed URLs. Wrapped in `plain`, it yields normalized strings, and in `written`, the user's spelling.
  */
 import { nearest } from "../../src/base/nearest.ts";
 import { type Flags, namesOf } from "../../src/process/flag-parser.ts";
@@ -39,7 +40,7 @@ const ON_USE = { checkedOnUse: true };
 /** Declares a flag for a directory. Its value is null if the flag is unset or empty. */
 const directory = (help: string) => map(text(null, help), (path) => path || null);
 /** Returns the flag without its default. Its value is null if the flag is unset or empty. */
-const unset = <Value>(flag: Flag<Value>): Flag<Value | null> => ({
+const withoutDefault = <Value>(flag: Flag<Value>): Flag<Value | null> => ({
   ...flag,
   default: null,
   read: (given, reading) => (given === "" ? null : flag.read(given, reading)),
@@ -57,7 +58,7 @@ const MEMBER = {
   ),
   "listen-metrics-urls": owned(urls("", "additional URLs for /metrics and the health checks"), "listenMetricsUrls"),
   "socket-reuse-port": free(
-    unset(boolean(false, "let listeners share a port (SO_REUSEPORT), also with other programs of the same user")),
+    withoutDefault(boolean(false, "let listeners share a port (SO_REUSEPORT), also with other programs of the same user")),
     "reusePort",
   ),
   "heartbeat-interval": owned(
@@ -359,11 +360,12 @@ const OBSERVE = {
   "config-file": owned(text("", "YAML file with these names as keys; other flags and the environment are then ignored")),
 };
 
-/** Declares a boolean flag whose value is null if the flag is unset. */
+/** Declares a boolean flag whose value is null if the flag is unset. An empty value gets no special treatment. */
 const optIn = (help: string, options: FlagOptions = {}): Flag<boolean | null> => ({
   ...boolean(false, help, options),
   default: null,
 });
+/** Makes a numeric flag read an empty value as null. */
 const emptyAsUnset = (flag: Flag<number | null>): Flag<number | null> => ({
   ...flag,
   read: (given, reading) => (given === "" ? null : flag.read(given, reading)),

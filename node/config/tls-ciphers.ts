@@ -61,8 +61,9 @@ const VERSIONS: Readonly<Record<string, SecureVersion>> = {
 
 /** Reads --cipher-suites, --tls-min-version and --tls-max-version, and warns about weak and unsupported suites. */
 export function readProtocol(flags: MemberFlags, warnings: string[]): Protocol {
-  const minVersion = version(flags, "tls-min-version") ?? "TLSv1.2";
-  const maxVersion = version(flags, "tls-max-version") ?? "TLSv1.3";
+  const minVersion = readVersion(flags, "tls-min-version") ?? "TLSv1.2";
+  const maxVersion = readVersion(flags, "tls-max-version") ?? "TLSv1.3";
+  // The names sort like the versions: "TLSv1.2" < "TLSv1.3".
   if (minVersion > maxVersion) {
     throwConfigError(
       `--tls-min-version=${flags["tls-min-version"]} is above --tls-max-version=${flags["tls-max-version"]}: lower it`,
@@ -93,7 +94,7 @@ export function readProtocol(flags: MemberFlags, warnings: string[]): Protocol {
   };
 }
 
-function version(flags: MemberFlags, flag: FlagOf<string>): SecureVersion | null {
+function readVersion(flags: MemberFlags, flag: FlagOf<string>): SecureVersion | null {
   const text = flags[flag];
   if (text === "") return null;
   return VERSIONS[text] ?? throwConfigError(`--${flag}=${text} must be TLS1.2 or TLS1.3`);

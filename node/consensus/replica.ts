@@ -16,10 +16,11 @@ import type { RequestIds } from "./request-ids.ts";
 
 /** Whether this member or a peer is too slow. `health-monitor.ts` measures that. */
 export interface Health {
+  /** Why this member is much slower than a quorum of its peers; null if it is not. */
   readonly impairment: Impairment | null;
   /** Whether the impairment makes requests wait for more than an election timeout. */
   readonly isStalled: boolean;
-  /** Whether this member is too slow to lead. */
+  /** Whether this member is too slow to lead. An impaired member always is, and a leader can be without an impairment. */
   readonly isSick: boolean;
   isPeerImpaired(peer: MemberId): boolean;
 }

@@ -14,8 +14,8 @@ import { RETRY_FIRST_MS } from "./dialer.ts";
  */
 const EARLY_ELECTION_PROTOCOL = 4;
 /**
- * Quick redials stop after this many refusals. The voters campaign one after the other as their refusals add up, and this number
- * is enough for each of nine voters to get its turn.
+ * Quick redials stop after this many refusals. The followers of a dead leader campaign one by one: the first after 5 refusals,
+ * the second after 6, and so on. This number is enough for each of nine voters to get its turn.
  */
 const QUICK_REFUSALS_MAX = 16;
 /** How many quick redials fit into an election timeout. */
@@ -26,8 +26,8 @@ export class Absence {
   readonly #onDisconnected: (refusals: number) => void;
   /** The stream on which the peer sent its last handshake, while that is open. */
   #incoming: object | null = null;
-  /** Whether the peer has accepted this member's own stream. */
-  #isAnswering = false;
+  /** Whether the peer has accepted the outgoing stream, and that stream is still open. */
+  #isOutgoingOpen = false;
   /** Whether the peer's release allows an early election. If it does not, refusals are not counted. */
   #mayBeReplaced = false;
   /** How many attempts in a row to connect were refused since the last connection was closed. */
@@ -48,11 +48,12 @@ export class Absence {
   onIncomingClosed(stream: object): void {
     if (stream !== this.#incoming) return;
     this.#incoming = null;
-    if (!this.#isAnswering) this.#onDisconnected(0);
+    if (!this.#isOutgoingOpen) this.#onDisconnected(0);
   }
 
+  /** Called when the peer has accepted the outgoing stream. */
   onAnswer(): void {
-    this.#isAnswering = true;
+    this.#isOutgoingOpen = true;
     this.#refusals = 0;
   }
 
@@ -62,13 +63,13 @@ export class Absence {
    * while refusals are being counted.
    */
   onOutgoingClosed(isRefused: boolean): number | null {
-    const wasAnswering = this.#isAnswering;
-    this.#isAnswering = false;
+    const wasOutgoingOpen = this.#isOutgoingOpen;
+    this.#isOutgoingOpen = false;
     if (this.#incoming === null) {
       this.#refusals = isRefused && this.#mayBeReplaced ? this.#refusals + 1 : 0;
       this.#onDisconnected(this.#refusals);
     }
-    if (wasAnswering) return Math.min(this.#redialMs, RETRY_FIRST_MS);
+    if (wasOutgoingOpen) return Math.min(this.#redialMs, RETRY_FIRST_MS);
     return this.#refusals > 0 && this.#refusals < QUICK_REFUSALS_MAX ? this.#redialMs : null;
   }
 }

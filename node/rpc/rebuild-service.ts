@@ -26,7 +26,7 @@ const POLL_MS = 20;
 /** The most snapshots that are sent at a time. Each keeps a view of the store open, which shows the store as of one log entry. */
 const STREAMS_MAX = 2;
 
-/** Shared by all rebuild streams of a member. */
+/** The number of snapshots that this member is sending. All its rebuild streams share one such counter. */
 export interface RebuildLoad {
   streams: number;
 }
@@ -36,8 +36,8 @@ export class RebuildStream implements StreamReceiver {
   readonly #call: StreamCall;
   readonly #load: RebuildLoad;
   #sender: SnapshotSender | null = null;
-  #asked = false;
-  #closed = false;
+  #hasReceivedRequest = false;
+  #isClosed = false;
 
   constructor(context: ClusterContext, call: StreamCall, load: RebuildLoad) {
     this.#context = context;
@@ -47,8 +47,8 @@ export class RebuildStream implements StreamReceiver {
 
   onMessage(message: Uint8Array): void {
     const request = decodeRebuildRequest(message);
-    if (!this.#asked) {
-      this.#asked = true;
+    if (!this.#hasReceivedRequest) {
+      this.#hasReceivedRequest = true;
       void this.#serve(request).catch((error: unknown) => {
         failWith(this.#call, error);
         // This member is damaged, too. Rethrow, so that the process handles the damage.
@@ -64,7 +64,7 @@ export class RebuildStream implements StreamReceiver {
   }
 
   onClose(): void {
-    this.#closed = true;
+    this.#isClosed = true;
     this.#sender?.fail(new Error("the peer ended the stream"));
   }
 
@@ -84,7 +84,7 @@ export class RebuildStream implements StreamReceiver {
     const peer = handshake.from as MemberId;
     this.#load.streams++;
     try {
-      const sealed = await this.#viewFor(request);
+      const sealed = await this.#openViewFor(request);
       try {
         logger.info(
           { peer, index: sealed.appliedIndex },
@@ -109,9 +109,9 @@ export class RebuildStream implements StreamReceiver {
    * an entry that the snapshot must include. `fence` is true if the peer has lost its log too, in which case only the leader may
    * send the snapshot.
    */
-  async #viewFor({ fence, least }: RebuildRequest): Promise<SealedView> {
+  async #openViewFor({ fence, least }: RebuildRequest): Promise<SealedView> {
     const context = this.#context;
-    let needed = least;
+    let neededIndex = least;
     if (fence) {
       if (!context.isLeader()) {
         throw new QuorateError(API_ERRORS.notLeader.code, API_ERRORS.notLeader.text);
@@ -119,18 +119,19 @@ export class RebuildStream implements StreamReceiver {
       // The peer has lost its log. Once a quorum without the peer has confirmed this leader, the leader's log has every entry
       // that the peer had acknowledged (integrity-2 in node/integrity/DESIGN.md).
       await linearize(context);
-      needed = Math.max(least, context.raftStatus().lastIndex);
+      neededIndex = Math.max(least, context.raftStatus().lastIndex);
     }
     const deadline = performance.now() + APPLY_MS_MAX;
-    while (context.loop.applied < needed) {
-      if (this.#closed || performance.now() > deadline) {
-        throw new QuorateError("unavailable", `entry ${needed} is not applied here yet`);
+    while (context.loop.applied < neededIndex) {
+      if (this.#isClosed || performance.now() > deadline) {
+        throw new QuorateError("unavailable", `entry ${neededIndex} is not applied here yet`);
       }
       await sleep(POLL_MS);
     }
     return await context.machine.buffer.sealedView();
   }
 
+  /** Sends the view as a snapshot, and resolves with its size. */
   async #send(peer: MemberId, sealed: SealedView): Promise<number> {
     const call = this.#call;
     const header = snapshotHeader({
@@ -140,7 +141,7 @@ export class RebuildStream implements StreamReceiver {
       format: SNAPSHOT_FORMAT,
       streamId: randomBytes(8).readBigUInt64BE(),
     });
-    if (this.#closed) throw new Error("the peer ended the stream");
+    if (this.#isClosed) throw new Error("the peer ended the stream");
     const sender = new SnapshotSender(header);
     this.#sender = sender;
     sender.attach((chunk) => call.send(chunk));

@@ -36,13 +36,13 @@ import { outdated, type Principal } from "./principal.ts";
 import type { Unary } from "./row.ts";
 
 /** If a call's own count takes longer than this, the call is answered from the member's last periodic count, where possible. */
-const COUNT_MS = 1_200;
+const OWN_COUNT_TIMEOUT_MS = 1_200;
 /** The most counts in progress at a time. Each takes a slice of every turn of the event loop. */
 const COUNTS_MAX = 4;
 /** The most calls that count or wait to count. */
 const CALLS_MAX = 64;
 /** How often a waiting call checks whether fewer than `COUNTS_MAX` counts are in progress. */
-const WAIT_MS = 10;
+const SLOT_POLL_MS = 10;
 const DAY_MS = 86_400_000;
 
 function checkUsage({ prefix, by, depth, limit }: UsageRequest): ApiError | null {
@@ -57,11 +57,15 @@ function checkUsage({ prefix, by, depth, limit }: UsageRequest): ApiError | null
   return limit < 0 || limit > ROWS_MAX ? invalid(`the limit is not from 0 to ${ROWS_MAX}`) : null;
 }
 
+/** Handles a request for a count. */
 export const count: Unary = (context, call, message, principal) => {
   const request = decodeUsageRequest(message);
   const error = checkUsage(request);
   if (error !== null) fail(call, error);
-  else answer(context, call, request, principal).catch((thrown: unknown) => failWith(call, thrown));
+  else
+    replyWithCount(context, call, request, principal).catch((thrown: unknown) =>
+      failWith(call, thrown),
+    );
 };
 
 /**
@@ -71,28 +75,30 @@ export const count: Unary = (context, call, message, principal) => {
 export const listWriters: Unary = (context, call, _message, principal) => {
   const { writers, usage, machine } = context;
   const isRoot = principal === null || machine.auth.grantsOf(principal.user)?.root === true;
-  const seesAll = mayReadAllKeys(context, principal);
-  const visible = (one: WriterCount): WriterCount[] => {
+  const seesAllKeys = mayReadAllKeys(context, principal);
+  // Returns the writer in full, without its identity (`isOthers`), or not at all.
+  const visiblePart = (one: WriterCount): WriterCount[] => {
     if (isRoot || one.user === principal.user) return [one];
-    return seesAll ? [{ ...one, host: "", user: "", program: "", isOthers: true }] : [];
+    return seesAllKeys ? [{ ...one, host: "", user: "", program: "", isOthers: true }] : [];
   };
   call.reply(
     encodeWritersResponse({
       header: headerOf(context, machine.store.revision),
-      writers: writers.counts().flatMap(visible),
+      writers: writers.counts().flatMap(visiblePart),
       windowMs: Math.round(performance.now() - writers.sinceMs),
       isPartial: !isRoot,
-      fullInMs: seesAll ? (usage.forecast?.fullInMs ?? -1) : -1,
+      fullInMs: seesAllKeys ? (usage.forecast?.fullInMs ?? -1) : -1,
       limits: readableLimits(context, principal),
     }),
   );
 };
 
+/** Stops the count of a call that the client has canceled. `replyWithCount` puts the controller into `call.context`. */
 export function cancel(call: ServerCall): void {
   if (call.context instanceof AbortController) call.context.abort();
 }
 
-async function answer(
+async function replyWithCount(
   context: MaintenanceContext,
   call: UnaryCall,
   request: UsageRequest,
@@ -106,14 +112,21 @@ async function answer(
     fail(call, API_ERRORS.permissionDenied);
     return;
   }
-  const seesAll = mayReadAllKeys(context, principal);
+  const seesAllKeys = mayReadAllKeys(context, principal);
   const abort = new AbortController();
   call.context = abort;
   const savedCounts = await usage.load();
-  const rows = { prefix, by, depth: depth || 1, limit: limit || ROWS_DEFAULT };
-  // Only a user who may read all keys gets the periodic count, because all keys decide which rows and values it has kept.
-  const last = seesAll ? usage.lastFor(rows) : null;
-  const found = await countOrRecall(context, { ...request, rows, last }, readable, abort.signal);
+  const wantedRows = { prefix, by, depth: depth || 1, limit: limit || ROWS_DEFAULT };
+  // Only a user who may read all keys gets the periodic count. It keeps the largest groups and values of the whole store, so
+  // even its rows under a readable prefix depend on other keys.
+  const periodicCount = seesAllKeys ? usage.lastFor(wantedRows) : null;
+  const currentCount = await countOrUsePeriodic(
+    context,
+    { ...request, wantedRows, periodicCount },
+    readable,
+    abort.signal,
+  );
+  // Users or roles may have changed during the count, and `readable` would then be out of date.
   const error = outdated(context, principal);
   if (error !== null) {
     fail(call, error);
@@ -121,20 +134,21 @@ async function answer(
   }
   // Growth is measured against a saved periodic count. A user who may read only some keys under the prefix sees no growth,
   // because that count includes the other keys.
-  const earlier = readable.isPartial
+  const earlierCount = readable.isPartial
     ? null
-    : savedCounts.earlier(sinceUnixMs || Date.now() - DAY_MS, found.unixMs);
-  // The forecast says when the quota will be reached. The quota applies to all keys, whatever prefix the request has.
-  const countOfAllKeys = prefix === "" ? found : usage.last;
-  const trend = earlier && countOfAllKeys && trendOf(context, countOfAllKeys, earlier);
-  const forecast = seesAll ? soonest([usage.forecast, trend]) : null;
+    : savedCounts.earlier(sinceUnixMs || Date.now() - DAY_MS, currentCount.unixMs);
+  // The forecast says when the quota will be reached. It is the sooner of two: one from the latest rate of growth, and the trend
+  // since `earlierCount`. The quota applies to all keys, so a request with a prefix takes the trend from the last periodic count.
+  const countOfAllKeys = prefix === "" ? currentCount : usage.last;
+  const trend = earlierCount && countOfAllKeys && trendOf(context, countOfAllKeys, earlierCount);
+  const forecast = seesAllKeys ? soonest([usage.forecast, trend]) : null;
   call.reply(
     encodeUsageResponse({
       header: headerOf(context, context.machine.store.revision),
-      count: usage.compare(found, prefix, earlier),
-      ageMs: Math.max(0, Date.now() - found.unixMs),
+      count: usage.compare(currentCount, prefix, earlierCount),
+      ageMs: Math.max(0, Date.now() - currentCount.unixMs),
       isPartial: readable.isPartial,
-      earlierUnixMs: earlier?.unixMs ?? 0,
+      earlierUnixMs: earlierCount?.unixMs ?? 0,
       dbBytes: context.dbSize(),
       quotaBytes: Number.isFinite(config.quotaBytes) ? config.quotaBytes : -1,
       quotaUsedBytes: context.space.quotaUsedBytes,
@@ -145,7 +159,7 @@ async function answer(
   );
 }
 
-interface Readable {
+interface ReadableKeys {
   readonly ranges: readonly Interval[];
   /** Whether the user may not read some of the keys under the prefix. */
   readonly isPartial: boolean;
@@ -155,7 +169,7 @@ function readableKeys(
   context: MaintenanceContext,
   principal: Principal | null,
   prefix: Key,
-): Readable {
+): ReadableKeys {
   const all: Interval = { from: (prefix || "\0") as Key, end: prefixEnd(prefix) };
   const grants = principal && context.machine.auth.grantsOf(principal.user);
   if (principal === null || grants?.root === true || grants?.read.covers(all) === true)
@@ -180,30 +194,32 @@ function readableLimits(
     }));
 }
 
-interface Wanted extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
-  readonly rows: Rows;
-  /** What the last periodic count would answer. */
-  readonly last: UsageCount | null;
+interface CountRequest extends Pick<UsageRequest, "wait" | "maxAgeMs"> {
+  /** How to group the keys, and how many groups to return. */
+  readonly wantedRows: Rows;
+  /** Those rows of the last periodic count; null if that count lacks them, or if the user may not see it. */
+  readonly periodicCount: UsageCount | null;
 }
 
 /**
  * Counts the keys, or returns the last periodic count instead. The periodic count is used if it is younger than `maxAgeMs`.
  * Unless the request says `wait`, it is also used if too many calls are counting, or if counting takes too long.
  */
-async function countOrRecall(
+async function countOrUsePeriodic(
   { usage }: MaintenanceContext,
-  { rows, last, wait, maxAgeMs }: Wanted,
-  { ranges }: Readable,
+  { wantedRows, periodicCount, wait, maxAgeMs }: CountRequest,
+  { ranges }: ReadableKeys,
   signal: AbortSignal,
 ): Promise<UsageCount> {
-  if (last !== null && Math.abs(Date.now() - last.unixMs) < maxAgeMs) return last;
-  const fallback = wait ? null : last;
+  if (periodicCount !== null && Math.abs(Date.now() - periodicCount.unixMs) < maxAgeMs)
+    return periodicCount;
+  const fallback = wait ? null : periodicCount;
   if (usage.calls >= CALLS_MAX) {
     if (fallback !== null) return fallback;
     const text = `quorate: the member is already counting keys for ${CALLS_MAX} calls: try again later`;
     throw new QuorateError("resourceExhausted", text);
   }
-  const deadlineMs = fallback === null ? Infinity : performance.now() + COUNT_MS;
+  const deadlineMs = fallback === null ? Infinity : performance.now() + OWN_COUNT_TIMEOUT_MS;
   const tooLong = new QuorateError("deadlineExceeded", "the count takes too long");
   // Awaited between the slices of the count, and while it waits to begin. Throwing ends the count.
   const pause = async (): Promise<void> => {
@@ -211,11 +227,12 @@ async function countOrRecall(
     signal.throwIfAborted();
     if (performance.now() > deadlineMs) throw tooLong;
   };
+  // Calls that wait for their turn are counted here too. A call takes one of the `COUNTS_MAX` slots only when its count begins.
   usage.calls++;
   try {
-    while (usage.counts >= COUNTS_MAX) await systemScheduler.sleep(WAIT_MS).then(pause);
+    while (usage.counts >= COUNTS_MAX) await systemScheduler.sleep(SLOT_POLL_MS).then(pause);
     usage.counts++;
-    return await usage.count([rows], ranges, pause).finally(() => usage.counts--);
+    return await usage.count([wantedRows], ranges, pause).finally(() => usage.counts--);
   } catch (error) {
     if (error !== tooLong || fallback === null) throw error;
     // Brings the next periodic count forward, since clients now depend on it.

@@ -18,13 +18,14 @@ export function toConsoleLine(json: string): string {
   }
   if (typeof event !== "object" || event === null) return json;
   const { level, ts, msg, ...fields } = event as Record<string, unknown>;
-  const head = `${text(ts)}  ${text(level).padEnd(LEVEL_WIDTH)}  ${text(msg)}`;
-  const rest = Object.entries(fields).map(([name, value]) => `${name}=${fieldText(value)}`);
-  return `${[head, rest.join(" ")].filter((part) => part !== "").join("  ")}\n`;
+  const head = `${singleLine(ts)}  ${singleLine(level).padEnd(LEVEL_WIDTH)}  ${singleLine(msg)}`;
+  const pairs = Object.entries(fields).map(([name, value]) => `${name}=${fieldText(value)}`);
+  const parts = [head, pairs.join(" ")].filter((part) => part !== "");
+  return `${parts.join("  ")}\n`;
 }
 
-/** Removes line breaks, so that an event stays on one line. */
-function text(value: unknown): string {
+/** Removes line breaks, so that an event stays on one line. Returns an empty string if the value is not a string. */
+function singleLine(value: unknown): string {
   return typeof value === "string" ? value.replaceAll(/[\r\n]+/g, " ") : "";
 }
 

@@ -1,6 +1,6 @@
 /**
- * Profiles of the main thread, from V8's sampling profilers. They contain names of functions and files, and no data. The
- * inspector's session is inside the process and opens no port.
+ * Takes the profiles of the main thread that --enable-pprof serves (node/http/profiles.ts), with V8's sampling profilers. They
+ * contain names of functions and files, and no data. The inspector's session is inside the process and opens no port.
  */
 import type { HeapProfiler, Profiler as CpuProfiler } from "node:inspector";
 import { Session } from "node:inspector/promises";
@@ -16,8 +16,11 @@ const HEAP_PERIOD_BYTES = 512 * 1024;
  * garbage for a heap profile. The times were measured with up to a million keys.
  */
 const PAUSES = { cpu: { fixedMs: 60, msPerMib: 2.5 }, heap: { fixedMs: 10, msPerMib: 1.25 } };
-/** These pauses take at most `1 / TIME_PARTS` of the time, however often profiles are requested. */
-const TIME_PARTS = 10;
+/**
+ * Limits these pauses to a tenth of the time, however often profiles are requested. After a pause of 200 ms, the next one begins
+ * no earlier than 2 s after that one began.
+ */
+const PAUSE_SPACING_FACTOR = 10;
 
 export type ProfileKind = "cpu" | "heap";
 
@@ -25,7 +28,7 @@ export type ProfileKind = "cpu" | "heap";
 export class Profiler {
   readonly #session = new Session();
   readonly #closing = new AbortController();
-  #notBeforeMs = 0;
+  #nextPauseAllowedAtMs = 0;
 
   /** As in Go, allocations are sampled from the start, so that a heap profile knows where old objects came from. */
   static async start(): Promise<Profiler> {
@@ -47,7 +50,7 @@ export class Profiler {
     const session = this.#session;
     await session.post("Profiler.enable");
     await session.post("Profiler.setSamplingInterval", { interval: CPU_PERIOD_MS * 1000 });
-    await this.#pause(() => session.post("Profiler.start"));
+    await this.#runSpaced(() => session.post("Profiler.start"));
     await sleep(systemTime, durationMs, this.#closing.signal);
     const { profile } = await session.post("Profiler.stop");
     await session.post("Profiler.disable");
@@ -62,7 +65,7 @@ export class Profiler {
 
   /** Live objects by the function that allocated them. */
   async heap(): Promise<Uint8Array> {
-    const { profile } = await this.#pause(() =>
+    const { profile } = await this.#runSpaced(() =>
       this.#session.post("HeapProfiler.getSamplingProfile"),
     );
     const buffers: CallTree = {
@@ -84,11 +87,12 @@ export class Profiler {
     this.#closing.abort();
   }
 
-  async #pause<Result>(block: () => Promise<Result>): Promise<Result> {
-    await sleep(systemTime, this.#notBeforeMs - performance.now(), this.#closing.signal);
+  /** Runs `block`, which blocks the event loop, once enough time has passed since the last such pause. */
+  async #runSpaced<Result>(block: () => Promise<Result>): Promise<Result> {
+    await sleep(systemTime, this.#nextPauseAllowedAtMs - performance.now(), this.#closing.signal);
     const beganMs = performance.now();
     const result = await block();
-    this.#notBeforeMs = beganMs + (performance.now() - beganMs) * TIME_PARTS;
+    this.#nextPauseAllowedAtMs = beganMs + (performance.now() - beganMs) * PAUSE_SPACING_FACTOR;
     return result;
   }
 }
@@ -96,14 +100,14 @@ export class Profiler {
 /** Converts V8's profile to call trees. The samples that V8 takes while the thread is idle are left out, as in Go. */
 function cpuTrees({ nodes }: CpuProfiler.Profile): CallTree[] {
   const byId = new Map(nodes.map((node) => [node.id, node]));
-  const below = (parent?: CpuProfiler.ProfileNode): CallTree[] =>
+  const childTrees = (parent?: CpuProfiler.ProfileNode): CallTree[] =>
     (parent?.children ?? []).flatMap((id) => {
       const node = byId.get(id);
       if (node === undefined || node.callFrame.functionName === "(idle)") return [];
       const value = (node.hitCount ?? 0) * CPU_PERIOD_MS * 1e6;
-      return [{ frame: node.callFrame, value, children: below(node) }];
+      return [{ frame: node.callFrame, value, children: childTrees(node) }];
     });
-  return below(nodes[0]);
+  return childTrees(nodes[0]);
 }
 
 function heapTree(node: HeapProfiler.SamplingHeapProfileNode): CallTree {

@@ -1,4 +1,7 @@
-/** Fills in the defaults of specs. The API server does that too, but an object may be older than a default. Pure. */
+/**
+ * Fills in the defaults of the specs of custom resources. The API server does that too, but an object may have been stored before
+ * a default was added, and some defaults are known only to the operator. All functions are pure.
+ */
 import type {
   DefaultedBackupScheduleSpec,
   DefaultedBackupSpec,

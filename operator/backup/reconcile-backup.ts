@@ -55,11 +55,13 @@ export async function reconcileBackup(
   if (found === null) return NOTHING_MORE;
   const backup = await reconcileRecord(context, found);
   const isFile = backup.spec.destination.volumeSnapshot === undefined;
-  const result = await (isFile ? reconcileFileBackup : reconcileVolumeBackup)(context, backup);
+  const result = isFile
+    ? await reconcileFileBackup(context, backup)
+    : await reconcileVolumeBackup(context, backup);
   const wasUnfinished = !isEndedOrDeleted(backup);
   const needsNoMoreReconciles = result.afterMs === null;
   const hasJustEnded = wasUnfinished && needsNoMoreReconciles;
-  // The result goes into the record at once, before the object can be deleted or copied.
+  // The backup is read again for its final status, which goes into the record before the object can be deleted or copied.
   const ended = hasJustEnded ? await kube.get<QuorateBackup>(QUORATE_BACKUP, ref) : null;
   if (ended !== null) await reconcileRecord(context, ended);
   return result;
@@ -81,6 +83,7 @@ async function reconcileFileBackup(
     // restarts no member during a backup, and a backup that wrongly counts as running would block restarts.
     const refused = refusedStatus({ backup, now: context.wall() }, status, thrown.message);
     await reportStatus(context, { ...backup, status }, refused);
+    // A Job that deletes the stored file is tried again later. A Job that takes the backup is not.
     return { afterMs: action.isRemoval ? AGAIN_MS : null };
   }
   return { afterMs: decision.afterMs };
@@ -131,8 +134,8 @@ export async function readAccess(kube: KubeApi, cluster: ObjectRef): Promise<Mem
   const labelSelector = `${CLUSTER_LABEL}=${cluster.name}`;
   const { items } = await kube.list<Pod>(POD, { namespace: cluster.namespace, labelSelector });
   const members = items.filter(({ metadata }) => ordinalOf(cluster.name, metadata.name) !== null);
-  const set = await kube.get<StatefulSet>(STATEFUL_SET, cluster);
-  const tlsAfterRestart = transportOf(set?.spec.template, CONTAINER);
+  const statefulSet = await kube.get<StatefulSet>(STATEFUL_SET, cluster);
+  const tlsAfterRestart = transportOf(statefulSet?.spec.template, CONTAINER);
   const schemes = members.flatMap((pod): [string, Scheme][] => {
     const tlsNow = transportOf(pod, CONTAINER) ?? tlsAfterRestart;
     if (tlsNow === null) return [];
@@ -199,7 +202,7 @@ async function createJob(
     if (!(thrown instanceof KubeError)) throw thrown;
     if (thrown.code === "alreadyExists") return;
     if (!isRemoval || !isNamespaceTerminating(thrown)) throw thrown;
-    await release(kube, backup);
+    await removeFileFinalizer(kube, backup);
   }
 }
 
@@ -225,12 +228,12 @@ async function releaseIfTerminating(kube: KubeApi, backup: QuorateBackup): Promi
     if (!(thrown instanceof KubeError)) throw thrown;
     if (thrown.code === "alreadyExists") return;
     if (!isNamespaceTerminating(thrown)) throw thrown;
-    await release(kube, backup);
+    await removeFileFinalizer(kube, backup);
   }
 }
 
 /** Removes the finalizer, so that the QuorateBackup can be deleted. Its stored file is left behind. */
-async function release(kube: KubeApi, backup: QuorateBackup): Promise<void> {
+async function removeFileFinalizer(kube: KubeApi, backup: QuorateBackup): Promise<void> {
   const current = await kube.get<QuorateBackup>(QUORATE_BACKUP, refOf(backup));
   const present = false;
   if (current !== null) await setFinalizer(kube, QUORATE_BACKUP, current, FILE_FINALIZER, present);

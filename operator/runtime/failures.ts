@@ -18,9 +18,9 @@ export const OBJECT_FAILS: FailureConditions = {
 };
 
 /** An error that may be temporary is reported once it has lasted this long. A report is renewed at most once in this time. */
-const PATIENCE_MS = 30_000;
+const REPORT_DELAY_MS = 30_000;
 
-interface Reported extends KubeObject {
+interface ObjectWithConditions extends KubeObject {
   readonly status?: { readonly conditions?: readonly Condition[] };
 }
 
@@ -35,25 +35,27 @@ export interface FailureOptions extends Pick<OperatorContext, "api" | "time" | "
 export function reportingFailures(options: FailureOptions, reconcile: Reconcile): Reconcile {
   const { time, conditions, watched } = options;
   // The objects whose reconciles are failing. `reportedAt` is -Infinity before the first report, which is therefore due at once.
-  const failing = new Map<string, { readonly since: number; reportedAt: number }>();
+  const failing = new Map<string, { readonly firstFailedAt: number; reportedAt: number }>();
   return async (ref, signal) => {
     const key = `${ref.namespace}/${ref.name}`;
     try {
       const result = await reconcile(ref, signal);
       failing.delete(key);
-      const seen: Reported | null = watched(ref);
-      const hasReport = (seen?.status?.conditions ?? []).some((each) => isReport(conditions, each));
+      const cached: ObjectWithConditions | null = watched(ref);
+      const hasReport = (cached?.status?.conditions ?? []).some((each) =>
+        isReport(conditions, each),
+      );
       if (!hasReport) return result;
       await withdraw(options, ref);
       // Reconcile again at once, so that the controller writes its own conditions in place of the withdrawn ones.
       return { afterMs: 0 };
     } catch (thrown) {
       const now = time.now();
-      const streak = failing.get(key) ?? { since: now, reportedAt: -Infinity };
+      const streak = failing.get(key) ?? { firstFailedAt: now, reportedAt: -Infinity };
       failing.set(key, streak);
       // If the API server has rejected a request as forbidden or invalid, a retry will not help, so there is no reason to wait.
-      const isLasting = isRefusal(thrown) || now - streak.since >= PATIENCE_MS;
-      if (isLasting && now - streak.reportedAt >= PATIENCE_MS) {
+      const isPersistent = isRefusal(thrown) || now - streak.firstFailedAt >= REPORT_DELAY_MS;
+      if (isPersistent && now - streak.reportedAt >= REPORT_DELAY_MS) {
         streak.reportedAt = now;
         // A failure to write the status is ignored, because the reconcile's own error says more.
         await report(options, ref, thrown).catch(() => {});
@@ -69,43 +71,43 @@ function isReport(conditions: FailureConditions, { type, reason }: Condition): b
 
 async function report(options: FailureOptions, ref: ObjectRef, thrown: unknown): Promise<void> {
   const { api, time, recorder, resource, conditions } = options;
-  const object = await api.get<Reported>(resource, ref);
+  const object = await api.get<ObjectWithConditions>(resource, ref);
   if (object === null) return;
   const message = `the operator cannot continue: ${thrown instanceof Error ? thrown.message : String(thrown)}`;
-  const before = object.status?.conditions ?? [];
-  if (before.some((each) => isReport(conditions, each) && each.message === message)) return;
+  const existing = object.status?.conditions ?? [];
+  if (existing.some((each) => isReport(conditions, each) && each.message === message)) return;
   recorder.event(object, "Warning", RECONCILE_FAILED, message);
   // A backup that has already failed gets only the event, so that its conditions keep the reason for that failure.
-  if (before.some(({ type, status }) => type === "Failed" && status === "True")) return;
+  if (existing.some(({ type, status }) => type === "Failed" && status === "True")) return;
   // A report may add the condition Stalled. It sets the other conditions only if the object already has them.
   const observations = Object.entries(conditions)
-    .filter(([type]) => type === "Stalled" || before.some((each) => each.type === type))
+    .filter(([type]) => type === "Stalled" || existing.some((each) => each.type === type))
     .map(([type, status]) => ({ type, status, reason: RECONCILE_FAILED, message }) as const);
   const { generation = 1 } = object.metadata;
   const now = timeText(time.wall());
-  await write(options, object, {
-    conditions: setConditions(before, observations, generation, now),
-    // Tools that wait for an object ignore its conditions unless `observedGeneration` is current.
+  await writeStatus(options, object, {
+    conditions: setConditions(existing, observations, generation, now),
+    // Tools that wait for an object stop at the condition Stalled, but only if `observedGeneration` is current.
     ...("Stalled" in conditions ? { observedGeneration: generation } : {}),
   });
 }
 
 async function withdraw(options: FailureOptions, ref: ObjectRef): Promise<void> {
-  const object = await options.api.get<Reported>(options.resource, ref);
-  const before = object?.status?.conditions ?? [];
-  const conditions = before.filter((each) => !isReport(options.conditions, each));
-  if (object !== null && conditions.length < before.length)
-    await write(options, object, { conditions });
+  const object = await options.api.get<ObjectWithConditions>(options.resource, ref);
+  const existing = object?.status?.conditions ?? [];
+  const conditions = existing.filter((each) => !isReport(options.conditions, each));
+  if (object !== null && conditions.length < existing.length)
+    await writeStatus(options, object, { conditions });
 }
 
 /** Writes the status only if the object has not changed since it was read, because another controller may write it too. */
-async function write(
+async function writeStatus(
   { api, resource }: FailureOptions,
-  { metadata, status }: Reported,
+  { metadata, status }: ObjectWithConditions,
   changes: object,
 ): Promise<void> {
   const { name, namespace = "", resourceVersion = "" } = metadata;
-  const object: Reported = {
+  const object: ObjectWithConditions = {
     apiVersion: apiVersion(resource),
     kind: resource.kind,
     metadata: { name, namespace, resourceVersion },

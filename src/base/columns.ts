@@ -5,20 +5,21 @@ const GAP = "   ";
 
 /**
  * Formats a table with one line per row, and wraps it if it is wider than `width`. `width` is null for a pipe, which has no
- * limit. A table without rows shows only the titles.
+ * limit. If wrapping is not enough, the rows become columns, in as many tables as that takes. A table without rows shows only the
+ * titles.
  */
 export function columns(
   titles: readonly string[],
   rows: readonly (readonly string[])[],
   width: number | null,
 ): string {
-  const flat = rows.map((row) => row.map((cell) => cell.replaceAll(/\s*\n\s*/g, " ")));
-  return fitTable(titles, flat, width, GAP.length)
-    .map(({ head, body }) => aligned([...head, ...body]))
+  const singleLineRows = rows.map((row) => row.map((cell) => cell.replaceAll(/\s*\n\s*/g, " ")));
+  return fitTable(titles, singleLineRows, width, GAP.length)
+    .map(({ head, body }) => alignColumns([...head, ...body]))
     .join("\n");
 }
 
-function aligned(lines: readonly (readonly string[])[]): string {
+function alignColumns(lines: readonly (readonly string[])[]): string {
   const [titles = []] = lines;
   const widths = titles.map((_, at) => Math.max(...lines.map((line) => line[at]?.length ?? 0)));
   return lines
@@ -27,12 +28,12 @@ function aligned(lines: readonly (readonly string[])[]): string {
     .join("");
 }
 
-/** An age as kubectl prints it in a column: "3m", "5h" or "2d". */
+/** An age as kubectl prints it in a column: "3m", "5h" or "2d". Each unit begins at 2, so 90 seconds are "90s", not "1m". */
 export function age(milliseconds: number): string {
   const seconds = Math.max(0, Math.floor(milliseconds / 1000));
-  if (seconds < 120) return `${seconds}s`;
-  if (seconds < 7200) return `${Math.floor(seconds / 60)}m`;
-  if (seconds < 172_800) return `${Math.floor(seconds / 3600)}h`;
+  if (seconds < 2 * 60) return `${seconds}s`;
+  if (seconds < 2 * 3600) return `${Math.floor(seconds / 60)}m`;
+  if (seconds < 2 * 86_400) return `${Math.floor(seconds / 3600)}h`;
   return `${Math.floor(seconds / 86_400)}d`;
 }
 

@@ -28,8 +28,11 @@ import { Selection } from "./sort-rows.ts";
 import type { Version } from "./version.ts";
 
 const SLAB_BYTES = 256 * 1024;
-/** Rows up to this total size fit well into one part, which is the buffer that one `RowFields.take` returns. */
-const AT_ONCE_BYTES_MAX = PART_BYTES / 2;
+/**
+ * The largest total size of the rows that `rangeAt` returns without a promise. `RowFields.take` returns one buffer, called a
+ * part, at a time, and rows of this size fit well into the first one.
+ */
+const SYNCHRONOUS_BYTES_MAX = PART_BYTES / 2;
 
 export class Reader {
   readonly #core: Core;
@@ -48,16 +51,18 @@ export class Reader {
     return null;
   }
 
-  /** Implements `Store.range`. */
+  /** Implements `Store.range`. `scratch` is a buffer of the caller's, into which the record of a single key may be read. */
   range(query: RangeQuery, scratch: Uint8Array | null): RangeOutcome | Promise<RangeOutcome> {
     const core = this.#core;
     core.counts.ranges++;
     // The cache has only the newest record of each key. During a write, that record may not be visible to readers yet.
     if (query.revision <= 0 && !core.writing && isGet(query)) {
       const entry = core.index.cachedRecord(query.key);
-      if (entry !== null) return found([entry.view], core.revision);
+      if (entry !== null) return resultOfGet([entry.view], core.revision);
     }
-    return this.revisionError(query.revision) ?? this.rangeAt(query, this.#endOf(query), scratch);
+    return (
+      this.revisionError(query.revision) ?? this.rangeAt(query, this.#readPosition(query), scratch)
+    );
   }
 
   /** Like `range`, at a position within a transaction that the caller has pinned. */
@@ -68,25 +73,26 @@ export class Reader {
   ): RangeRows | Promise<RangeRows> {
     if (isGet(query)) return this.#get(query.key, position, scratch);
     const rows = new RowFields();
-    const counted = true;
-    const summary = this.#list(query, position, rows, counted);
-    // The rows can be returned at once only if the list has ended, no row is in a value file, and they are small.
-    if (summary instanceof Promise || rows.filed !== null || rows.bytes > AT_ONCE_BYTES_MAX) {
-      return this.#takeAll(summary, rows);
+    const wantsCount = true;
+    const summary = this.#list(query, position, rows, wantsCount);
+    // The rows can be returned at once only if the list has ended, no row is in a value file (`filed`), and they are small.
+    if (summary instanceof Promise || rows.filed !== null || rows.bytes > SYNCHRONOUS_BYTES_MAX) {
+      return this.#takeAllRows(summary, rows);
     }
-    const records = rows.count === 0 ? [] : recordsIn(rows.take() as Buffer, []);
+    const records = rows.count === 0 ? [] : moveRecords(rows.take() as Buffer, []);
     return { ...summary, rows: records };
   }
 
-  /** Implements `Store.rangeInto`. */
+  /** Implements `Store.rangeInto`. Unless `wantsCount` is set, the read stops at the limit instead of counting all keys. */
   rangeInto(
     query: RangeQuery,
     rows: RowFields,
-    counted: boolean,
+    wantsCount: boolean,
   ): RangeSummary | RevisionError | Promise<RangeSummary> {
     this.#core.counts.ranges++;
     return (
-      this.revisionError(query.revision) ?? this.#list(query, this.#endOf(query), rows, counted)
+      this.revisionError(query.revision) ??
+      this.#list(query, this.#readPosition(query), rows, wantsCount)
     );
   }
 
@@ -94,65 +100,70 @@ export class Reader {
   async records(versions: readonly Version[]): Promise<readonly Uint8Array[]> {
     const { pending, storedRecords } = this.#core;
     const records = versions.map(({ record, main, sub }) => record ?? pending.record(main, sub));
-    const missing = [...records.keys()].filter((at) => records[at] === undefined);
+    const missingIndexes = [...records.keys()].filter((at) => records[at] === undefined);
     // A load returns buffers that also contain unrequested records. With many rows, those buffers would keep most of the store in
     // memory, so the records are copied into slabs.
-    const slabs = missing.length > LOAD_ROWS_MAX ? new SlabAllocator(SLAB_BYTES) : null;
-    for (let from = 0; from < missing.length; from += LOAD_ROWS_MAX) {
-      const places = missing.slice(from, from + LOAD_ROWS_MAX);
+    const slabs = missingIndexes.length > LOAD_ROWS_MAX ? new SlabAllocator(SLAB_BYTES) : null;
+    for (let from = 0; from < missingIndexes.length; from += LOAD_ROWS_MAX) {
+      const batchIndexes = missingIndexes.slice(from, from + LOAD_ROWS_MAX);
       const loaded = await storedRecords.load(
-        places.map((at) => (versions[at] as Version).main),
-        places.map((at) => (versions[at] as Version).sub),
+        batchIndexes.map((at) => (versions[at] as Version).main),
+        batchIndexes.map((at) => (versions[at] as Version).sub),
       );
       for (const [at, record] of loaded.entries()) {
-        const own = slabs?.take(record.length);
-        own?.set(record);
-        records[places[at] as number] = own ?? record;
+        const copy = slabs?.take(record.length);
+        copy?.set(record);
+        records[batchIndexes[at] as number] = copy ?? record;
       }
     }
     return records as Uint8Array[];
   }
 
   /** The position after the last change of the revision that the query reads. */
-  #endOf({ revision }: RangeQuery): Position {
+  #readPosition({ revision }: RangeQuery): Position {
     return { main: revision > 0 ? revision : this.#core.revision, sub: SUB_MAX };
   }
 
   #get(key: Key, position: Position, scratch: Uint8Array | null): RangeRows | Promise<RangeRows> {
     const core = this.#core;
     const version = core.index.at(key, position.main, position.sub);
-    if (version === null) return found([], core.revision);
+    if (version === null) return resultOfGet([], core.revision);
     const { main, sub } = version;
+    // The record is at hand if the index has cached it, if it is not committed to LevelDB yet, or if the page cache has it.
     const record = version.record ?? core.storedRecords.now(main, sub, scratch);
-    return record === undefined ? this.#load(version, position) : found([record], core.revision);
+    return record === undefined
+      ? this.#getFromDisk(version, position)
+      : resultOfGet([record], core.revision);
   }
 
-  async #load({ key, main, sub }: Version, position: Position): Promise<RangeRows> {
+  async #getFromDisk({ key, main, sub }: Version, position: Position): Promise<RangeRows> {
     const core = this.#core;
     const { revision } = core;
     const pin = core.pins.pin(position.main, position.sub);
     try {
       const records = await core.storedRecords.load([main], [sub]);
       // A record in a value file is not cached here, because the kernel's page cache already has it.
-      const isFiled = core.backend.values.sizeOf(main, sub) >= 0;
-      if (!isFiled) core.index.cacheRead(key, main, sub, records[0] as Uint8Array);
-      return found(records, revision);
+      const isInValueFile = core.backend.values.sizeOf(main, sub) >= 0;
+      if (!isInValueFile) core.index.cacheRead(key, main, sub, records[0] as Uint8Array);
+      return resultOfGet(records, revision);
     } finally {
       pin.release();
     }
   }
 
+  /** Adds the rows of an interval to `rows`. Returns without a promise if one step of the walk finds them, with their records. */
   #list(
     query: RangeQuery,
     position: Position,
     rows: RowFields,
-    counted: boolean,
+    wantsCount: boolean,
   ): RangeSummary | Promise<RangeSummary> {
     const core = this.#core;
     const collector = new RowCollector(core, query, position, rows);
-    // Rows that must be sorted go into a `Selection` first. Rows in key order go straight to the collector.
+    // The walk finds keys in ascending order. If the query asks for another order, the rows go into a `Selection`, which sorts
+    // them. Otherwise they go straight to the collector, which gets their records.
     const selection = isSorted(query) ? new Selection() : null;
-    const walk = new RangeWalk(core, query, position, selection ?? collector, counted);
+    const walk = new RangeWalk(core, query, position, selection ?? collector, wantsCount);
     const hasWalkEnded = walk.step(STEP_SLOTS);
     // To sort by value, the records must be loaded first.
     if (!hasWalkEnded || query.sortTarget === "value") {
@@ -192,7 +203,8 @@ export class Reader {
     }
   }
 
-  async #takeAll(
+  /** Waits for the list to end, and copies all its records out of `rows`, in slices. */
+  async #takeAllRows(
     listing: RangeSummary | Promise<RangeSummary>,
     rows: RowFields,
   ): Promise<RangeRows> {
@@ -201,7 +213,7 @@ export class Reader {
       const summary = await listing;
       const records: Uint8Array[] = [];
       for (let until = scheduler.now() + SLICE_MS; !rows.isTaken;) {
-        recordsIn(await rows.take(), records);
+        moveRecords(await rows.take(), records);
         if (scheduler.now() < until) continue;
         await scheduler.turn();
         until = scheduler.now() + SLICE_MS;
@@ -214,13 +226,12 @@ export class Reader {
 }
 
 /** Adds copies of the records in `part` to `records`, and returns the part's buffer to the pool. */
-function recordsIn(part: Buffer, records: Uint8Array[]): Uint8Array[] {
+function moveRecords(part: Buffer, records: Uint8Array[]): Uint8Array[] {
   splitFields(Buffer.from(part), records);
   giveBuffer(part);
   return records;
 }
 
-/** The result of a get. */
-function found(rows: readonly Uint8Array[], revision: Revision): RangeRows {
+function resultOfGet(rows: readonly Uint8Array[], revision: Revision): RangeRows {
   return { kind: "rows", count: rows.length, more: false, next: null, revision, rows };
 }

@@ -1,4 +1,8 @@
-/** Rebuilds the index from all records of the store. Checks the CRC of each record, and the totals of all records. */
+/**
+ * Builds the in-memory index of keys from the store's records, when the store is opened. `rebuildIndex` reads all records, and
+ * checks the CRC of each and the totals of all. If a saved copy of the index can be used, load-checkpoint.ts passes only the
+ * newer records to an `IndexBuilder`.
+ */
 import type { Backend } from "../backend/backend.ts";
 import { Bucket } from "../backend/buckets.ts";
 import { BucketTotals, corruption, CRC_BYTES, toRecordKey } from "../backend/record.ts";
@@ -70,10 +74,11 @@ export class IndexBuilder {
 
   /** Checks a record and collects it for the index. Keeps no reference to `recordKey` or `stored`. */
   add(recordKey: Uint8Array, stored: Uint8Array): void {
-    // For a record in a value file, LevelDB has only a summary. Its `head` is the record without the value, and has no CRC.
+    // This checks the CRC and adds the record to the totals. For a record in a value file, LevelDB has only a summary, which is
+    // returned. Its `head` is the record without the value, and has no CRC.
     const summary = countRow(this.totals, recordKey, stored);
-    const value = summary?.head ?? stored;
-    // A record key is the bucket's byte, the main and the sub revision, and one more byte for a tombstone.
+    const record = summary?.head ?? stored;
+    // A record key is the bucket's byte, 8 bytes each for the main and the sub revision, and one more byte for a tombstone.
     const tombstone = recordKey.length === REVISION_KEY_BYTES + 2;
     if (!tombstone && recordKey.length !== REVISION_KEY_BYTES + 1) {
       throw corruption(recordKey, "its key is not a revision");
@@ -81,8 +86,8 @@ export class IndexBuilder {
     this.main = readU64(recordKey, 1);
     this.sub = readU64(recordKey, 9);
     const reader = this.#reader;
-    reader.read(value, summary === null ? value.length - CRC_BYTES : value.length);
-    const key = reader.key(value);
+    reader.read(record, summary === null ? record.length - CRC_BYTES : record.length);
+    const key = reader.key(record);
     const at = this.#keys.push(key) - 1;
     this.#mains[at] = this.main;
     this.#subs[at] = this.sub;
@@ -90,7 +95,7 @@ export class IndexBuilder {
     this.#creates[at] = reader.create || this.main;
     this.#versions[at] = tombstone ? 0 : reader.version;
     this.#sizes[at] = summary?.size ?? stored.length - CRC_BYTES;
-    const lease = tombstone ? 0n : reader.lease(value);
+    const lease = tombstone ? 0n : reader.lease(record);
     if (lease !== 0n) this.leases.set(key, lease);
     else if (this.leases.size > 0) this.leases.delete(key);
     if (at === CHUNK_RECORDS - 1) this.index();
@@ -103,7 +108,7 @@ export class IndexBuilder {
   index(): void {
     const keys = this.#keys;
     this.#keys = [];
-    for (const at of ordered(keys)) {
+    for (const at of indexesInKeyOrder(keys)) {
       const key = keys[at] as Key;
       const main = this.#mains[at] as number;
       const sub = this.#subs[at] as number;
@@ -120,7 +125,7 @@ export class IndexBuilder {
 }
 
 /** The positions of `keys`, sorted by key. Equal keys stay in their order. */
-function ordered(keys: readonly Key[]): Uint32Array {
+function indexesInKeyOrder(keys: readonly Key[]): Uint32Array {
   const places = new Uint32Array(keys.length);
   for (let at = 0; at < places.length; at++) places[at] = at;
   return places.sort((a, b) => {

@@ -97,14 +97,14 @@ export class WriteTxn {
     const record = core.buffer.beginPut(Bucket.keys, putKey, recordSize(fields, value));
     writeRecord(record, fields, value);
     core.buffer.finishPut();
-    // The index's methods that end in `Last` apply to the change that was just added to it.
+    // `sizeLast`, `cacheLast`, and `uncacheLast` apply to the change that was just added to the index.
     core.index.sizeLast(record.length);
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, record.length - bytesBefore);
     // The index does not cache a record whose value goes to a value file, since the page cache already caches those files.
     const goesToValueFile = value.length >= LARGE_VALUE_BYTES && core.backend.values.usesValueFiles;
     if (goesToValueFile) core.index.uncacheLast();
     else core.index.cacheLast(record);
-    this.#changed(
+    this.#addChange(
       new StoredChange({ key, main, sub }, record, previous, this.#core.buffer.appliedIndex),
     );
     return previous;
@@ -124,7 +124,7 @@ export class WriteTxn {
     }
     const keys: Key[] = [];
     const limit = Math.min(keysMax, SLICE_KEYS_MAX);
-    const finished = this.#core.index.visit(key, end, (leaf, from, to) => {
+    const hasVisitedAll = this.#core.index.visit(key, end, (leaf, from, to) => {
       for (let slot = from; slot < to; slot++) {
         if (!leaf.isLive(slot)) continue;
         if (keys.length >= limit) return false;
@@ -138,7 +138,7 @@ export class WriteTxn {
       deleted.push(version);
     }
     const last = keys[keys.length - 1];
-    return { deleted, next: finished || last === undefined ? null : successor(last) };
+    return { deleted, next: hasVisitedAll || last === undefined ? null : successor(last) };
   }
 
   /** Ends the write and returns the revision of the store, which has advanced only if something changed. */
@@ -158,7 +158,7 @@ export class WriteTxn {
     const previous = core.index.tombstone(key, main, sub);
     if (previous === null) return null;
     for (const tracker of core.sizeTrackers) tracker.onWrite(key, -bytesBefore);
-    this.#changed(
+    this.#addChange(
       new StoredChange({ key, main, sub }, null, previous, this.#core.buffer.appliedIndex),
     );
     writeRevisionKey(tombstoneKey, main, sub);
@@ -177,7 +177,8 @@ export class WriteTxn {
     return sizeTrackers.length === 0 ? 0 : (index.sizeOf(key) ?? 0);
   }
 
-  #changed(change: StoredChange): void {
+  /** Keeps the change for watchers, and for readers until it is in LevelDB. The head is the position of the newest change. */
+  #addChange(change: StoredChange): void {
     this.#changes.push(change);
     this.#core.pending.push(change);
     this.#core.headMain = change.main;

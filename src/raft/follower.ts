@@ -21,10 +21,12 @@ export function tickElection(core: Core): void {
   campaign(core, isTransfer);
 }
 
+/** Handles the leader's entries. A `quiet` message has none, and gets a reply only if it is rejected. */
 export function onAppend(core: Core, message: AppendMessage): void {
   const { log } = core;
   const { previousIndex, entries, from, quiet } = message;
-  // An outdated message: the committed entries match the log of every later leader.
+  // The message begins before this member's commit index, so it is outdated. Committed entries match the log of every later
+  // leader, so they can be acknowledged without a comparison.
   if (previousIndex < log.committed) {
     if (!quiet) acknowledge(core, from, log.committed);
     return;
@@ -35,6 +37,7 @@ export function onAppend(core: Core, message: AppendMessage): void {
     if (!quiet) acknowledge(core, from, last);
     return;
   }
+  // The logs differ at `previousIndex`. The hint tells the leader the last entry at which they may still agree.
   const hint = log.findConflict(Math.min(previousIndex, log.last) as Index, message.previousTerm);
   core.sendAfterSync.push({
     kind: "appendReply",
@@ -51,13 +54,13 @@ export function onAppend(core: Core, message: AppendMessage): void {
 export function onHeartbeat(core: Core, message: HeartbeatMessage): void {
   // A suspended member runs on an empty or older disk, and may lack entries that it has acknowledged. A leader that does not know
   // that yet still relies on them. So a suspended member accepts the commit index only if its own entry at that index is from the
-  // leader's term.
+  // leader's term, which proves that its log matches the leader's up to there.
   if (!isSuspended(core, core.id) || core.log.matches(message.commit, core.term))
     core.log.commitTo(message.commit);
   // The reply echoes the heartbeat's context, which confirms the leader's reads up to that number. All heartbeats since the last
   // Ready get one reply. It has the highest context, since the network may reorder heartbeats.
-  const repeated = core.heartbeatFrom === message.from;
-  core.heartbeatContext = repeated
+  const isReplyPending = core.heartbeatFrom === message.from;
+  core.heartbeatContext = isReplyPending
     ? Math.max(core.heartbeatContext, message.context)
     : message.context;
   core.heartbeatFrom = message.from;
@@ -66,7 +69,7 @@ export function onHeartbeat(core: Core, message: HeartbeatMessage): void {
 
 /**
  * Handles the offer of a snapshot, whose data is already durable beside the store. The snapshot is installed with the next Ready,
- * or not at all.
+ * or not at all. The message's `mark` has the index, term, and membership as of the snapshot's last entry.
  */
 export function onSnapshot(core: Core, message: SnapshotMessage): void {
   const { log } = core;

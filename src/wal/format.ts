@@ -1,6 +1,9 @@
 /**
  * The format of the WAL files. It may change only by adding a version. All integers are little-endian.
  *
+ * The log is stored in files called segments. Each segment has a consecutive number, its generation. Files are reused under a new
+ * generation, so a file may end with old bytes.
+ *
  * A segment file `<generation, 16 hex digits>.wal` is a run of batches, each at a multiple of 4096 bytes:
  *
  *   | batch | pad | batch | batch | pad | ... | zeros, or bytes of an older generation |
@@ -11,7 +14,7 @@
  *    0 u32 crc              CRC-32 of bytes [4, 88 + length)
  *    4 u32 magic            "QWAL"
  *    8 u16 version          1
- *   10 u16 flags            1: opens its segment; 2: the log restarts empty at first
+ *   10 u16 flags            1: the batch opens its segment; 2: all earlier entries are dropped, and the log restarts at `first`
  *   12 u32 length           of the payload
  *   16 u64 salt             random, chosen for each log: data of a client cannot be mistaken for a batch
  *   24 u32 generation       of the file; bytes of another generation are not data
@@ -20,7 +23,7 @@
  *   40 u32 previousCrc      the previous batch's crc
  *   44 u32 count            of entries
  *   48 u64 first            index of the first entry; with no entries, that of the next one
- *   56 u64 previousTerm     term of entry first - 1
+ *   56 u64 previousTerm     term of the entry `first - 1`
  *   64 u64 term   \
  *   72 u64 vote    >        the hard state once this batch is durable
  *   80 u64 commit /
@@ -82,11 +85,11 @@ export interface BatchSummary {
   readonly count: number;
   /** Where terms change within the batch. */
   readonly runs: readonly TermRun[];
-  /** The log restarts empty after first - 1. */
+  /** Whether all earlier entries are dropped, so that the log restarts at `first`. */
   readonly reset: boolean;
 }
 
-/** Rounds up to whole blocks. */
+/** Rounds a size in bytes up to a multiple of `BLOCK`. The result is in bytes too. */
 export function toBlocks(size: number): number {
   return Math.ceil(size / BLOCK) * BLOCK;
 }

@@ -20,8 +20,8 @@ import type * as Messages from "./go-json.ts";
 import { Input } from "./input.ts";
 import { drawTable } from "../base/table.ts";
 
-interface Declaration<Own extends FlagTable, Usage extends string, Args> extends Command<
-  Own,
+interface Declaration<OwnFlags extends FlagTable, Usage extends string, Args> extends Command<
+  OwnFlags,
   Usage
 > {
   /**
@@ -30,14 +30,14 @@ interface Declaration<Own extends FlagTable, Usage extends string, Args> extends
    */
   readonly formats?:
     | readonly Format[]
-    | ((line: Line<Own & typeof GLOBAL_FLAGS>) => readonly Format[] | undefined);
+    | ((line: Line<OwnFlags & typeof GLOBAL_FLAGS>) => readonly Format[] | undefined);
   /**
    * What a signal does. By default it ends the process at once. With `cleansUp`, the process first waits for `run` to finish.
    * With `completes`, a signal is the normal way to end the command, and `run` decides the exit code.
    */
   readonly atSignal?: "cleansUp" | "completes";
   /** Runs the command, and resolves with the exit code. No result means 0. */
-  readonly run: (ctl: Context<Own>, args: Args) => Promise<number | void> | void;
+  readonly run: (ctl: Context<OwnFlags>, args: Args) => Promise<number | void> | void;
 }
 
 export type CtlCommand = Declaration<FlagTable, string, readonly string[]> & {
@@ -50,12 +50,12 @@ export type CtlCommand = Declaration<FlagTable, string, readonly string[]> & {
  * extra arguments, or has several messages for them.
  */
 export function command<
-  Own extends FlagTable = NoFlags,
+  OwnFlags extends FlagTable = NoFlags,
   Usage extends string = "",
   Misuse extends string = never,
 >(
   declaration: Declaration<
-    Own,
+    OwnFlags,
     Usage,
     // With `misuse`, the arguments are a tuple that matches `usage`. Without it, they are a list of any length.
     [Misuse] extends [never] ? readonly string[] : Operands<Usage>
@@ -81,9 +81,9 @@ export interface Shown {
   readonly protobuf?: () => Uint8Array;
 }
 
-/** What a running command works with. `Own` is the table of its own flags, which it may read in addition to the global flags. */
-export class Context<Own extends FlagTable = NoFlags> {
-  readonly flags: FlagValues<Own> & Globals;
+/** What a running command works with. It may read the flags in `OwnFlags` in addition to the global flags. */
+export class Context<OwnFlags extends FlagTable = NoFlags> {
+  readonly flags: FlagValues<OwnFlags> & Globals;
   readonly args: readonly string[];
   readonly argsBeforeDashes: number | null;
   readonly isSet: (name: keyof Globals) => boolean;
@@ -94,10 +94,11 @@ export class Context<Own extends FlagTable = NoFlags> {
   readonly format: Format;
   readonly isHex: boolean;
   readonly #clients: Client[] = [];
-  readonly #formats: readonly Format[] | undefined;
-  #messages: typeof Messages | undefined;
-  #endpoints: Promise<string[]> | null = null;
-  #shared: Promise<Client> | null = null;
+  readonly #declaredFormats: readonly Format[] | undefined;
+  /** Loaded only for the formats json and protobuf. */
+  #messageEncoders: typeof Messages | undefined;
+  #discoveredEndpoints: Promise<string[]> | null = null;
+  #sharedClient: Promise<Client> | null = null;
   #password: Promise<string> | null = null;
 
   /** Creates the context of a command. Rejects if the flags ask for an output format that is not among `formats`. */
@@ -110,12 +111,12 @@ export class Context<Own extends FlagTable = NoFlags> {
     const context = new Context<FlagTable>(line, io, allowed);
     // go-json.ts imports the descriptions of all messages, the largest module that a command loads. Only these formats need it.
     if (context.format === "json" || context.format === "protobuf")
-      context.#messages = await import("./go-json.ts");
+      context.#messageEncoders = await import("./go-json.ts");
     return context;
   }
 
   private constructor(line: FullLine, io: CommandIo, formats: readonly Format[] | undefined) {
-    this.flags = line.flags as FlagValues<Own> & Globals;
+    this.flags = line.flags as FlagValues<OwnFlags> & Globals;
     this.args = line.args;
     this.argsBeforeDashes = line.argsBeforeDashes;
     this.isSet = line.isSet;
@@ -124,7 +125,7 @@ export class Context<Own extends FlagTable = NoFlags> {
     this.input = new Input(io);
     this.format = formatOf(line.flags);
     this.isHex = line.flags.hex;
-    this.#formats = formats;
+    this.#declaredFormats = formats;
     if (formats?.includes(this.format) === false)
       throw new CtlError(Exit.badFeature, `${this.format} not supported as output format`);
   }
@@ -132,14 +133,16 @@ export class Context<Own extends FlagTable = NoFlags> {
   /** Returns the endpoints that --discovery-srv finds, or else those of --endpoints. */
   async endpoints(): Promise<string[]> {
     if (this.flags["discovery-srv"] === "") return this.flags.endpoints;
-    this.#endpoints ??= import("./discover.ts").then((module) => module.discoverEndpoints(this));
-    return await unlessAborted(this.#endpoints, this.io.signal);
+    this.#discoveredEndpoints ??= import("./discover.ts").then((module) =>
+      module.discoverEndpoints(this),
+    );
+    return await unlessAborted(this.#discoveredEndpoints, this.io.signal);
   }
 
   /** Returns the client that connects to all endpoints. It is created at the first call. */
   client(): Promise<Client> {
-    this.#shared ??= this.endpoints().then((endpoints) => this.clientOf(endpoints));
-    return this.#shared;
+    this.#sharedClient ??= this.endpoints().then((endpoints) => this.clientOf(endpoints));
+    return this.#sharedClient;
   }
 
   async clientOf(endpoints: readonly string[]): Promise<Client> {
@@ -166,7 +169,7 @@ export class Context<Own extends FlagTable = NoFlags> {
    */
   show(shown: Shown): void {
     const formats = FORMATS.filter((format) => this.#printer(shown, format) !== undefined);
-    const declared = FORMATS.filter((format) => this.#formats?.includes(format));
+    const declared = FORMATS.filter((format) => this.#declaredFormats?.includes(format));
     assert(formats.join() === declared.join(), "a command declares the formats of its result");
     this.print(assertDefined(this.#printer(shown, this.format), "the format was checked")());
   }
@@ -183,9 +186,11 @@ export class Context<Own extends FlagTable = NoFlags> {
     return this.#password;
   }
 
+  /** Returns a function that renders the result in `format`, or undefined if the result does not have that format. */
   #printer(shown: Shown, format: Format): (() => Output) | undefined {
     const { message, table, json } = shown;
-    const messages = (): typeof Messages => assertDefined(this.#messages, "open has loaded them");
+    const messages = (): typeof Messages =>
+      assertDefined(this.#messageEncoders, "open has loaded them");
     switch (format) {
       case "simple":
         return shown.simple;

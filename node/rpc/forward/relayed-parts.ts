@@ -1,13 +1,19 @@
-/** Passes a large reply of a peer on to the client part by part, so that it is never in memory as a whole. */
+/**
+ * Passes a peer's large reply to a forwarded call on to the client part by part, so that it is never in memory as a whole.
+ *
+ * forwarder.ts calls `add` with each part that arrives on the relay, which is the stream from the peer. The gRPC server calls
+ * `next` whenever the client can take a part, and resets the client's stream if it gets null. The relay is paused while parts
+ * wait for the client.
+ */
 import type { ReplySource } from "../../../src/grpc/service.ts";
 import type { Relay } from "../../peer/relay.ts";
 
 export class RelayedParts implements ReplySource {
   readonly #relay: Relay;
-  readonly #parts: Uint8Array[] = [];
+  readonly #queuedParts: Uint8Array[] = [];
   #missingBytes: number;
   /** Null unless the client waits for the next part. */
-  #waiting: ((part: Uint8Array | null) => void) | null = null;
+  #resolveNext: ((part: Uint8Array | null) => void) | null = null;
   #isGivenUp = false;
 
   constructor(relay: Relay, size: number) {
@@ -19,8 +25,8 @@ export class RelayedParts implements ReplySource {
     this.#missingBytes -= part.length;
     if (this.#missingBytes < 0) return this.giveUp();
     if (this.#missingBytes === 0) this.#relay.close();
-    if (this.#answer(part)) return;
-    this.#parts.push(part);
+    if (this.#passToWaitingClient(part)) return;
+    this.#queuedParts.push(part);
     this.#relay.pause();
   }
 
@@ -28,14 +34,14 @@ export class RelayedParts implements ReplySource {
   giveUp(): void {
     this.#isGivenUp = true;
     this.#relay.close();
-    this.#answer(null);
+    this.#passToWaitingClient(null);
   }
 
   next(): Uint8Array | null | Promise<Uint8Array | null> {
     if (this.#isGivenUp) return null;
-    const part = this.#parts.shift();
+    const part = this.#queuedParts.shift();
     if (part !== undefined) return part;
-    const arriving = new Promise<Uint8Array | null>((resolve) => (this.#waiting = resolve));
+    const arriving = new Promise<Uint8Array | null>((resolve) => (this.#resolveNext = resolve));
     this.#relay.resume();
     return arriving;
   }
@@ -48,10 +54,10 @@ export class RelayedParts implements ReplySource {
   }
 
   /** Passes the part to the client if the client is waiting, and returns whether it was. */
-  #answer(part: Uint8Array | null): boolean {
-    const waiting = this.#waiting;
-    this.#waiting = null;
-    waiting?.(part);
-    return waiting !== null;
+  #passToWaitingClient(part: Uint8Array | null): boolean {
+    const resolve = this.#resolveNext;
+    this.#resolveNext = null;
+    resolve?.(part);
+    return resolve !== null;
   }
 }

@@ -52,7 +52,7 @@ const PROOF_KEPT_SECONDS = 15 * 24 * HOUR_SECONDS;
 export interface ArchiveInput {
   readonly cluster: QuorateCluster;
   readonly spec: DefaultedArchiveSpec;
-  /** The store. */
+  /** The bucket or volume that holds the archive. */
   readonly place: BackupStorage;
   /** How to connect to the members. */
   readonly source: SourceCluster;
@@ -65,7 +65,7 @@ export interface ArchiveInput {
 }
 
 /** Returns the flags that locate an archive. Each cluster has its own folder in `path`. */
-function placeArguments(path: string, cluster: string): string[] {
+function locationArguments(path: string, cluster: string): string[] {
   return [`--path=${path}`, `--cluster=${cluster}`];
 }
 
@@ -73,10 +73,10 @@ function placeArguments(path: string, cluster: string): string[] {
 export function attachArchivedState({ archive }: ArchivedState): readonly Attached[] {
   const { path, cluster, clusterId, keys, at } = archive;
   const flags = { "cluster-id": clusterId, "to-time": at?.time, "to-revision": at?.revision };
-  const moment = Object.entries(flags).flatMap(([name, value]) =>
+  const selectionFlags = Object.entries(flags).flatMap(([name, value]) =>
     value === undefined ? [] : [`--${name}=${value}`],
   );
-  return attachArchive(path, cluster, keys, moment);
+  return attachArchive(path, cluster, keys, selectionFlags);
 }
 
 /**
@@ -89,7 +89,7 @@ export function attachArchive(
   keys: string | null,
   flags: readonly string[] = [],
 ): readonly Attached[] {
-  return [attachKeys(keys), { ...NOTHING, args: [...placeArguments(path, cluster), ...flags] }];
+  return [attachKeys(keys), { ...NOTHING, args: [...locationArguments(path, cluster), ...flags] }];
 }
 
 function attachKeys(secretName: string | null): Attached {
@@ -109,11 +109,14 @@ export function archivePath(path: string | undefined, namespace: string): string
 
 function commonArguments({ cluster, spec, source }: ArchiveInput): string[] {
   const { name, namespace = "" } = cluster.metadata;
-  return [...placeArguments(archivePath(spec.path, namespace), name), ...connectionTo(source).args];
+  return [
+    ...locationArguments(archivePath(spec.path, namespace), name),
+    ...connectionTo(source).args,
+  ];
 }
 
 /** Returns what both the archiver and a proof need: the store, the encryption keys, and the credentials for the members. */
-function attachedTo({ spec, place, source }: ArchiveInput): Attached[] {
+function commonAttachments({ spec, place, source }: ArchiveInput): Attached[] {
   const readOnly = false;
   return [
     attachStorage(place, readOnly),
@@ -127,7 +130,8 @@ export function archiveSelector(cluster: string): Record<string, string> {
   return { [ARCHIVE_LABEL]: cluster, [COMPONENT_LABEL]: "archive" };
 }
 
-function seconds(text: string): string {
+/** Converts a duration such as "2m" to "120s". */
+function durationInSeconds(text: string): string {
   return `${durationMs(text) / 1000}s`;
 }
 
@@ -135,14 +139,14 @@ function seconds(text: string): string {
 export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObject {
   const { cluster, spec, template } = input;
   const { name } = cluster.metadata;
-  const attached = attachedTo(input);
+  const attached = commonAttachments(input);
   const args = [
     "archive",
     "run",
     ...commonArguments(input),
-    `--interval=${seconds(spec.interval)}`,
-    `--base-every=${seconds(spec.baseEvery)}`,
-    `--window=${seconds(spec.window)}`,
+    `--interval=${durationInSeconds(spec.interval)}`,
+    `--base-every=${durationInSeconds(spec.baseEvery)}`,
+    `--window=${durationInSeconds(spec.window)}`,
     `--port=${ARCHIVE_PORT}`,
   ];
   const pod = buildPod({ ...input, attached, memoryLimit: MEMORY_LIMIT }, args);
@@ -162,15 +166,16 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
       },
     ],
   };
-  // Merges the cluster's `jobTemplate` into the pod, without letting it change the listed fields of the container. The template
-  // may set `activeDeadlineSeconds` for Jobs, which a Deployment's pods must not have.
+  // Merges the cluster's `jobTemplate` into the pod. `TRANSFER` lists the container's fields that a template cannot change in a
+  // Job, and the archiver protects two more. `activeDeadlineSeconds` is dropped: the template may set it for Jobs, but a
+  // Deployment's pods must not have it.
   const { activeDeadlineSeconds: _, ...podSpec } = overlaySpec(archiverPod, template, {
     ...TRANSFER,
     fields: [...TRANSFER.fields, "ports", "livenessProbe"],
   });
   const labels = transferLabels(archiveSelector(name), attached);
   const annotations = { [SECRETS_ANNOTATION]: input.secrets };
-  return owned(cluster, DEPLOYMENT, {
+  return buildOwnedObject(cluster, DEPLOYMENT, {
     replicas,
     // Two archivers at once would do no harm, but their volume may admit only one pod.
     strategy: { type: "Recreate" },
@@ -181,7 +186,7 @@ export function buildArchive(input: ArchiveInput, replicas: 0 | 1): AppliedObjec
 }
 
 export function buildArchivePolicy(cluster: QuorateCluster): AppliedObject {
-  return owned(cluster, NETWORK_POLICY, {
+  return buildOwnedObject(cluster, NETWORK_POLICY, {
     podSelector: { matchLabels: archiveSelector(cluster.metadata.name) },
     policyTypes: ["Ingress"],
     ingress: [{ ports: [tcp(ARCHIVE_PORT)] }],
@@ -196,29 +201,37 @@ export function buildArchiveMonitor(
   const relabelings = [{ targetLabel: "quorate_io_cluster", replacement: name }];
   const endpoint = { port: PORT_NAME, path: "/metrics", interval: "30s", relabelings };
   const selector = { matchLabels: archiveSelector(name) };
-  return owned(cluster, POD_MONITOR, { selector, podMetricsEndpoints: [endpoint] }, labels);
+  return buildOwnedObject(
+    cluster,
+    POD_MONITOR,
+    { selector, podMetricsEndpoints: [endpoint] },
+    labels,
+  );
 }
 
 /**
  * Builds an object of the archive that the cluster owns. The object does not get the cluster label, because the cluster
  * controller deletes unknown objects with that label.
  */
-function owned(
+function buildOwnedObject(
   cluster: QuorateCluster,
   resource: Resource,
   spec: object,
-  added: Readonly<Record<string, string>> = {},
+  extraLabels: Readonly<Record<string, string>> = {},
 ): AppliedObject {
   const { name, namespace = "" } = cluster.metadata;
   const { labels, annotations } = inheritedFrom(cluster.spec.inheritedMetadata);
-  const own = { "app.kubernetes.io/managed-by": "quorate-operator", [ARCHIVE_LABEL]: name };
+  const operatorLabels = {
+    "app.kubernetes.io/managed-by": "quorate-operator",
+    [ARCHIVE_LABEL]: name,
+  };
   const object = {
     apiVersion: apiVersion(resource),
     kind: resource.kind,
     metadata: {
       name: archiveName(name),
       namespace,
-      labels: { ...labels, ...added, ...own },
+      labels: { ...labels, ...extraLabels, ...operatorLabels },
       ...(Object.keys(annotations).length === 0 ? {} : { annotations }),
       ownerReferences: [ownerOf(cluster)],
     },
@@ -264,7 +277,7 @@ export function buildProof(input: ArchiveInput): Job {
     keptSeconds: PROOF_KEPT_SECONDS,
     program: "archive",
     args: ["prove", ...commonArguments(input)],
-    attached: [...attachedTo(input), workDir],
+    attached: [...commonAttachments(input), workDir],
   });
 }
 
@@ -277,6 +290,6 @@ function limitsDisk({ spec }: JobTemplateSpec): boolean {
     readonly name?: string;
     readonly resources?: { readonly limits?: Readonly<Record<string, unknown>> };
   }[];
-  const own = containers.find(({ name }) => name === TRANSFER.name);
-  return own?.resources?.limits?.["ephemeral-storage"] !== undefined;
+  const transferContainer = containers.find(({ name }) => name === TRANSFER.name);
+  return transferContainer?.resources?.limits?.["ephemeral-storage"] !== undefined;
 }

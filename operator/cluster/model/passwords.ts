@@ -1,6 +1,7 @@
 /**
  * Reads passwords from Secrets. Users often create a Secret from a file, so the value may include bytes that an editor or `echo`
- * added. Releases differ in which of those bytes they remove, so one Secret can mean several passwords.
+ * added. Releases differ in which of those bytes they remove, so one Secret can mean several passwords. For example, the
+ * value "secret\n" now sets the password "secret", but an earlier release may have set it with the line break.
  *
  * The operator saves the passwords that root may have in a Secret of its own, so that it can still log in after the user's Secret
  * has changed.
@@ -24,11 +25,11 @@ export interface GivenPassword {
  * kept: earlier releases set the value verbatim, and applications log in with that.
  */
 export function givenPassword(secret: Secret | undefined, inUse: readonly string[]): GivenPassword {
-  const [kept] = savedAmong(secret, inUse);
-  if (kept !== undefined) return { password: kept, problem: null };
+  const [passwordInUse] = savedAmong(secret, inUse);
+  if (passwordInUse !== undefined) return { password: passwordInUse, problem: null };
   try {
     const where = `the key "password" of the Secret ${secret?.metadata.name ?? ""}`;
-    return { password: decodePassword(where, bytesOf(secret)) || null, problem: null };
+    return { password: decodePassword(where, passwordBytes(secret)) || null, problem: null };
   } catch (thrown) {
     return { password: null, problem: QuorateError.from(thrown).message };
   }
@@ -36,7 +37,7 @@ export function givenPassword(secret: Secret | undefined, inUse: readonly string
 
 /** Returns the passwords that any release may have derived from this Secret, the most likely first. */
 export function passwordsIn(secret: Secret | undefined): readonly string[] {
-  return possiblePasswords(bytesOf(secret)).filter((each) => each !== "");
+  return possiblePasswords(passwordBytes(secret)).filter((each) => each !== "");
 }
 
 /** Returns the passwords of `passwordsIn` that are also in `saved`. */
@@ -49,10 +50,10 @@ export function savedAmong(
 
 /** Returns the password exactly as it is stored. For Secrets that the operator wrote. */
 export function verbatimPassword(secret: Secret): string | null {
-  return bytesOf(secret).toString() || null;
+  return passwordBytes(secret).toString() || null;
 }
 
-function bytesOf(secret: Secret | undefined): Buffer {
+function passwordBytes(secret: Secret | undefined): Buffer {
   return Buffer.from(secret?.data?.["password"] ?? "", "base64");
 }
 
@@ -78,6 +79,7 @@ export function rootPasswords(
   return [...new Set([...savedPasswords(secrets, cluster), ...given])];
 }
 
+/** Returns the passwords in the operator's own Secret. The list is empty if that Secret is missing or cannot be parsed. */
 export function savedPasswords(
   secrets: ReadonlyMap<string, Secret>,
   cluster: string,

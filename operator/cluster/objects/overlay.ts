@@ -1,6 +1,7 @@
 /**
  * Merges `spec.podTemplate`, `spec.jobTemplate` and the specs of Services into what the operator builds. The user's fields win,
- * except those that the operator depends on.
+ * except those that the operator depends on, which are protected. Throughout this file, `own` is what the operator has built, and
+ * `given` is what the user has written.
  */
 import type { JobTemplateSpec, PodTemplateSpec } from "../../api/gen/types.ts";
 import { CLUSTER_LABEL, CONTAINER } from "../model/names.ts";
@@ -47,7 +48,8 @@ const MEMBER: OwnContainer = {
   // The StatefulSet controller adds it for the claim.
   volumes: ["data"],
 };
-const PROTECTED_PREFIX =
+/** The keys of the labels and annotations that a template cannot set. */
+const PROTECTED_METADATA_KEY =
   /^(quorate\.io\/|app\.kubernetes\.io\/(name|instance|managed-by|component)$)/;
 
 type Entries = Readonly<Record<string, string>>;
@@ -58,98 +60,100 @@ export function overlayMetadata(
 ): { labels: Record<string, string>; annotations: Record<string, string> } {
   const given = template?.metadata;
   return {
-    labels: { ...unprotected(given?.labels), ...own.labels },
-    annotations: { ...unprotected(given?.annotations), ...own.annotations },
+    labels: { ...withoutProtectedKeys(given?.labels), ...own.labels },
+    annotations: { ...withoutProtectedKeys(given?.annotations), ...own.annotations },
   };
 }
 
-function unprotected(entries: Entries | undefined): Entries {
+function withoutProtectedKeys(entries: Entries | undefined): Entries {
   return Object.fromEntries(
     Object.entries(entries ?? {}).filter(
-      ([key]) => !PROTECTED_PREFIX.test(key) && key !== CLUSTER_LABEL,
+      ([key]) => !PROTECTED_METADATA_KEY.test(key) && key !== CLUSTER_LABEL,
     ),
   );
 }
 
+/**
+ * Merges a template into the spec of a pod. The template may add volumes and containers. It cannot change the fields in
+ * `PROTECTED_SPEC`, the operator's volumes, or the protected parts of `container`.
+ */
 export function overlaySpec(
   own: Fields,
   template: PodTemplateSpec | JobTemplateSpec | undefined,
   container: OwnContainer = MEMBER,
 ): Fields {
   const given: Fields = template?.spec ?? {};
-  const allowed = Object.fromEntries(
+  const allowed: Record<string, unknown> = Object.fromEntries(
     Object.entries(given).filter(([key]) => !PROTECTED_SPEC.includes(key)),
   );
-  const volumes = new Set([...named(own["volumes"], "name"), ...container.volumes]);
-  return merge(own, {
-    ...allowed,
-    ...(allowed["volumes"] === undefined
-      ? {}
-      : { volumes: listOf(allowed["volumes"]).filter(({ name }) => !volumes.has(name)) }),
-    ...(allowed["containers"] === undefined
-      ? {}
-      : {
-          containers: listOf(allowed["containers"]).map((each) =>
-            withoutProtectedFields(each, own, container),
-          ),
-        }),
-  });
+  const ownVolumes = new Set([...valuesIn(own["volumes"], "name"), ...container.volumes]);
+  if (allowed["volumes"] !== undefined)
+    allowed["volumes"] = listOf(allowed["volumes"]).filter(({ name }) => !ownVolumes.has(name));
+  if (allowed["containers"] !== undefined)
+    allowed["containers"] = listOf(allowed["containers"]).map((each) =>
+      withoutProtectedFields(each, own, container),
+    );
+  return merge(own, allowed);
 }
 
-/** The user's version of the operator's container, without protected fields. */
+/**
+ * If `given` is the user's version of the operator's container, removes its protected fields, and the mounts and variables that
+ * the operator sets itself. Returns any other container unchanged.
+ */
 function withoutProtectedFields(
-  container: Fields,
-  own: Fields,
+  given: Fields,
+  ownSpec: Fields,
   { name, fields }: OwnContainer,
 ): Fields {
-  if (container["name"] !== name) return container;
-  const mine = listOf(own["containers"]).find((each) => each["name"] === name) ?? {};
-  const mounts = named(mine["volumeMounts"], "mountPath");
-  const env = named(mine["env"], "name");
-  const allowed = Object.entries(container).filter(([key]) => !fields.includes(key));
+  if (given["name"] !== name) return given;
+  const ownContainer = listOf(ownSpec["containers"]).find((each) => each["name"] === name) ?? {};
+  const ownMounts = valuesIn(ownContainer["volumeMounts"], "mountPath");
+  const ownEnv = valuesIn(ownContainer["env"], "name");
+  const allowed = Object.entries(given).filter(([key]) => !fields.includes(key));
   return {
     name,
     ...Object.fromEntries(
       allowed.map(([key, value]) => {
         if (key === "volumeMounts")
-          return [key, listOf(value).filter(({ mountPath }) => !mounts.has(mountPath))];
-        if (key === "env") return [key, listOf(value).filter((each) => !env.has(each["name"]))];
+          return [key, listOf(value).filter(({ mountPath }) => !ownMounts.has(mountPath))];
+        if (key === "env") return [key, listOf(value).filter((each) => !ownEnv.has(each["name"]))];
         return [key, value];
       }),
     ),
   };
 }
 
-/** Merges the user's spec of a Service into the operator's. The fields in `kept` cannot be changed. */
+/** Merges the user's spec of a Service into the operator's. The fields in `protectedFields` cannot be changed. */
 export function overlayService(
   own: Fields,
   given: Fields | undefined,
-  kept: readonly string[],
+  protectedFields: readonly string[],
 ): Fields {
-  const allowed = Object.entries(given ?? {}).filter(([key]) => !kept.includes(key));
-  const mine = named(own["ports"], "name");
+  const allowed = Object.entries(given ?? {}).filter(([key]) => !protectedFields.includes(key));
+  const ownPortNames = valuesIn(own["ports"], "name");
   return merge(
     own,
     Object.fromEntries(
       allowed.map(([key, value]) => [
         key,
-        key === "ports" ? listOf(value).map((port) => withoutTarget(port, mine)) : value,
+        key === "ports" ? listOf(value).map((port) => withoutTarget(port, ownPortNames)) : value,
       ]),
     ),
   );
 }
 
 /** Removes `targetPort` if the port is one of the operator's. A user may change the number of such a port, but not its target. */
-function withoutTarget(port: Fields, own: ReadonlySet<unknown>): Fields {
+function withoutTarget(port: Fields, ownPortNames: ReadonlySet<unknown>): Fields {
   const { targetPort: _, ...rest } = port;
-  return own.has(port["name"]) ? rest : port;
+  return ownPortNames.has(port["name"]) ? rest : port;
 }
 
 export function listOf(value: unknown): readonly Fields[] {
   return Array.isArray(value) ? (value as readonly Fields[]) : [];
 }
 
-function named(list: unknown, key: string): ReadonlySet<unknown> {
+/** Returns the value that each entry of the list has under `key`, such as the names of all volumes. */
+function valuesIn(list: unknown, key: string): ReadonlySet<unknown> {
   return new Set(listOf(list).map((entry) => entry[key]));
 }
 
@@ -157,14 +161,18 @@ function isFields(value: unknown): value is Fields {
   return value !== null && typeof value === "object" && !Array.isArray(value);
 }
 
+/**
+ * Merges objects field by field, and the lists in `LIST_KEYS` entry by entry. A given null deletes the operator's field, and any
+ * other value replaces it.
+ */
 function merge(own: Fields, given: Fields): Fields {
   const merged: Record<string, unknown> = { ...own };
   for (const [key, value] of Object.entries(given)) {
-    const held = merged[key];
+    const ownValue = merged[key];
     const listKey = LIST_KEYS[key];
-    if (Array.isArray(value) && Array.isArray(held) && listKey !== undefined)
-      merged[key] = mergeLists(held, value, listKey);
-    else if (isFields(value) && isFields(held)) merged[key] = merge(held, value);
+    if (Array.isArray(value) && Array.isArray(ownValue) && listKey !== undefined)
+      merged[key] = mergeLists(ownValue, value, listKey);
+    else if (isFields(value) && isFields(ownValue)) merged[key] = merge(ownValue, value);
     else if (value === null) delete merged[key];
     else merged[key] = value;
   }
@@ -173,9 +181,9 @@ function merge(own: Fields, given: Fields): Fields {
 
 function mergeLists(own: readonly Fields[], given: readonly Fields[], key: string): Fields[] {
   const merged = own.map((entry) => {
-    const over = given.find((other) => other[key] === entry[key]);
-    return over === undefined ? entry : merge(entry, over);
+    const override = given.find((other) => other[key] === entry[key]);
+    return override === undefined ? entry : merge(entry, override);
   });
-  const known = named(own, key);
-  return [...merged, ...given.filter((entry) => !known.has(entry[key]))];
+  const ownKeys = valuesIn(own, key);
+  return [...merged, ...given.filter((entry) => !ownKeys.has(entry[key]))];
 }

@@ -17,6 +17,7 @@ export function useRoute(): Route {
   const [route, setRoute] = useState(currentRoute);
   useEffect(() => {
     const onChange = (): void => setRoute(currentRoute());
+    // The fragment may have changed between the first render and this effect.
     onChange();
     addEventListener("hashchange", onChange);
     return () => removeEventListener("hashchange", onChange);
