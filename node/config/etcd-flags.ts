@@ -1,17 +1,21 @@
 /** Flags and keys of etcd 3.5, 3.6 and 3.7 that have no effect on a Quorate member. */
 import { boolean, duration, type Flag, integer, text } from "../../src/process/flag.ts";
 
+// One flag of each type, without a default or a help text. The type decides which values are accepted.
 const [TEXT, INTEGER, DURATION] = [text(null, ""), integer(null, ""), duration(null, "")];
 const BOOLEAN: Flag<boolean | null> = { ...boolean(false, ""), default: null };
 /** A flag that needs no value, and ignores a value if it gets one. */
-const VOID: Flag = { ...BOOLEAN, read: () => null };
+const ANY_VALUE: Flag = { ...BOOLEAN, read: () => null };
 
 function ignored<const Name extends string>(flag: Flag, ...names: Name[]): Record<Name, Flag> {
   return Object.fromEntries(names.map((name) => [name, flag])) as Record<Name, Flag>;
 }
 
-/** A flag that was `--experimental-NAME` in etcd 3.5 and 3.6. */
-function graduated(flag: Flag, name: string): Record<never, Flag> {
+/**
+ * An ignored flag that was `--experimental-NAME` in etcd 3.5 and 3.6. Both names are accepted. The return type omits the name, so
+ * the flag is in `UNUSED_FLAGS`, but not in its type.
+ */
+function formerlyExperimental(flag: Flag, name: string): Record<never, Flag> {
   return { [name]: { ...flag, formerNames: [`experimental-${name}`] } };
 }
 
@@ -20,10 +24,10 @@ export const UNUSED_FLAGS = {
   // Quorate has its own storage engine, sockets and log files.
   ...ignored(TEXT, "backend-bbolt-freelist-type", "logger", "log-rotation-config-json"),
   ...ignored(INTEGER, "backend-batch-limit", "max-snapshots", "max-wals"),
-  ...graduated(INTEGER, "bootstrap-defrag-threshold-megabytes"),
+  ...formerlyExperimental(INTEGER, "bootstrap-defrag-threshold-megabytes"),
   ...ignored(DURATION, "backend-batch-interval", "raft-read-timeout", "raft-write-timeout"),
-  ...graduated(DURATION, "downgrade-check-time"),
-  ...graduated(BOOLEAN, "memory-mlock"),
+  ...formerlyExperimental(DURATION, "downgrade-check-time"),
+  ...formerlyExperimental(BOOLEAN, "memory-mlock"),
   ...ignored(BOOLEAN, "enable-log-rotation"),
   ...ignored(BOOLEAN, "socket-reuse-address"),
   // The v2 API and its proxy, which etcd 3.6 has removed.
@@ -32,10 +36,10 @@ export const UNUSED_FLAGS = {
   ...ignored(INTEGER, "proxy-failure-wait", "proxy-refresh-interval", "proxy-dial-timeout"),
   ...ignored(INTEGER, "proxy-write-timeout", "proxy-read-timeout"),
   // Flags that etcd itself has ignored since version 0.5.
-  ...ignored(VOID, "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval"),
-  ...ignored(VOID, "config", "force", "max-result-buffer", "max-retry-attempts"),
-  ...ignored(VOID, "peer-heartbeat-interval", "peer-election-timeout", "retry-interval"),
-  ...ignored(VOID, "snapshot", "v", "vv", "test.coverprofile", "test.outputdir"),
+  ...ignored(ANY_VALUE, "cluster-active-size", "cluster-remove-delay", "cluster-sync-interval"),
+  ...ignored(ANY_VALUE, "config", "force", "max-result-buffer", "max-retry-attempts"),
+  ...ignored(ANY_VALUE, "peer-heartbeat-interval", "peer-election-timeout", "retry-interval"),
+  ...ignored(ANY_VALUE, "snapshot", "v", "vv", "test.coverprofile", "test.outputdir"),
   // Discovery retries without a limit, and its client checks its connections itself.
   ...ignored(TEXT, "discovery-proxy", "discovery-fallback"),
   ...ignored(DURATION, "discovery-keepalive-time", "discovery-keepalive-timeout"),
@@ -44,7 +48,8 @@ export const UNUSED_FLAGS = {
 const WRITE_TRUSTED = ": write trusted-ca-file, which requires certificates";
 
 /**
- * Keys that configuration files for older versions of etcd have, and that etcd 3.7 ignores. Each maps to the end of its warning.
+ * Keys that configuration files for older versions of etcd have, and that etcd 3.7 ignores. Each maps to the advice that is
+ * appended to its warning, as in "debug is a key of an older etcd, and is ignored: write log-level".
  */
 export const OLDER_KEYS: ReadonlyMap<string, string> = new Map([
   ["debug", ": write log-level"],

@@ -28,10 +28,13 @@ const LAG_MS_MAX = 1_000;
 /** How many times a condition of the switch is checked before the switch is rejected. */
 const ATTEMPTS = 5;
 const COMPARE_AGAIN_MS = 500;
-/** For how long an earlier comparison that found equal data can replace one that is not possible now. */
-const EQUAL_MS_MAX = 3_600_000;
+/** If the data cannot be compared now, an earlier comparison that found it equal is accepted up to this age. */
+const LAST_EQUAL_AGE_MS_MAX = 3_600_000;
 const COMPARE_MS_MAX = 600_000;
-/** The hashes are compared again during the freeze only if the comparison before it took at most this share of `maxFreezeMs`. */
+/**
+ * The hashes are compared once before the freeze. They are compared again during the freeze only if that first comparison took at
+ * most this share of `maxFreezeMs`, for example 50 ms of 2 s.
+ */
 const HASH_SHARE_MAX = 1 / 40;
 /** How long to wait for the source to list or clear alarms. If clearing the freeze times out, the next connection clears it. */
 const ANSWER_MS_MAX = 5_000;
@@ -39,43 +42,45 @@ const ANSWER_MS_MAX = 5_000;
 const RIVAL_MS_MAX = 2_000;
 const LOOK_EVERY_MS = 50;
 
-const ETCD_GOES_ON =
+const FROZEN_ETCD_WARNING =
   "A frozen etcd still answers reads and watches with its old data, and renews leases. Those leases are kept alive here while this cluster reaches it. Stop the etcd as soon as its clients have moved.";
 
 /**
- * Runs a switch, and rejects if the switch is not possible or was given up. `equal` says when the data of both clusters was last
- * found equal; it is null if there is no such result. The switch is given up if it does not complete within `maxFreezeMs` of the
- * freeze.
+ * Runs a switch, and rejects if the switch is not possible or was given up. `lastEqual` says when the data of both clusters was
+ * last found equal; it is null if there is no such result. The switch is given up if it does not complete within `maxFreezeMs` of
+ * the freeze.
  */
 export async function switchOver(
   context: Replica,
   connection: Connection,
-  equal: { readonly unixMs: number } | null,
+  lastEqual: { readonly unixMs: number } | null,
   maxFreezeMs: number,
 ): Promise<FollowSwitchResponse> {
+  // A rival is the ID of a freeze that another standby has raised at the source.
   const rival = await findFreeze(context, connection.client, AbortSignal.timeout(ANSWER_MS_MAX));
   if (rival !== null)
     throw preconditionError(`${describeRivalFreeze(rival)}: only one cluster takes over`);
   await assertUpToDate(connection);
   const comparingAtMs = performance.now();
-  await assertEqual(connection, equal);
+  await assertEqual(connection, lastEqual);
   const comparesWhileFrozen = performance.now() - comparingAtMs <= maxFreezeMs * HASH_SHARE_MAX;
   await assertUpToDate(connection); // again, because the comparison may have taken minutes
   const id = freezeId(randomInt(2 ** 32));
   await proposeChange(context, { action: FollowAction.freeze, freezeId: id });
   const frozenAtMs = performance.now();
+  // This signal aborts the takeover when the freeze has lasted too long.
   const limit = AbortSignal.timeout(maxFreezeMs);
   try {
     await unlessAborted(limit, takeOver(context, connection, { id, comparesWhileFrozen }, limit));
   } catch (thrown) {
     // This rejects, unless the switch has completed after all.
-    await giveUp(context, connection, id, reasonOf(thrown, limit, maxFreezeMs));
+    await giveUpUnlessCompleted(context, connection, id, reasonOf(thrown, limit, maxFreezeMs));
   }
   const refusedMs = Math.ceil(performance.now() - frozenAtMs);
   const { revision } = context.machine.store;
   context.logger.info({ refusedMs, revision }, "switch completed; this cluster now accepts writes");
   const warnings =
-    context.machine.following.record.source === FollowSource.etcd ? [ETCD_GOES_ON] : [];
+    context.machine.following.record.source === FollowSource.etcd ? [FROZEN_ETCD_WARNING] : [];
   return followSwitchResponse({ refusedMs, revision, warnings });
 }
 
@@ -90,7 +95,8 @@ async function takeOver(
   await freezeSource(client, id, limit);
   await Promise.all([
     awaitOnlyFreeze(context, connection, id, limit),
-    assertSourceIsOrigin(context, connection, limit),
+    assertSourceFollowsNoCluster(context, connection, limit),
+    // Waits until this cluster has applied every write that the source has acknowledged.
     connection.reach(limit),
   ]);
   // Add the changes that the source's stream does not report: the last changes to etcd's leases.
@@ -130,7 +136,7 @@ async function awaitOnlyFreeze(
  * follow stops serving its log, so a standby that reads the log needs no check. But with --follow=etcd, a standby reads watch
  * events instead, and the source still sends those.
  */
-async function assertSourceIsOrigin(
+async function assertSourceFollowsNoCluster(
   { machine }: Replica,
   { client }: Connection,
   limit: AbortSignal,
@@ -148,7 +154,7 @@ function dataDiffersError({ reason }: { readonly reason: string }): QuorateError
  * Gives the switch up, unfreezes the source, and rejects with `reason`. Resolves instead if the switch turns out to have
  * happened.
  */
-async function giveUp(
+async function giveUpUnlessCompleted(
   context: Replica,
   { client }: Connection,
   id: bigint,
@@ -158,7 +164,7 @@ async function giveUp(
     await proposeChange(context, { action: FollowAction.thaw, freezeId: id });
   } catch (error) {
     // The proposal also fails if the entry that ends the following was committed first.
-    if (await hasHappened(context, id)) return;
+    if (await hasSwitchCompleted(context, id)) return;
     throw new QuorateError(
       "unavailable",
       `quorate: the switch was interrupted (${reason}). Unless it has already completed, the next leader of this cluster will cancel it: check the follow status`,
@@ -176,7 +182,7 @@ async function giveUp(
 }
 
 /** Whether the switch with this ID has completed. Rejects if this member cannot reach a quorum. */
-async function hasHappened(context: Replica, id: bigint): Promise<boolean> {
+async function hasSwitchCompleted(context: Replica, id: bigint): Promise<boolean> {
   await linearize(context);
   const { isActive, record } = context.machine.following;
   return !isActive && record.freezeId === id;
@@ -194,13 +200,14 @@ async function assertUpToDate(connection: Connection): Promise<void> {
 /** Rejects unless the data of both clusters is equal. If the data cannot be compared now, a recent comparison is enough. */
 async function assertEqual(
   connection: Connection,
-  equal: { readonly unixMs: number } | null,
+  lastEqual: { readonly unixMs: number } | null,
 ): Promise<void> {
-  const wasEqual = equal !== null && Date.now() - equal.unixMs < EQUAL_MS_MAX;
+  const wasRecentlyEqual =
+    lastEqual !== null && Date.now() - lastEqual.unixMs < LAST_EQUAL_AGE_MS_MAX;
   for (let attempt = 1; ; attempt++) {
     const comparison = await connection.compare(AbortSignal.timeout(COMPARE_MS_MAX));
     // "unfit" means that the clusters cannot be compared now.
-    if (comparison.kind === "equal" || (comparison.kind === "unfit" && wasEqual)) return;
+    if (comparison.kind === "equal" || (comparison.kind === "unfit" && wasRecentlyEqual)) return;
     if (comparison.kind === "different" || attempt === ATTEMPTS)
       throw preconditionError(`the data differs or could not be compared: ${comparison.reason}`);
     await sleep(COMPARE_AGAIN_MS); // a member of the source may be behind, or a compaction in progress

@@ -148,26 +148,35 @@ export function firstInQueue(prefix: Uint8Array): RangeRequest {
 
 function rangeEndOf(prefix: Uint8Array): Uint8Array {
   const end = prefixEnd(toKey(prefix));
+  // In etcd's API, a range end of one zero byte means "up to the last key".
   return end === null ? new Uint8Array(1) : fromKey(end);
 }
 
-/** Resolves once no key in the queue was created at `revision` or earlier. */
+/**
+ * Resolves once no key in the queue was created at `revision` or earlier. A waiter passes the revision just before its own key
+ * was created. It watches only its nearest predecessor, so a deletion does not wake all waiters.
+ */
 export async function awaitPredecessors(
   session: Session,
   prefix: Uint8Array,
   revision: number,
   signal: AbortSignal,
 ): Promise<void> {
-  const before = rangeRequest({
+  const newestPredecessor = rangeRequest({
     ...firstInQueue(prefix),
     sortOrder: SortOrder.descend,
     maxCreateRevision: revision,
   });
   for (;;) {
-    const { header, kvs } = await session.local.unary(session.caller, KV.range, before, signal);
-    const [last] = kvs;
-    if (last === undefined) return;
-    const watch = { key: last.key, startRevision: header?.revision ?? 0 };
+    const { header, kvs } = await session.local.unary(
+      session.caller,
+      KV.range,
+      newestPredecessor,
+      signal,
+    );
+    const [predecessor] = kvs;
+    if (predecessor === undefined) return;
+    const watch = { key: predecessor.key, startRevision: header?.revision ?? 0 };
     await watchUntil(session, watch, signal, ({ events }, consumed) => {
       consumed();
       return events.some(({ type }) => type === EventType.delete);
@@ -209,7 +218,9 @@ export function watchUntil(
     onMessage: (message) => {
       const response = decodeWatchResponse(message);
       const error = response.canceled ? cancelError(response) : null;
-      if (error === null && !visit(response, () => stream.consumed(message.length))) return;
+      const keepsWatching =
+        error === null && !visit(response, () => stream.consumed(message.length));
+      if (keepsWatching) return;
       finish();
       if (error === null) resolve();
       else reject(error);
@@ -230,6 +241,7 @@ export function watchUntil(
   return promise;
 }
 
+/** Returns the error for a canceled watch. As in etcd's client, a cancellation without a reason counts as a future revision. */
 function cancelError({ compactRevision, cancelReason }: WatchResponse): QuorateError {
   if (compactRevision !== 0) return toError(API_ERRORS.compacted);
   if (cancelReason === "") return toError(API_ERRORS.futureRevision);

@@ -12,7 +12,7 @@ import { WatchStats } from "./watch-stats.ts";
 
 /** In seconds, as in etcd's metrics of the disk. */
 const DISK_SECONDS = exponentialBounds(0.001, 2, 14);
-/** In seconds, for events that happen once per turn or batch. */
+/** In seconds, for events that happen once per batch, or per turn of the Raft loop. */
 const BATCH_SECONDS = exponentialBounds(0.0001, 2, 16);
 const BATCH_BYTES = exponentialBounds(4096, 2, 12);
 const BATCH_PROPOSALS = exponentialBounds(1, 2, 14);
@@ -32,9 +32,9 @@ export class MemberStats {
   defragmenting = 0;
   /** How late the heartbeat timer fired. */
   readonly loopDelay: Histogram = new Histogram(DISK_SECONDS);
-  /** From submitting the proposals of a turn to Raft until they are committed here. */
+  /** The time from submitting the proposals of one turn of the Raft loop to Raft until they are committed here. */
   readonly commits: Histogram = new Histogram(BATCH_SECONDS);
-  /** From requesting a read index until a quorum has confirmed it. */
+  /** The time from requesting a read index until a quorum has confirmed it. */
   readonly readIndexes: Histogram = new Histogram(BATCH_SECONDS);
   /** Proposals submitted to Raft together. */
   readonly proposalsPerTurn: Histogram = new Histogram(BATCH_PROPOSALS);
@@ -52,7 +52,7 @@ export class MemberStats {
   /** Snapshots sent to peers, and received from them. */
   readonly sent: TransferStats = new TransferStats();
   readonly received: TransferStats = new TransferStats();
-  /** The bytes of Raft messages and reports, by sender. */
+  /** The bytes of Raft messages, and of the lease and health reports that are sent with them, by sender. */
   readonly peerBytesReceived: Map<MemberId, number> = new Map();
   /**
    * Grows with each read that needs this member, whether the member serves the read or confirms the leader for its read index. A

@@ -32,24 +32,24 @@ import type { BackupResult } from "../../src/backup/transfer/result.ts";
 import { hasTrait } from "../api/operations.ts";
 import type { BackupReason } from "../api/conditions.ts";
 
-export function planBackup(facts: ObservedBackup): BackupDecision {
-  const { backup, job } = facts;
+export function planBackup(observed: ObservedBackup): BackupDecision {
+  const { backup, job } = observed;
   const spec = withBackupDefaults(backup.spec);
-  if (backup.metadata.deletionTimestamp !== undefined) return planRemoval(facts, spec);
+  if (backup.metadata.deletionTimestamp !== undefined) return planRemoval(observed, spec);
   const phase = backup.status?.phase;
-  if (phase === "Complete" || phase === "Failed") return planAfterEnd(facts);
+  if (phase === "Complete" || phase === "Failed") return planAfterEnd(observed);
   const hasFinalizer = backup.metadata.finalizers?.includes(FILE_FINALIZER) ?? false;
   // The finalizer keeps the backup until its file is deleted, so it has to be set before anything is stored.
   if (spec.deletionPolicy === "Delete" && !hasFinalizer)
     return { status: null, action: { kind: "finalizer", present: true }, afterMs: 0 };
-  if (job === null) return planStart(facts, spec);
+  if (job === null) return planStart(observed, spec);
   if (!isOwned(job.job, backup))
     return waiting(
-      facts,
+      observed,
       "JobExists",
       `the Job ${job.job.metadata.name} exists and does not belong to this backup: delete it, or choose another name for the backup`,
     );
-  return planWithJob(facts, spec, job, jobOutcome(job.job, job.pods, facts.now));
+  return planWithJob(observed, spec, job, jobOutcome(job.job, job.pods, observed.now));
 }
 
 /**
@@ -59,24 +59,29 @@ export function planBackup(facts: ObservedBackup): BackupDecision {
 function planAfterEnd({ backup, job }: ObservedBackup): BackupDecision {
   const isJobLeftRunning =
     job !== null && isOwned(job.job, backup) && !isFinished(job.job) && !isTerminating(job.job);
-  const action = isJobLeftRunning ? ({ kind: "deleteJob", job: job.job } as const) : NONE;
+  const action = isJobLeftRunning ? ({ kind: "deleteJob", job: job.job } as const) : NO_ACTION;
   return { status: null, action, afterMs: null };
 }
 
-const NONE: BackupDecision["action"] = { kind: "none" };
+const NO_ACTION: BackupDecision["action"] = { kind: "none" };
 
 /** Plans the creation of the Job. A backup that cannot begin waits, and fails once its deadline has passed. */
-function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDecision {
-  const { backup, cluster, image, now } = facts;
-  const place = storageOf(facts, spec);
-  const blocked = blockerOf(facts, spec);
-  if (blocked !== null || cluster === null || place === null) {
-    const [reason, message] = blocked ?? ["NotReady", "the cluster or the store does not exist"];
-    const created = Date.parse(backup.metadata.creationTimestamp ?? "");
-    const seconds = deadlineSecondsOf(spec);
-    return now - created > seconds * 1000
-      ? failed(facts, reason, `the backup could not begin within ${seconds} s: ${message}`)
-      : waiting(facts, reason, message);
+function planStart(observed: ObservedBackup, spec: DefaultedBackupSpec): BackupDecision {
+  const { backup, cluster, image, now } = observed;
+  const place = storageOf(observed, spec);
+  const blocker = reasonNotToBegin(observed, spec);
+  // If the cluster or the storage is missing, `blocker` normally says so already. The compiler needs the other two checks.
+  if (blocker !== null || cluster === null || place === null) {
+    const [reason, message] = blocker ?? ["NotReady", "the cluster or the store does not exist"];
+    const createdMs = Date.parse(backup.metadata.creationTimestamp ?? "");
+    const deadlineSeconds = deadlineSecondsOf(spec);
+    return now - createdMs > deadlineSeconds * 1000
+      ? failed(
+          observed,
+          reason,
+          `the backup could not begin within ${deadlineSeconds} s: ${message}`,
+        )
+      : waiting(observed, reason, message);
   }
   const template = jobTemplateOf(cluster, cluster.spec.podTemplate);
   const { tls } = withDefaults(cluster.spec);
@@ -92,15 +97,15 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
       // With ExtraNames, the members' certificates lack the host names in their URLs, so the Job must expect other names.
       serverNames:
         tls?.client.names === "ExtraNames" ? serverNamesOf(cluster.metadata, { tls }) : [],
-      members: membersOf(cluster, facts.access),
+      members: membersOf(cluster, observed.access),
       version: cluster.status?.version ?? null,
       sizeBytes: quantityOf(cluster.status?.dbSize ?? 0),
     },
     image: pulledAs(image, cluster),
     template,
-    assignsIds: facts.assignsIds,
+    assignsIds: observed.assignsIds,
   });
-  const status = statusOf(facts, {
+  const status = statusOf(observed, {
     phase: "Running",
     message: "",
     jobName: job.metadata.name,
@@ -113,11 +118,11 @@ function planStart(facts: ObservedBackup, spec: DefaultedBackupSpec): BackupDeci
 }
 
 /** Returns the reason and message why the backup cannot begin, or null if it can. */
-function blockerOf(
-  facts: ObservedBackup,
+function reasonNotToBegin(
+  observed: ObservedBackup,
   spec: DefaultedBackupSpec,
 ): [BackupReason, string] | null {
-  const { cluster, store, claim } = facts;
+  const { cluster, store, claim } = observed;
   const { storeRef, pvc } = spec.destination;
   if (storeRef !== undefined && store === null)
     return ["StoreNotFound", `there is no QuorateBackupStore ${storeRef.name}: create it`];
@@ -144,7 +149,7 @@ export function clusterBlocker(
 
 /** Plans for a backup that has a Job, according to the Job's outcome so far. */
 function planWithJob(
-  facts: ObservedBackup,
+  observed: ObservedBackup,
   spec: DefaultedBackupSpec,
   { job, pods }: ObservedJob,
   outcome: JobOutcome,
@@ -153,27 +158,27 @@ function planWithJob(
     // "held" means that an attempt has failed, but a sidecar keeps its pod running. Deleting the pod lets the Job try again.
     case "running":
     case "held": {
-      const { jobName = job.metadata.name, startedAt = timeText(facts.now) } =
-        facts.backup.status ?? {};
+      const { jobName = job.metadata.name, startedAt = timeText(observed.now) } =
+        observed.backup.status ?? {};
       const status = { phase: "Running" as const, message: outcome.note, jobName, startedAt };
       const action =
-        outcome.kind === "held" ? ({ kind: "deletePod", pod: outcome.pod } as const) : NONE;
-      return { status: statusOf(facts, status), action, afterMs: LOOK_MS };
+        outcome.kind === "held" ? ({ kind: "deletePod", pod: outcome.pod } as const) : NO_ACTION;
+      return { status: statusOf(observed, status), action, afterMs: LOOK_MS };
     }
     case "succeeded":
       return outcome.result.kind === "backup"
-        ? complete(facts, spec, outcome.result)
+        ? complete(observed, spec, outcome.result)
         : failed(
-            facts,
+            observed,
             "Failed",
             `unexpected result of the Job: ${JSON.stringify(outcome.result)}`,
           );
     case "failed": {
       // At the deadline, Kubernetes deletes the pod. Only the previous status then says what the pod was waiting for.
-      const lastStatus = pods.length === 0 ? (facts.backup.status?.message ?? "") : "";
+      const lastStatus = pods.length === 0 ? (observed.backup.status?.message ?? "") : "";
       const message =
         lastStatus === "" ? outcome.message : `${outcome.message}; last status: ${lastStatus}`;
-      return failed(facts, outcome.reason, message);
+      return failed(observed, outcome.reason, message);
     }
     default:
       // The outcome is "lost": the Job succeeded, but its result is gone with its pod. The next reconcile creates a new Job,
@@ -183,11 +188,11 @@ function planWithJob(
 }
 
 function complete(
-  facts: ObservedBackup,
+  observed: ObservedBackup,
   spec: DefaultedBackupSpec,
   result: BackupResult,
 ): BackupDecision {
-  const status = statusOf(facts, {
+  const status = statusOf(observed, {
     phase: "Complete",
     message: "",
     member: result.member,
@@ -200,9 +205,9 @@ function complete(
     uri: uriOf(spec, result.uri),
     authEnabled: result.authEnabled,
     verified: result.verified,
-    completedAt: timeText(facts.now),
+    completedAt: timeText(observed.now),
   });
-  return { status, action: NONE, afterMs: null };
+  return { status, action: NO_ACTION, afterMs: null };
 }
 
 /** Returns the URI for the status. A file on a claim is shown as `pvc://CLAIM/PATH` instead of the Job's mount path. */
@@ -211,14 +216,14 @@ function uriOf({ destination }: DefaultedBackupSpec, uri: string): string {
   return uri.replace(`file://${CLAIM_ROOT}/`, `pvc://${destination.pvc.claimName}/`);
 }
 
-function failed(facts: ObservedBackup, reason: BackupReason, message: string): BackupDecision {
-  const changes = { phase: "Failed" as const, message, completedAt: timeText(facts.now) };
-  return { status: statusOf(facts, changes, reason), action: NONE, afterMs: null };
+function failed(observed: ObservedBackup, reason: BackupReason, message: string): BackupDecision {
+  const changes = { phase: "Failed" as const, message, completedAt: timeText(observed.now) };
+  return { status: statusOf(observed, changes, reason), action: NO_ACTION, afterMs: null };
 }
 
-function waiting(facts: ObservedBackup, reason: BackupReason, message: string): BackupDecision {
-  const status = statusOf(facts, { phase: "Pending", message }, reason);
-  return { status, action: NONE, afterMs: LOOK_MS };
+function waiting(observed: ObservedBackup, reason: BackupReason, message: string): BackupDecision {
+  const status = statusOf(observed, { phase: "Pending", message }, reason);
+  return { status, action: NO_ACTION, afterMs: LOOK_MS };
 }
 
 /**
@@ -233,10 +238,10 @@ function membersOf(
     return [...access.schemes]
       .toSorted(([a], [b]) => a.localeCompare(b, "en", { numeric: true }))
       .map(([pod, scheme]) => ({ pod, scheme }));
-  const reported = (status?.members ?? []).map(({ name }) => name);
-  const specified = Array.from({ length: spec.replicas ?? 3 }, (_, at) =>
-    podName(metadata.name, at),
+  const reportedPods = (status?.members ?? []).map(({ name }) => name);
+  const specifiedPods = Array.from({ length: spec.replicas ?? 3 }, (_, ordinal) =>
+    podName(metadata.name, ordinal),
   );
   const scheme = spec.unsafe?.plaintext === true ? "http" : "https";
-  return (reported.length > 0 ? reported : specified).map((pod) => ({ pod, scheme }));
+  return (reportedPods.length > 0 ? reportedPods : specifiedPods).map((pod) => ({ pod, scheme }));
 }

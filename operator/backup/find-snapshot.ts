@@ -37,32 +37,37 @@ export async function findSnapshot(
   namespace: string,
   source: RestoreSource,
 ): Promise<FoundSnapshot> {
-  if (source.backupRef !== undefined) return await ofBackup(kube, namespace, source.backupRef.name);
+  if (source.backupRef !== undefined)
+    return await findInBackup(kube, namespace, source.backupRef.name);
   if (source.store !== undefined) {
     const { storeRef, key, sha256 = null } = source.store;
     const found = await findStore(kube, { namespace, name: storeRef.name });
-    return fileIn(found, trimmed(key), sha256, AUTH_UNKNOWN);
+    return snapshotFileIn(found, withoutExtraSlashes(key), sha256, AUTH_UNKNOWN);
   }
   if (source.pvc !== undefined) {
     const { claimName, path, sha256 = null } = source.pvc;
     const found = await findClaim(kube, { namespace, name: claimName });
-    return fileIn(found, trimmed(path), sha256, AUTH_UNKNOWN);
+    return snapshotFileIn(found, withoutExtraSlashes(path), sha256, AUTH_UNKNOWN);
   }
   if (source.volumeSnapshot !== undefined)
-    return await ofVolume(kube, { namespace, name: source.volumeSnapshot.name });
-  if (source.archive !== undefined) return await inArchive(kube, namespace, source.archive);
+    return await findVolumeSnapshot(kube, { namespace, name: source.volumeSnapshot.name });
+  if (source.archive !== undefined) return await findInArchive(kube, namespace, source.archive);
   return { kind: "refused", reason: "NoSource", message: "the restore does not specify a source" };
 }
 
 /** Removes leading, trailing and repeated slashes. */
-function trimmed(key: string): string {
+function withoutExtraSlashes(key: string): string {
   return key
     .split("/")
     .filter((part) => part !== "")
     .join("/");
 }
 
-async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise<FoundSnapshot> {
+async function findInBackup(
+  kube: KubeApi,
+  namespace: string,
+  name: string,
+): Promise<FoundSnapshot> {
   const backup = await kube.get<QuorateBackup>(QUORATE_BACKUP, { namespace, name });
   if (backup === null)
     return {
@@ -90,15 +95,16 @@ async function ofBackup(kube: KubeApi, namespace: string, name: string): Promise
       };
   }
   const spec = withBackupDefaults(backup.spec);
+  // The operator gives a backup's VolumeSnapshot the name of the backup.
   if (spec.destination.volumeSnapshot !== undefined)
-    return await ofVolume(kube, { namespace, name });
+    return await findVolumeSnapshot(kube, { namespace, name });
   const { storeRef, pvc } = spec.destination;
   const sha256 = status?.sha256 ?? null;
-  const auth = status?.authEnabled ?? null;
+  const authEnabled = status?.authEnabled ?? null;
   const found = await (pvc === undefined
     ? findStore(kube, { namespace, name: storeRef?.name ?? "" })
     : findClaim(kube, { namespace, name: pvc.claimName }));
-  return fileIn(found, storedKey(backup), sha256, auth);
+  return snapshotFileIn(found, storedKey(backup), sha256, authEnabled);
 }
 
 /** The key of a backup's snapshot in its store, or the path on its claim. */
@@ -108,7 +114,7 @@ export function storedKey(backup: QuorateBackup): string {
   return snapshotKey(folder, spec.compression);
 }
 
-async function ofVolume(kube: KubeApi, ref: ObjectRef): Promise<FoundSnapshot> {
+async function findVolumeSnapshot(kube: KubeApi, ref: ObjectRef): Promise<FoundSnapshot> {
   const missing = (reason: WaitReason, message: string): FoundSnapshot => ({
     kind: "missing",
     reason,
@@ -126,7 +132,7 @@ async function ofVolume(kube: KubeApi, ref: ObjectRef): Promise<FoundSnapshot> {
   return { kind: "volume", copy: { name: ref.name, bytes: restoreBytes(snapshot) } };
 }
 
-async function inArchive(
+async function findInArchive(
   kube: KubeApi,
   namespace: string,
   { storeRef, pvc, path, cluster = "", clusterID, encryptionKeySecretRef, at }: ArchivedMoment,
@@ -146,7 +152,8 @@ async function inArchive(
   return { kind: "found", origin: { place: found.place, archive } };
 }
 
-function fileIn(
+/** Returns the location of the file `key` in a bucket or on a claim. If that place is missing, passes the reason on. */
+function snapshotFileIn(
   found: FoundPlace,
   key: string,
   sha256: string | null,

@@ -1,6 +1,7 @@
 /**
- * `npm run generate`: writes the chart's copies of other files, the reference and the install manifest. Tests check that they are
- * up to date. helm renders the manifest only if the templates have changed, or with `--helm` (`npm run generate -- --helm`).
+ * Part of `npm run generate`. Writes the files that the Helm chart copies from elsewhere, the reference page of the custom
+ * resources, and the install manifest. Tests check that they are up to date. helm renders the manifest only if the templates have
+ * changed, or with `--helm` (`npm run generate -- --helm`).
  */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
@@ -21,8 +22,11 @@ for (const [path, text] of files) {
   mkdirSync(dirname(join(root, path)), { recursive: true });
   writeFileSync(join(root, path), text);
 }
-const refreshed = process.argv.includes("--helm") ? null : refreshedManifest(root);
-writeFileSync(join(root, INSTALL_PATH), refreshed ?? installManifest(root, renderChart()));
+const manifestWithoutHelm = process.argv.includes("--helm") ? null : refreshedManifest(root);
+writeFileSync(
+  join(root, INSTALL_PATH),
+  manifestWithoutHelm ?? installManifest(root, renderChart()),
+);
 
 function renderChart(): string {
   const { status, stdout, stderr, error } = spawnSync("helm", templateArguments(root), {

@@ -44,17 +44,23 @@ function follows({ status }: QuorateCluster): boolean {
  */
 async function setFollowed(session: Session, name: string, to: string): Promise<void> {
   if (to === name) throw usageError(`${name} cannot follow itself: specify the other cluster`);
+  // Throws if the other cluster does not exist.
   await clusterOf(session, to);
-  const others = { endpoints: null, tlsSecretRef: null, serverName: null, userSecretRef: null };
-  const follow = { etcd: null, cluster: { clusterRef: { name: to }, ...others } };
+  const clearedFields = {
+    endpoints: null,
+    tlsSecretRef: null,
+    serverName: null,
+    userSecretRef: null,
+  };
+  const follow = { etcd: null, cluster: { clusterRef: { name: to }, ...clearedFields } };
   await session.api.mergePatch(QUORATE_CLUSTER, refOf(session, name), { spec: { follow } });
 }
 
 async function awaitFollowing(session: Session, name: string, timeoutMs: number): Promise<void> {
   const { time, signal } = session;
-  const end = time.now() + timeoutMs;
+  const deadlineMs = time.now() + timeoutMs;
   let printed = "";
-  while (time.now() < end && !signal.aborted) {
+  while (time.now() < deadlineMs && !signal.aborted) {
     const cluster = await changedCluster(session, name);
     if (follows(cluster)) return;
     const { message = "" } = findCondition(cluster.status?.conditions, "Ready") ?? {};

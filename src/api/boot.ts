@@ -55,7 +55,7 @@ export interface BootFile {
 export type BootPhase =
   /** The disk is empty, and there is no unused ticket. */
   | "AwaitingTicket"
-  /** The data on the disk do not belong to the cluster any more. The member serves nothing; `reason` says why. */
+  /** The data on the disk no longer belongs to the cluster. The member serves nothing; `reason` says why. */
   | "Fenced"
   /** The member opens its data, or is rebuilt from its peers. */
   | "Starting"
@@ -149,7 +149,7 @@ export function parsePodUrl(url: string): PodUrl | null {
 
 /**
  * `SUSPENDED` and `OTHER_HISTORY` are the two reasons why a running member serves no data, as shown in `/boot` and in its status.
- * Other releases compare these texts, so they must not change.
+ * Other releases recognize these states by the exact text (see `isSidelined`), so the texts must not change.
  */
 export const SUSPENDED =
   "this member's disk lacks data that it had before, so its vote is suspended. It catches up and serves again once every voter is running. If the wrong disk is mounted, restart the member on the right one";

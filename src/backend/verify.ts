@@ -8,8 +8,8 @@ import { checkRecord, corruption } from "./record.ts";
 import { emptyTotals, STATE_KEY, totalsOf, BUCKETS } from "./state.ts";
 import { countRow } from "./values/summary.ts";
 
-/** The records that are checked in one step, a slice. They take about 2 ms. */
-const ROWS_A_SLICE = 512;
+/** The number of records that are checked in one step, which is called a slice. A slice takes about 2 ms. */
+const RECORDS_PER_SLICE = 512;
 
 /**
  * Checks the records of a view. Yields the size of each slice after it was checked, so that the caller sets the speed. The caller
@@ -18,16 +18,17 @@ const ROWS_A_SLICE = 512;
  */
 export async function* verifyRecords(sealed: SealedView): AsyncGenerator<number, void> {
   const counted = emptyTotals();
+  // Iterates over all keys. For a record whose value is in a value file, this returns a summary and does not read the file.
   const rows = sealed.view.iterate(new Uint8Array(0), null, { summaries: true });
   try {
     for (;;) {
-      const slice = await rows.next(ROWS_A_SLICE);
+      const slice = await rows.next(RECORDS_PER_SLICE);
       if (slice.length === 0) break;
       let bytes = 0;
       for (const [recordKey, value] of slice) {
         bytes += recordKey.length + value.length;
-        if (isState(recordKey)) checkRecord(recordKey, value);
-        else countRow(totalsAt(counted, recordKey), recordKey, value);
+        if (isTotalsRecord(recordKey)) checkRecord(recordKey, value);
+        else countRow(bucketTotalsFor(counted, recordKey), recordKey, value);
       }
       yield bytes;
     }
@@ -43,11 +44,12 @@ export async function* verifyRecords(sealed: SealedView): AsyncGenerator<number,
 }
 
 /** Whether this is the record that holds the totals. That record is not counted in them. */
-function isState(recordKey: Uint8Array): boolean {
+function isTotalsRecord(recordKey: Uint8Array): boolean {
   return recordKey[0] === Bucket.meta && Buffer.compare(recordKey.subarray(1), STATE_KEY) === 0;
 }
 
-function totalsAt(
+/** Returns the running totals of the record's bucket. The first byte of a record's key is the number of its bucket. */
+function bucketTotalsFor(
   counted: ReturnType<typeof emptyTotals>,
   recordKey: Uint8Array,
 ): ReturnType<typeof totalsOf> {

@@ -20,7 +20,7 @@ export const PAGE_BYTES = 4096;
 export const PAGE_HEAD_BYTES = 16;
 export const ELEMENT_BYTES = 16;
 export const BUCKET_BYTES = 16;
-/** bbolt accepts no longer keys. */
+/** The size of the longest key that bbolt accepts. */
 export const KEY_BYTES_MAX = 32768;
 export const BUCKET_FLAG = 1;
 
@@ -29,7 +29,8 @@ export const PageFlags = { branch: 0x01, leaf: 0x02, meta: 0x04, freelist: 0x10 
 const MAGIC = 0xed0cdaed;
 const VERSION = 2;
 const META_BYTES = 64;
-const CHECKED_BYTES = 56;
+/** A meta's checksum covers this many bytes, and is stored right after them. */
+const CHECKSUMMED_BYTES = 56;
 const NO_FREELIST = 0xffff_ffff_ffff_ffffn;
 const PAGE_BYTES_MIN = 512;
 const PAGE_BYTES_MAX = 65536;
@@ -58,7 +59,7 @@ export function encodeMetaPage(meta: Meta): Buffer {
   else writeU64(page, meta.freelist, at + 32);
   writeU64(page, meta.pageCount, at + 40);
   writeU64(page, meta.transaction, at + 48);
-  page.writeBigUInt64LE(fnv1a(page.subarray(at, at + CHECKED_BYTES)), at + CHECKED_BYTES);
+  page.writeBigUInt64LE(fnv1a(page.subarray(at, at + CHECKSUMMED_BYTES)), at + CHECKSUMMED_BYTES);
   return page;
 }
 
@@ -67,10 +68,11 @@ export function decodeMeta(page: Buffer): Meta | null {
   if (page.length < PAGE_HEAD_BYTES + META_BYTES) return null;
   const meta = page.subarray(PAGE_HEAD_BYTES, PAGE_HEAD_BYTES + META_BYTES);
   if (meta.readUInt32LE(0) !== MAGIC || meta.readUInt32LE(4) !== VERSION) return null;
-  if (meta.readBigUInt64LE(CHECKED_BYTES) !== fnv1a(meta.subarray(0, CHECKED_BYTES))) return null;
+  if (meta.readBigUInt64LE(CHECKSUMMED_BYTES) !== fnv1a(meta.subarray(0, CHECKSUMMED_BYTES)))
+    return null;
   const pageBytes = meta.readUInt32LE(8);
-  const isPower = (pageBytes & (pageBytes - 1)) === 0;
-  if (pageBytes < PAGE_BYTES_MIN || pageBytes > PAGE_BYTES_MAX || !isPower) return null;
+  const isPowerOfTwo = (pageBytes & (pageBytes - 1)) === 0;
+  if (pageBytes < PAGE_BYTES_MIN || pageBytes > PAGE_BYTES_MAX || !isPowerOfTwo) return null;
   return {
     pageBytes,
     root: readU64(meta, 16),

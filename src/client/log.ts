@@ -60,7 +60,7 @@ export interface LogBatch {
   readonly firstIndex: number;
   /** In order and without gaps, from one batch to the next. */
   readonly entries: readonly LogRecord[];
-  /** A timestamp: when the member had applied the last entry of the batch. Null for most batches. */
+  /** Says when the member had applied the last entry of the batch. Null for most batches. */
   readonly mark: LogMark | null;
 }
 
@@ -111,7 +111,7 @@ export class Log {
     check("options", options, LOG_READ_OPTIONS);
     const deadline = this.#calls.deadline({ signal: options.signal });
     let lastError: ClientError | null = null;
-    let rejections = 0;
+    let tokenRejections = 0;
     for (let round = 0; ; round++) {
       deadline.check(lastError);
       try {
@@ -119,9 +119,9 @@ export class Log {
       } catch (thrown) {
         lastError = toClientError(thrown);
         const needsLogin = this.#calls.hasCredentials && isTokenRejected(lastError.message);
-        if (needsLogin) rejections++;
+        if (needsLogin) tokenRejections++;
         const mayRetry = needsLogin
-          ? rejections <= REJECTIONS_MAX
+          ? tokenRejections <= REJECTIONS_MAX
           : isStreamRetryable(lastError.code);
         if (!mayRetry) throw lastError;
         await deadline.wait(retryPauseMs(round));
@@ -136,17 +136,17 @@ export class Log {
   async #open(options: LogReadOptions): Promise<LogReader> {
     try {
       return await LogReader.open(this.#calls, options);
-    } catch (gone) {
-      if (!(gone instanceof LogGoneError) || options.endpoint !== undefined) throw gone;
+    } catch (error) {
+      if (!(error instanceof LogGoneError) || options.endpoint !== undefined) throw error;
       for (const endpoint of this.#calls.endpoints.names) {
         options.signal?.throwIfAborted();
-        if (endpoint === gone.endpoint) continue;
+        if (endpoint === error.endpoint) continue;
         const reader = await LogReader.open(this.#calls, { ...options, endpoint }).catch(
           () => null,
         );
         if (reader !== null) return reader;
       }
-      throw gone;
+      throw error;
     }
   }
 }
@@ -164,14 +164,14 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   readonly #queue: LogBatch[] = [];
   #stream: OpenStream<LogRequest> | null = null;
   /** Resolved when a batch is in the queue, or when the reader has ended. */
-  #waiting: Deferred<void> | null = null;
+  #nextEvent: Deferred<void> | null = null;
   #end: End | null = null;
   #removeAbortListener: () => void = () => {};
-  #acknowledged = 0;
-  #acknowledgedAtMs = Number.NEGATIVE_INFINITY;
+  #acknowledgedIndex = 0;
+  #ackSentAtMs = Number.NEGATIVE_INFINITY;
   #ackTimer: NodeJS.Timeout | null = null;
-  /** When `#keepElsewhere` last asked the other members. */
-  #keptAtMs = Number.NEGATIVE_INFINITY;
+  /** When `#askOthersToKeep` last asked the other members. */
+  #askedOthersAtMs = Number.NEGATIVE_INFINITY;
   #pings: Pings | null = null;
   #clusterId = 0n;
   #version = "";
@@ -202,14 +202,15 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
     if (signal !== undefined)
       reader.#removeAbortListener = onAborted(signal, () => reader.#abort(signal.reason));
     await reader.#begun.promise;
-    reader.#acknowledged = reader.#firstIndex - 1;
-    reader.#keepElsewhere();
+    reader.#acknowledgedIndex = reader.#firstIndex - 1;
+    reader.#askOthersToKeep();
     return reader;
   }
 
   private constructor(calls: Calls, name: string) {
     this.#calls = calls;
     this.#name = name;
+    // Avoids an unhandled rejection if the reader ends before `open` awaits this promise.
     this.#begun.promise.catch(() => {});
   }
 
@@ -262,8 +263,8 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
           if (this.#end.error !== null) throw this.#end.error;
           return;
         } else {
-          this.#waiting ??= deferred();
-          await this.#waiting.promise;
+          this.#nextEvent ??= deferred();
+          await this.#nextEvent.promise;
         }
       }
     } finally {
@@ -278,9 +279,9 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
    */
   ack(index: number): void {
     check("index", index, INTEGER);
-    if (index < this.#acknowledged || this.#end !== null) return;
-    this.#acknowledged = Number(index);
-    const waitMs = this.#acknowledgedAtMs + ACK_INTERVAL_MS - performance.now();
+    if (index < this.#acknowledgedIndex || this.#end !== null) return;
+    this.#acknowledgedIndex = Number(index);
+    const waitMs = this.#ackSentAtMs + ACK_INTERVAL_MS - performance.now();
     if (waitMs <= 0) this.#sendAck();
     else this.#ackTimer ??= setTimeout(() => this.#sendAck(), waitMs).unref();
   }
@@ -330,24 +331,24 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   #sendAck(): void {
     if (this.#ackTimer !== null) clearTimeout(this.#ackTimer);
     this.#ackTimer = null;
-    this.#acknowledgedAtMs = performance.now();
-    this.#send({ kind: "ack", value: { index: this.#acknowledged } });
-    this.#keepElsewhere();
+    this.#ackSentAtMs = performance.now();
+    this.#send({ kind: "ack", value: { index: this.#acknowledgedIndex } });
+    this.#askOthersToKeep();
   }
 
   /** Asks the other members to keep the unacknowledged entries too, in case the reader's member fails. */
-  #keepElsewhere(): void {
+  #askOthersToKeep(): void {
     const now = performance.now();
-    if (this.#name === "" || now - this.#keptAtMs < KEEP_INTERVAL_MS) return;
-    this.#keptAtMs = now;
+    if (this.#name === "" || now - this.#askedOthersAtMs < KEEP_INTERVAL_MS) return;
+    this.#askedOthersAtMs = now;
     const request = logOpen({
       reader: this.#name,
       clusterId: this.#clusterId,
-      fromIndex: this.#acknowledged + 1,
+      fromIndex: this.#acknowledgedIndex + 1,
       keepOnly: true,
     });
     for (const endpoint of this.#calls.endpoints.names)
-      if (endpoint !== this.endpoint) void keepAt(this.#calls, endpoint, request);
+      if (endpoint !== this.endpoint) void askToKeep(this.#calls, endpoint, request);
   }
 
   #send(kind: LogRequest["kind"]): void {
@@ -378,8 +379,8 @@ export class LogReader implements AsyncIterable<LogBatch>, AsyncDisposable {
   }
 
   #wake(): void {
-    this.#waiting?.resolve();
-    this.#waiting = null;
+    this.#nextEvent?.resolve();
+    this.#nextEvent = null;
   }
 }
 
@@ -389,8 +390,9 @@ class Pings {
   readonly #endpoint: string;
   #stream: Promise<OpenStream<LogRequest>> | null = null;
   /** The unanswered pings, by their number. */
-  readonly #waiting = new Map<number, Deferred<number>>();
+  readonly #unanswered = new Map<number, Deferred<number>>();
   #lastNumber = 0;
+  /** The highest revision that an answer has reported, and the member's time in the latest answer. */
   revision = 0;
   unixMs = 0;
 
@@ -402,7 +404,7 @@ class Pings {
   async send(): Promise<number> {
     const number = ++this.#lastNumber;
     const pong = deferred<number>();
-    this.#waiting.set(number, pong);
+    this.#unanswered.set(number, pong);
     const request: LogRequest = { kind: { kind: "ping", value: { number } } };
     if (this.#stream === null) {
       this.#stream = this.#open(request);
@@ -415,8 +417,8 @@ class Pings {
   close(reason: unknown): void {
     this.#stream?.then((stream) => stream.cancel()).catch(() => {});
     this.#stream = null;
-    for (const pong of this.#waiting.values()) pong.reject(reason);
-    this.#waiting.clear();
+    for (const pong of this.#unanswered.values()) pong.reject(reason);
+    this.#unanswered.clear();
   }
 
   #open(first: LogRequest): Promise<OpenStream<LogRequest>> {
@@ -425,8 +427,8 @@ class Pings {
         if (kind?.kind !== "pong") return;
         this.revision = Math.max(this.revision, kind.value.revision);
         this.unixMs = kind.value.unixMs;
-        this.#waiting.get(kind.value.number)?.resolve(kind.value.index);
-        this.#waiting.delete(kind.value.number);
+        this.#unanswered.get(kind.value.number)?.resolve(kind.value.index);
+        this.#unanswered.delete(kind.value.number);
       },
       onEnd: (error: ClientError | null) => this.close(error ?? endedBy(this.#endpoint)),
     };
@@ -440,14 +442,14 @@ function endedBy(endpoint: string): ClientError {
 }
 
 /** Asks a member to keep entries for the reader. Never rejects: a member that cannot be reached is asked again later. */
-async function keepAt(calls: Calls, endpoint: string, request: LogOpen): Promise<void> {
-  const over = deferred<void>();
+async function askToKeep(calls: Calls, endpoint: string, request: LogOpen): Promise<void> {
+  const ended = deferred<void>();
   try {
     const first: LogRequest = { kind: { kind: "open", value: request } };
-    const handlers = { onMessage: () => {}, onEnd: () => over.resolve() };
+    const handlers = { onMessage: () => {}, onEnd: () => ended.resolve() };
     const stream = await calls.stream(LogService.read, first, "read", handlers, { endpoint });
     const timer = setTimeout(() => stream.cancel(), KEEP_INTERVAL_MS).unref();
-    await over.promise;
+    await ended.promise;
     clearTimeout(timer);
   } catch {
     // The reader continues at its own member.

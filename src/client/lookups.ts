@@ -26,6 +26,7 @@ interface Caller<Answer> {
 
 export class SharedLookups<Answer> {
   readonly #lookUp: (name: string) => Promise<Answer>;
+  /** The names that are being looked up, each with the callers that wait for the answer. */
   readonly #running = new Map<string, Set<Caller<Answer>>>();
   /** The last answer for each name, the oldest first. */
   readonly #answers = new Map<string, Answer>();
@@ -37,7 +38,7 @@ export class SharedLookups<Answer> {
   }
 
   async get(name: string): Promise<Answer> {
-    const callers = this.#running.get(name) ?? this.#begin(name);
+    const callers = this.#running.get(name) ?? this.#beginLookup(name);
     const waitMs = this.#answers.has(name) ? REFRESH_MS_MAX : LOOKUP_MS_MAX;
     let timer: NodeJS.Timeout | undefined;
     try {
@@ -59,11 +60,11 @@ export class SharedLookups<Answer> {
   }
 
   faultOf(name: string): LookupFault | null {
-    const isAwaited = this.#running.has(name) && !this.#answers.has(name);
-    return this.#faults.get(name) ?? (isAwaited ? "dnsFailing" : null);
+    const awaitsFirstAnswer = this.#running.has(name) && !this.#answers.has(name);
+    return this.#faults.get(name) ?? (awaitsFirstAnswer ? "dnsFailing" : null);
   }
 
-  #begin(name: string): Set<Caller<Answer>> {
+  #beginLookup(name: string): Set<Caller<Answer>> {
     const callers = new Set<Caller<Answer>>();
     this.#running.set(name, callers);
     this.#lookUp(name).then(
@@ -85,6 +86,7 @@ export class SharedLookups<Answer> {
   }
 }
 
+/** Stores a value as the newest entry of the map, and drops the oldest entry if there are more than `NAMES_MAX`. */
 function remember<Value>(values: Map<string, Value>, name: string, value: Value): void {
   values.delete(name);
   values.set(name, value);

@@ -1,4 +1,7 @@
-/** A sliding window over messages that are not yet acknowledged. Each has the index of its last entry and a size in bytes. */
+/**
+ * A sliding window over messages that are not yet acknowledged. Each has the index of its last entry and a size in bytes. The
+ * leader has one for each peer, to limit the appends in flight. The log has one to limit the entries that are being applied.
+ */
 import { assert } from "../base/assert.ts";
 import type { Index } from "./types.ts";
 
@@ -61,13 +64,13 @@ export class Inflights {
   }
 
   #grow(): void {
-    const old = this.#indexes.length;
+    const oldLength = this.#indexes.length;
     const indexes: number[] = [];
     const sizes: number[] = [];
-    for (let at = 0; at < old * 2; at++) {
-      const from = (this.#start + at) & (old - 1);
-      indexes.push(at < old ? (this.#indexes[from] ?? 0) : 0);
-      sizes.push(at < old ? (this.#sizes[from] ?? 0) : 0);
+    for (let at = 0; at < oldLength * 2; at++) {
+      const from = (this.#start + at) & (oldLength - 1);
+      indexes.push(at < oldLength ? (this.#indexes[from] ?? 0) : 0);
+      sizes.push(at < oldLength ? (this.#sizes[from] ?? 0) : 0);
     }
     this.#indexes = indexes;
     this.#sizes = sizes;

@@ -6,11 +6,13 @@ import type { SoftState } from "./ready.ts";
 import { NO_MEMBER } from "./types.ts";
 import type { Index, MemberId, Membership, Term } from "./types.ts";
 
+/** What the leader knows about replication to one other member. */
 export interface PeerStatus {
   readonly id: MemberId;
   readonly match: Index;
   readonly next: Index;
   readonly state: ProgressState;
+  /** Whether the leader is holding back entries until the peer answers a probe, an append, or a snapshot. */
   readonly paused: boolean;
   readonly recentlyActive: boolean;
   readonly isLearner: boolean;
@@ -28,10 +30,12 @@ export interface RaftStatus {
   readonly leader: MemberId;
   readonly commit: Index;
   readonly applied: Index;
+  /** The last index that is on this member's disk. */
   readonly persisted: Index;
   readonly firstIndex: Index;
   readonly lastIndex: Index;
   readonly membership: Membership;
+  /** Members that have forgotten data. They count toward a quorum only if all voters agree. */
   readonly suspended: ReadonlySet<MemberId>;
   readonly transferTarget: MemberId | null;
   /** The other members, voters first. Empty unless leader. */

@@ -1,4 +1,4 @@
-/** The frame around the pages: navigation, the cluster's health, the theme, and the keyboard's shortcuts. */
+/** The frame around the console's pages: navigation, the cluster's health, the theme, and the keyboard shortcuts. */
 import type { VNode } from "preact";
 import { useEffect, useErrorBoundary, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Icon } from "./base/icon.tsx";
@@ -24,8 +24,10 @@ const THEMES = ["system", "light", "dark"] as const;
 
 export function App(): VNode {
   const route = useRoute();
-  // The pulse has the members' status and the doctor's findings. Only the cluster page lets the user choose the findings' period.
-  const pulse = usePulse(PERIOD_MS[chosen(PERIOD, route.page === "cluster" ? route.query : {})]);
+  // Only the cluster page lets the user choose, in the URL, how far back the doctor looks. The other pages use the default.
+  const period = chosen(PERIOD, route.page === "cluster" ? route.query : {});
+  // The pulse has the members' status and the doctor's findings.
+  const pulse = usePulse(PERIOD_MS[period]);
   const health = healthOf(pulse);
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
@@ -51,17 +53,17 @@ export function App(): VNode {
           Quorate
         </a>
         <nav aria-label="Pages">
-          {PAGES.map((page, at) => (
+          {PAGES.map((page, index) => (
             <a
               key={page}
               href={linkTo(page)}
               aria-current={page === route.page && "page"}
-              aria-keyshortcuts={`${at + 1}`}
+              aria-keyshortcuts={`${index + 1}`}
             >
               <Icon name={page} />
               {TITLES[page]}
               {page === "cluster" && <FindingCount pulse={pulse} />}
-              <kbd aria-hidden="true">{at + 1}</kbd>
+              <kbd aria-hidden="true">{index + 1}</kbd>
             </a>
           ))}
         </nav>
@@ -79,6 +81,7 @@ export function App(): VNode {
   );
 }
 
+/** Shows the current page, or a message if the browser is not logged in or the page has thrown an error. */
 function Content({ route, pulse }: { readonly route: Route; readonly pulse: Pulse }): VNode {
   const [thrown] = useErrorBoundary(reportError) as [unknown, unknown];
   if (pulse.overview.error?.status === 401) {
@@ -128,6 +131,7 @@ function ThemeButton(): VNode {
   );
 }
 
+/** Handles the keyboard shortcuts: a digit opens the page with that number, and "/" focuses the search field. */
 function onShortcut(event: KeyboardEvent): void {
   const { key, target, altKey, ctrlKey, metaKey } = event;
   if (altKey || ctrlKey || metaKey || target instanceof HTMLInputElement) return;

@@ -24,6 +24,10 @@ export function isQuantity(expression: string): string {
   return `isQuantity(string(${expression}))`;
 }
 
+/**
+ * Returns the CEL rules for a size with a minimum. The second rule accepts a value that is not a quantity, so that such a value
+ * gets only the error of the first rule. The rules for durations in this file follow the same pattern.
+ */
 function sizeRules(atLeast: string, why: string): readonly Rule[] {
   return [
     {
@@ -239,7 +243,7 @@ const extraArgs: ReturnType<typeof map> = map(
   },
 );
 
-const MILLISECONDS = "getMilliseconds()";
+const CEL_TO_MILLISECONDS = "getMilliseconds()";
 
 export const server: ObjectNode = object(
   "ServerSpec",
@@ -267,7 +271,7 @@ export const server: ObjectNode = object(
       {
         rule:
           `!${isDuration("self.heartbeatInterval")} || !${isDuration("self.electionTimeout")} || ` +
-          `duration(self.electionTimeout).${MILLISECONDS} >= 5 * duration(self.heartbeatInterval).${MILLISECONDS}`,
+          `duration(self.electionTimeout).${CEL_TO_MILLISECONDS} >= 5 * duration(self.heartbeatInterval).${CEL_TO_MILLISECONDS}`,
         message:
           "electionTimeout must be at least five times heartbeatInterval: raise it, or lower heartbeatInterval",
         fieldPath: ".electionTimeout",

@@ -8,6 +8,7 @@ import { ACCESS_MODES } from "./cluster-server.ts";
 import { FOLLOW_STATUS } from "./follow.ts";
 import { conditions, observedGeneration } from "./shared.ts";
 
+// Length limits for strings: a 64-bit ID in hexadecimal, a message, and a name or another short value.
 const HEX = { maxLength: 16 } as const;
 const TEXT = { maxLength: 32768 } as const;
 const WORD = { maxLength: 253 } as const;
@@ -18,7 +19,7 @@ const CONDITION_NAMES = Object.entries(CLUSTER_CONDITIONS).map(([type, row]) =>
 );
 
 /** The phases that members report. This is a record so that the compiler notices a missing phase. */
-const REPORTED: Readonly<Record<BootPhase, true>> = {
+const REPORTED_PHASES: Readonly<Record<BootPhase, true>> = {
   AwaitingTicket: true,
   Fenced: true,
   Starting: true,
@@ -67,7 +68,7 @@ const member: ObjectNode = object("MemberStatus", "A pod and its member.", {
   ),
   phase: choice(
     "Phase of the member. Pending: it has not started. AwaitingTicket: its volume is empty, and it waits for the operator's permission to join. Starting: it is loading its data. Running: it is part of the cluster. Fenced: it serves nothing, because its data no longer belongs to the cluster or because of kubectl quorate fence. Unreachable: it does not respond. Terminating: its pod is being deleted.",
-    ["Pending", ...Object.keys(REPORTED), "Unreachable", "Terminating"],
+    ["Pending", ...Object.keys(REPORTED_PHASES), "Unreachable", "Terminating"],
     { required: true },
   ),
   ready: boolean("Whether the member's pod is ready.", { required: true }),

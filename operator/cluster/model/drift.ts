@@ -30,7 +30,7 @@ export function belongsTo(object: KubeObject, cluster: KubeObject, label?: strin
   return isOwned(object, cluster) || isOrphanOf(object, cluster, label);
 }
 
-/** Adds a digest of the object as an annotation. */
+/** Adds a digest of the object as an annotation. On the live object, it later shows which version the operator applied last. */
 export function stamped<T extends KubeObject>(object: T): T {
   const { metadata } = object;
   const annotations = { ...metadata.annotations, [APPLIED_ANNOTATION]: digestOf(object) };
@@ -63,14 +63,14 @@ export function changedField(desired: KubeObject, live: KubeObject): string | nu
  * The fields of a StatefulSet that are not compared. The API server may store the templates in another notation, and scaling is a
  * separate action.
  */
-const UNCOMPARED: readonly string[] = [
+const UNCOMPARED_PATHS: readonly string[] = [
   ".spec.template",
   ".spec.volumeClaimTemplates",
   ".spec.replicas",
 ];
 
 /** The lists of a dual-stack Service that Kubernetes completes, by adding the other IP family. */
-const COMPLETED = ["ipFamilies", "clusterIPs"] as const;
+const DUAL_STACK_LISTS = ["ipFamilies", "clusterIPs"] as const;
 
 /** Returns the path of the first value in `desired` that is different in `live`, or null if there is none. */
 function firstDifference(
@@ -79,18 +79,19 @@ function firstDifference(
   path: string,
   isService: boolean,
 ): string | null {
-  if (UNCOMPARED.includes(path) || desired === undefined) return null;
+  if (UNCOMPARED_PATHS.includes(path) || desired === undefined) return null;
   if (isService && path.startsWith(".spec.") && isUnset(desired, live)) return null;
   if (desired === null || typeof desired !== "object") return live === desired ? null : path;
+  // An empty object or list in `desired` matches a field that `live` omits.
   if (live === null || typeof live !== "object")
     return live === undefined && Object.keys(desired).length === 0 ? null : path;
   // A live object may have more fields than `desired`, but a live list must have the same length, unless Kubernetes extends it.
-  if (Array.isArray(desired) && !COMPLETED.some((name) => path === `.spec.${name}`)) {
+  if (Array.isArray(desired) && !DUAL_STACK_LISTS.some((name) => path === `.spec.${name}`)) {
     if (!Array.isArray(live) || live.length !== desired.length) return path;
   }
-  const held = live as Readonly<Record<string, unknown>>;
+  const liveFields = live as Readonly<Record<string, unknown>>;
   for (const [key, value] of Object.entries(desired)) {
-    const found = firstDifference(held[key], value, `${path}.${key}`, isService);
+    const found = firstDifference(liveFields[key], value, `${path}.${key}`, isService);
     if (found !== null) return found;
   }
   return null;
@@ -107,7 +108,7 @@ function isUnset(desired: unknown, live: unknown): boolean {
 
 interface Service extends KubeObject {
   readonly spec?: { readonly ipFamilyPolicy?: string } & {
-    readonly [name in (typeof COMPLETED)[number]]?: readonly string[];
+    readonly [name in (typeof DUAL_STACK_LISTS)[number]]?: readonly string[];
   };
 }
 
@@ -118,9 +119,10 @@ interface Service extends KubeObject {
 export function withAssignedFamily(desired: Service, live: Service): KubeObject {
   const { spec } = desired;
   if (spec?.ipFamilyPolicy === undefined || spec.ipFamilyPolicy === "SingleStack") return desired;
-  const lists = COMPLETED.flatMap((name) => {
-    const [wanted, held] = [spec[name], live.spec?.[name]];
-    return wanted?.length === 1 && wanted[0] === held?.[0] ? [[name, held] as const] : [];
+  // If `desired` lists one value and the live list begins with that value, the live list is kept as it is.
+  const lists = DUAL_STACK_LISTS.flatMap((name) => {
+    const [wanted, assigned] = [spec[name], live.spec?.[name]];
+    return wanted?.length === 1 && wanted[0] === assigned?.[0] ? [[name, assigned] as const] : [];
   });
   const completed: Service = { ...desired, spec: { ...spec, ...Object.fromEntries(lists) } };
   return completed;

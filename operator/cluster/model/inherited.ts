@@ -1,4 +1,8 @@
-/** Labels and annotations that the spec gives to the objects of a cluster. Pure. */
+/**
+ * Labels and annotations that the spec gives to the objects of a cluster. Each object also gets an annotation that lists the keys
+ * that it has inherited. When a key is later removed from the spec, that list tells it apart from keys that others have added.
+ * Pure.
+ */
 import type { AddedMetadata } from "../../api/gen/types.ts";
 import type { ObjectMeta } from "../../kube/api.ts";
 import { INHERITED_ANNOTATION } from "./names.ts";
@@ -39,28 +43,28 @@ export function inheritanceChange(
   { labels = {}, annotations = {} }: ObjectMeta,
   wanted: Inherited,
 ): MetadataChange | null {
-  const before = keysIn(annotations[INHERITED_ANNOTATION]);
+  const earlierKeys = parseInheritedKeys(annotations[INHERITED_ANNOTATION]);
   const change = {
-    labels: difference(labels, wanted.labels, before.labels),
-    annotations: difference(annotations, wanted.annotations, before.annotations),
+    labels: patchEntries(labels, wanted.labels, earlierKeys.labels),
+    annotations: patchEntries(annotations, wanted.annotations, earlierKeys.annotations),
   };
   const count = Object.keys(change.labels).length + Object.keys(change.annotations).length;
   return count === 0 ? null : change;
 }
 
-function difference(
-  held: Entries,
+function patchEntries(
+  current: Entries,
   wanted: Entries,
-  before: readonly string[],
+  earlierKeys: readonly string[],
 ): Readonly<Record<string, string | null>> {
-  const obsolete = before.filter((key) => key in held && !(key in wanted));
+  const obsolete = earlierKeys.filter((key) => key in current && !(key in wanted));
   return Object.fromEntries([
     ...obsolete.map((key) => [key, null]),
-    ...Object.entries(wanted).filter(([key, value]) => held[key] !== value),
+    ...Object.entries(wanted).filter(([key, value]) => current[key] !== value),
   ]) as Record<string, string | null>;
 }
 
-interface Keys {
+interface InheritedKeys {
   readonly labels: readonly string[];
   readonly annotations: readonly string[];
 }
@@ -69,13 +73,13 @@ interface Keys {
  * Parses the annotation that lists the inherited keys, which users may have edited. The result includes the annotation's own key,
  * so that it is removed along with the last inherited key.
  */
-function keysIn(text: string | undefined): Keys {
-  const itself = [INHERITED_ANNOTATION];
+function parseInheritedKeys(text: string | undefined): InheritedKeys {
+  const ownKey = [INHERITED_ANNOTATION];
   if (text === undefined) return { labels: [], annotations: [] };
   try {
-    const { labels, annotations } = JSON.parse(text) as Partial<Keys>;
-    return { labels: [...(labels ?? [])], annotations: [...(annotations ?? []), ...itself] };
+    const { labels, annotations } = JSON.parse(text) as Partial<InheritedKeys>;
+    return { labels: [...(labels ?? [])], annotations: [...(annotations ?? []), ...ownKey] };
   } catch {
-    return { labels: [], annotations: itself };
+    return { labels: [], annotations: ownKey };
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Keeps the CA and the passwords of root for as long as the data exists. The volume claims own those Secrets together with the
- * cluster, and Kubernetes deletes an object only after its last owner. That also works while no operator runs.
+ * Keeps two Secrets for as long as the cluster's data exists: the one with the CA, and the one with the root user's passwords.
+ * The volume claims can outlive the QuorateCluster, so they own those Secrets together with it. Kubernetes deletes an object only
+ * after its last owner is gone, so the Secrets go with the last claim even if no operator runs then.
  */
 import { isSameJson } from "../../base/json.ts";
 import type { KubeObject, OwnerReference } from "../../kube/api.ts";
@@ -14,18 +15,20 @@ import type { ObservedState } from "../model/observed-state.ts";
 import { NOT_PRUNED } from "../model/pruning.ts";
 import { ownerOf } from "../objects/owned.ts";
 
-/** Updates the owners when claims come and go, and takes the Secret over from an earlier cluster of this name. */
+/**
+ * Updates the owners of both Secrets when claims come and go, and takes the Secrets over from an earlier cluster of this name.
+ */
 export function planKeptSecrets(view: ClusterView): readonly Action[] {
-  const authority = isWithTls(view) ? planKeptSecret(view.observed, "authority") : null;
-  return [authority, planKeptSecret(view.observed, "operatorAuth")].filter((each) => each !== null);
+  const caAction = isWithTls(view) ? planKeptSecret(view.observed, "authority") : null;
+  return [caAction, planKeptSecret(view.observed, "operatorAuth")].filter((each) => each !== null);
 }
 
 function planKeptSecret(
   observed: ObservedState,
-  which: "authority" | "operatorAuth",
+  secretKind: "authority" | "operatorAuth",
 ): Action | null {
   const { cluster, secrets } = observed;
-  const secret = secrets.get(clusterNames(cluster.metadata.name)[which]);
+  const secret = secrets.get(clusterNames(cluster.metadata.name)[secretKind]);
   if (secret === undefined || isTerminating(secret)) return null;
   const {
     name,
@@ -35,13 +38,14 @@ function planKeptSecret(
     annotations,
   } = secret.metadata;
   const foreignOwners = ownerReferences.filter((owner) => !isClusterOrClaim(owner, cluster));
-  // The operator changes the Secret only if this cluster owns it, or if the operator made it and its only owners are claims or an
-  // earlier cluster of this name.
+  // A Secret that this cluster does not own is taken over only if the operator made it, and if nothing owns it except claims and
+  // an earlier cluster of this name. `isOrphanOf` is false if there is any owner, so it gets a copy without those owners.
   const withForeignOwnersOnly = {
     ...secret,
     metadata: { ...secret.metadata, ownerReferences: foreignOwners },
   };
-  if (!isOwned(secret, cluster) && !isOrphanOf(withForeignOwnersOnly, cluster)) return null;
+  const mayChange = isOwned(secret, cluster) || isOrphanOf(withForeignOwnersOnly, cluster);
+  if (!mayChange) return null;
   const wanted = keptMetadata(observed, annotations);
   wanted.ownerReferences.push(...foreignOwners);
   if (isSameJson(wanted, { ownerReferences, annotations })) return null;
@@ -58,7 +62,7 @@ export function keptMetadata(
   annotations: Readonly<Record<string, string>> = {},
 ): { ownerReferences: OwnerReference[]; annotations: Record<string, string> } {
   const { kind } = PERSISTENT_VOLUME_CLAIM;
-  const owners = [...claims.values()]
+  const claimOwners = [...claims.values()]
     .filter((claim) => !isTerminating(claim))
     .map(({ metadata: { name, uid = "" } }) => ({
       apiVersion: apiVersion(PERSISTENT_VOLUME_CLAIM),
@@ -67,11 +71,12 @@ export function keptMetadata(
       uid,
     }));
   return {
-    ownerReferences: [ownerOf(cluster), ...owners],
+    ownerReferences: [ownerOf(cluster), ...claimOwners],
     annotations: { ...NOT_PRUNED, ...annotations },
   };
 }
 
+/** Whether the owner is a cluster of this name, or the claim of one of its members. Only names are compared, and not UIDs. */
 function isClusterOrClaim({ kind, name }: OwnerReference, cluster: KubeObject): boolean {
   return kind === PERSISTENT_VOLUME_CLAIM.kind
     ? claimOrdinalOf(cluster.metadata.name, name) !== null

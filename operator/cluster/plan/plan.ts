@@ -93,20 +93,32 @@ import { planImageFallback } from "./restore-fallback.ts";
 import { planHeldJob, planLeftoverJobs } from "./restore-job.ts";
 import { planStrandedJoin, planSurgeClaim, planVolumeMoveEnd } from "./volume-move.ts";
 
-/** `held` is the reason why disruptions are not allowed now, or null if they are allowed. */
-type Decision<Result = Action> = (view: ClusterView, held: Wait | null) => Result | null;
+/** `disruptionBlocker` is null while disruptions are allowed. Otherwise it is a wait that says why they are not. */
+type Decision<Result = Action> = (
+  view: ClusterView,
+  disruptionBlocker: Wait | null,
+) => Result | null;
 
-/** What is blocked while a decision's action is skipped. With "disruptions", repairs, scaling, and recovery still continue. */
+/**
+ * What has to wait while a decision's action is skipped because it does not work:
+ * - "nothing": the later decisions are asked as usual.
+ * - "disruptions": no disruption begins or continues. Repairs, scaling, and recovery still do.
+ * - "everything": no later decision is asked.
+ */
 type Blocked = "nothing" | "disruptions" | "everything";
 
 /** A decision that keeps objects or the journal up to date, whether or not an operation runs. */
 interface Upkeep {
   /** May return several actions, which must not depend on each other. */
   readonly decide: Decision<Action | readonly Action[]>;
+  /** What has to wait if this decision's action is skipped. */
   readonly holdsUp: Blocked | ((view: ClusterView) => Blocked);
 }
 
-/** Returns the part of an action that can be done now, or the reason why the action has to wait. */
+/**
+ * Filters out what is known not to work (`Setbacks.admit`). Returns the part of the action that may be tried now, or a wait that
+ * says why the whole action is skipped.
+ */
 export type Admit = (action: Action) => Action;
 
 /** The decisions that are asked first, even during an operation. */
@@ -126,7 +138,7 @@ const ALWAYS: readonly Upkeep[] = [
   { decide: disruptive(planCertificateCleanup), holdsUp: "nothing" },
   {
     decide: (view) => planSurgeClaim(view) ?? planStatefulSetReplicas(view),
-    // A restore relies on no pod starting.
+    // A size of 0 means that no pod may run. A restore relies on that, so nothing continues until the StatefulSet is scaled.
     holdsUp: ({ journal }) => (journal.size === 0 ? "everything" : "nothing"),
   },
   { decide: planDeletedUsers, holdsUp: "nothing" },
@@ -198,72 +210,83 @@ function blockedWithoutPodObjects(view: ClusterView): Blocked {
  * are not allowed.
  */
 function disruptive<Result>(decide: Decision<Result>): Decision<Result> {
-  return (view, held) => (held === null ? decide(view, held) : null);
+  return (view, disruptionBlocker) =>
+    disruptionBlocker === null ? decide(view, disruptionBlocker) : null;
 }
 
-/** One walk through the decisions. */
-interface Walk {
+/** The state of one call of `plan`, while it walks through the decisions. */
+interface PlanWalk {
   readonly view: ClusterView;
   readonly admit: Admit;
-  /** Why an action was skipped. Null if no action was skipped. */
+  /** Why the first skipped action was skipped. Null if no action was skipped. */
   skipped: Wait | null;
   /** Why disruptions are not allowed. Null if they are allowed. */
-  held: Wait | null;
+  disruptionBlocker: Wait | null;
 }
 
+/** Returns the next action for a cluster, a wait, or "settled" if there is nothing left to do. */
 export function plan(observed: ObservedState, admit: Admit = (action) => action): Action {
-  if (isTerminating(observed.cluster)) return attempt(admit, planDeletion(observed));
+  if (isTerminating(observed.cluster)) return admitUnlessWait(admit, planDeletion(observed));
   if (observed.cluster.spec.paused === true)
     return wait("Paused", "spec.paused is true: the operator makes no changes", 60_000);
-  if (observed.journal === null) return attempt(admit, planClusterCreation(observed));
+  if (observed.journal === null) return admitUnlessWait(admit, planClusterCreation(observed));
   const view = buildView(observed, observed.journal.document);
   const adoption = planJournalAdoption(view);
-  if (adoption !== null) return attempt(admit, adoption);
-  const walk: Walk = { view, admit, skipped: null, held: null };
-  const urgent =
+  if (adoption !== null) return admitUnlessWait(admit, adoption);
+  const walk: PlanWalk = { view, admit, skipped: null, disruptionBlocker: null };
+  const upkeep =
     firstActionOrWait(
       [() => planFinalizer(observed), planSpecAcceptance, planFollowedCluster],
       walk,
     ) ?? planUpkeep(walk);
-  if (urgent !== null) return urgent;
-  const frozen = planFrozen(view);
-  if (frozen !== null) return heldFor(walk, frozen) ?? attempt(admit, frozen);
+  if (upkeep !== null) return upkeep;
+  const whileFrozen = planFrozen(view);
+  if (whileFrozen !== null)
+    return waitIfDisruptionBlocked(walk, whileFrozen) ?? admitUnlessWait(admit, whileFrozen);
   const { operation } = view.journal;
-  if (operation !== null) return planStep(walk, operation);
+  if (operation !== null) return planDuringOperation(walk, operation);
   const next = firstActionPastWaits(BETWEEN_OPERATIONS, walk) ?? firstActionOrWait(AT_REST, walk);
   if (next !== null && next.kind !== "settled") return next;
+  // A cluster is not settled while an action that it needs is being skipped.
   return walk.skipped ?? { kind: "settled" };
 }
 
 /** Returns the part of the action that can be done now, or a wait. */
-function attempt(admit: Admit, action: Action): Action {
+function admitUnlessWait(admit: Admit, action: Action): Action {
   return action.kind === "wait" ? action : admit(action);
 }
 
-/** The first action of `ALWAYS` that can be done, or a wait that holds up everything. */
-function planUpkeep(walk: Walk): Action | null {
+/**
+ * Returns the first action of `ALWAYS` that can be done, or a wait that holds up everything. Returns null if the plan may
+ * continue. In that case, `walk` records whether an action was skipped, and whether that blocks disruptions.
+ */
+function planUpkeep(walk: PlanWalk): Action | null {
   for (const { decide, holdsUp } of ALWAYS) {
     const blocked = typeof holdsUp === "string" ? holdsUp : holdsUp(walk.view);
-    const wantedActions = [decide(walk.view, walk.held) ?? []].flat();
+    const wantedActions = [decide(walk.view, walk.disruptionBlocker) ?? []].flat();
     for (const wanted of wantedActions) {
-      if (blocked === "everything") return attempt(walk.admit, wanted);
+      // The plan ends here either way: with the action, or with the wait that says why it is skipped.
+      if (blocked === "everything") return admitUnlessWait(walk.admit, wanted);
       const action = walk.admit(wanted);
       if (action.kind !== "wait") return action;
       walk.skipped ??= action;
-      if (blocked === "disruptions") walk.held ??= action;
+      if (blocked === "disruptions") walk.disruptionBlocker ??= action;
     }
   }
   return null;
 }
 
 /** Returns the next action of the running operation. If the operation has to wait, other decisions may act or interrupt it. */
-function planStep(walk: Walk, operation: Operation): Action {
+function planDuringOperation(walk: PlanWalk, operation: Operation): Action {
   const { view } = walk;
   const wanted = keepingCopies(view, operation, planOperation(view, operation));
   // While disruptions are not allowed, a disruptive operation may still write the journal, so that the operation can end.
   const isDisruption =
     hasTrait(operation, "disruptive") && !["journal", "wait"].includes(wanted.kind);
-  const next = isDisruption && walk.held !== null ? walk.held : attempt(walk.admit, wanted);
+  const next =
+    isDisruption && walk.disruptionBlocker !== null
+      ? walk.disruptionBlocker
+      : admitUnlessWait(walk.admit, wanted);
   if (next.kind !== "wait") return next;
   // The operation has an action, but that action does not work or is a disruption that is not allowed now.
   const isStuck = wanted.kind !== "wait";
@@ -283,39 +306,47 @@ function planStep(walk: Walk, operation: Operation): Action {
     planForcedDeletion,
     planClaimChange,
     () => planPasswordMeanwhile(view, operation),
+    // A stuck operation makes room before its deadline only if its wait is `stalled`, which means that waiting will not help.
     () => planTurnOfAnother(view, operation, next, isStuck && next.stalled),
   ];
   return firstActionOrWait(meanwhile, walk) ?? withDeadline(view, operation, next);
 }
 
 /** Returns a wait if this action would begin a disruption while disruptions are not allowed, and otherwise null. */
-function heldFor({ view, held }: Walk, action: Action): Wait | null {
+function waitIfDisruptionBlocked(
+  { view, disruptionBlocker }: PlanWalk,
+  action: Action,
+): Wait | null {
   const next = action.kind === "journal" ? action.document.operation : null;
   const begins = next !== null && next.id !== view.journal.operation?.id;
-  return begins && (hasTrait(next, "disruptive") || replacesSoundMember(view, next)) ? held : null;
+  return begins && (hasTrait(next, "disruptive") || replacesWorkingMember(view, next))
+    ? disruptionBlocker
+    : null;
 }
 
 /**
- * Whether the operation would remove a member that has a safe copy. That is a disruption, because the successor may not start.
+ * Whether the operation would replace a member that may still be serving, and whose claim is not being deleted. That is a
+ * disruption, because the successor may not start. The reason "Asked" marks a replacement that is not a repair, such as one that
+ * a task requests.
  */
-function replacesSoundMember(view: ClusterView, operation: Operation): boolean {
+function replacesWorkingMember(view: ClusterView, operation: Operation): boolean {
   if (operation.type !== "ReplaceMember" || operation.reason !== "Asked") return false;
   const slot = slotOf(view, operation.member);
   return slot !== null && mayServe(view, slot) && !isOnDeletedClaim(view, slot);
 }
 
 /** Returns the result of a decision. Returns null if the decision has nothing to do, or if its action is skipped. */
-function ask(decide: Decision, walk: Walk): Action | null {
-  const wanted = decide(walk.view, walk.held);
+function ask(decide: Decision, walk: PlanWalk): Action | null {
+  const wanted = decide(walk.view, walk.disruptionBlocker);
   if (wanted === null || wanted.kind === "wait") return wanted;
-  const action = heldFor(walk, wanted) ?? walk.admit(wanted);
+  const action = waitIfDisruptionBlocked(walk, wanted) ?? walk.admit(wanted);
   if (action.kind !== "wait") return action;
   walk.skipped ??= action;
   return null;
 }
 
 /** Returns the first result of the decisions. A wait keeps the later decisions from being asked. */
-function firstActionOrWait(decisions: readonly Decision[], walk: Walk): Action | null {
+function firstActionOrWait(decisions: readonly Decision[], walk: PlanWalk): Action | null {
   for (const decide of decisions) {
     const action = ask(decide, walk);
     if (action !== null) return action;
@@ -323,8 +354,11 @@ function firstActionOrWait(decisions: readonly Decision[], walk: Walk): Action |
   return null;
 }
 
-/** Returns the first action that can be done now. Otherwise returns the first wait, and prefers a wait for the administrator. */
-function firstActionPastWaits(decisions: readonly Decision[], walk: Walk): Action | null {
+/**
+ * Returns the first action that can be done now. If the decisions only wait, returns the first `stalled` wait, which needs an
+ * administrator, or else the first wait.
+ */
+function firstActionPastWaits(decisions: readonly Decision[], walk: PlanWalk): Action | null {
   let waiting: Wait | null = null;
   for (const decide of decisions) {
     const action = ask(decide, walk);

@@ -25,12 +25,15 @@ export function firstMemberOf({ observed }: ClusterView): string {
   return podName(observed.cluster.metadata.name, 0);
 }
 
-/** Whether the restore's task was deleted. A task that a tool has deleted and at once created again counts as the same task. */
-export function isCanceled(view: ClusterView, { task }: Operation<"Restore">): boolean {
-  const uids = view.observed.tasks
+/**
+ * Whether the restore's task was deleted. A task that a tool has deleted and at once created again counts as the same task: it
+ * has a new UID, but the journal's record for its name and action still has the UID with which the restore began.
+ */
+export function isCanceled(view: ClusterView, { task: taskUid }: Operation<"Restore">): boolean {
+  const existingUids = view.observed.tasks
     .filter((each) => !isTerminating(each))
     .flatMap((each) => [each.metadata.uid, recordOf(view, each)?.uid]);
-  return task !== null && !uids.includes(task);
+  return taskUid !== null && !existingUids.includes(taskUid);
 }
 
 /**
@@ -39,7 +42,7 @@ export function isCanceled(view: ClusterView, { task }: Operation<"Restore">): b
  */
 export function wasDown({ observed }: ClusterView, { startedAt }: Operation<"Restore">): boolean {
   const available = findCondition(observed.cluster.status?.conditions, "Available");
-  // The times of conditions are rounded down to seconds.
+  // The time of a condition is rounded down to seconds, so the cluster may have become unavailable up to a second later.
   return (
     available?.status === "False" &&
     Date.parse(available.lastTransitionTime) + 1_000 <= Date.parse(startedAt)
@@ -51,16 +54,17 @@ export function wasDown({ observed }: ClusterView, { startedAt }: Operation<"Res
  * stop.
  */
 export function reasonNotToStop(view: ClusterView): string | null {
-  const [deleted] = votersOnDeletedClaims(view);
-  if (deleted !== undefined)
-    return `the claim of ${deleted.name} is being deleted, so stopping its pod would destroy its data`;
+  const [onDeletedClaim] = votersOnDeletedClaims(view);
+  if (onDeletedClaim !== undefined)
+    return `the claim of ${onDeletedClaim.name} is being deleted, so stopping its pod would destroy its data`;
   const first = slotOf(view, firstMemberOf(view));
   if (first === null) return null;
   const needed = `the restore needs the volume of ${first.name}`;
   const node = first.pod?.spec?.nodeName;
   if (first.pod === null || node === undefined || isTerminating(first.pod))
     return `${needed}: ${describePod(view, first)}`;
-  // Kubernetes needs a minute to notice a node that has failed. Until then its pods look ready.
+  // Kubernetes needs a minute to notice a node that has failed. Until then its pods look ready, so a ready pod whose member does
+  // not answer `GET /boot` counts as a failed node too.
   if (isOnSilentNode(view, first) || (first.boot === null && isReady(first.pod)))
     return `${needed}, but its node ${node} does not answer`;
   return view.observed.cordonedNodes.has(node)
@@ -69,9 +73,9 @@ export function reasonNotToStop(view: ClusterView): string | null {
 }
 
 /**
- * Fails the restore, and starts the members again with their old data. The caller must know that no Job has replaced the data or
- * can still do so. Otherwise it must pass boot files (`boot`) that fence the first member, which means that the member may not
- * run with its disk.
+ * Fails the restore, and starts the members again with their old data. The caller must ensure one of two things:
+ * - No Job has replaced the first member's data, and none can still do so.
+ * - `boot` has a boot file that fences the first member, so that it cannot run with whatever is on its disk.
  */
 export function startAgain(
   view: ClusterView,
@@ -85,26 +89,33 @@ export function startAgain(
   });
 }
 
-/** Ends a restore that keeps the members stopped while no Job works. Returns null if the restore should keep waiting. */
+/**
+ * Ends a restore that keeps the members stopped while no Job works. Returns null if the restore should keep waiting.
+ *
+ * In the stage `Build`, the old data is intact, so all members start again. In the stage `Replace`, the first member's data may
+ * be gone, so the restore ends only if the other members are a quorum without it.
+ */
 export function planRestoreTimeout(
   view: ClusterView,
   operation: Operation,
   { message }: Wait,
 ): Action | null {
   const { journal, observed } = view;
-  const { restore, pods, now } = observed;
+  const { restore: jobProgress, pods, now } = observed;
   if (operation.type !== "Restore" || wasDown(view, operation)) return null;
-  if (restore === null || restore.kind === "succeeded") return null;
+  if (jobProgress === null || jobProgress.kind === "succeeded") return null;
   // The restore does not time out while a member's pod is still within its grace period.
   if ([...pods.values()].some((pod) => isTerminating(pod) && !isOverdue(pod, now))) return null;
-  // Both the step and the Job must have waited for `IDLE_MS_MAX`. Only the step's time comes from the operator's own clock.
+  // Both the step and the Job must have waited for `IDLE_MS_MAX`. Only the step's time comes from the operator's own clock. The
+  // Job's `idleMs` is absent while its pod runs.
   if (stepMs(view, operation) < IDLE_MS_MAX) return null;
-  if (restore.kind === "running" && (restore.idleMs ?? 0) < IDLE_MS_MAX) return null;
+  if (jobProgress.kind === "running" && (jobProgress.idleMs ?? 0) < IDLE_MS_MAX) return null;
   const why = `the restore made no progress for three minutes: ${message}`;
   if (operation.stage === "Build") return startAgain(view, operation, why);
   if (operation.stage !== "Replace" || operation.isFirstSpare !== true) return null;
-  // The other members are a quorum, so they start without the first member. Its disk may have the old data or the restored data,
-  // and its fence must reject both. The higher incarnation rejects the old data, and the cluster ID rejects the restored data.
+  // The other members start without the first member. Its disk may have the old data or the restored data, and the fence must
+  // reject both. The old data fails because the fence asks for a higher incarnation. The restored data fails because the fence
+  // asks for the old cluster ID.
   const name = firstMemberOf(view);
   const memberId = journal.boot[name]?.fence?.memberId ?? null;
   const fence = { incarnation: journal.incarnation + 1, clusterId: journal.clusterId, memberId };

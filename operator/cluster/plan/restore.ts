@@ -18,9 +18,12 @@ import { firstMemberOf } from "./restore-cancel.ts";
 import { planRestoreJob } from "./restore-job.ts";
 
 /**
- * Returns the source with the defaults for an archive filled in. The archived cluster defaults to this cluster. For the cluster's
- * own archive, the ID defaults to `clusterId`, because the folder may also have the data of a cluster with the same name
- * elsewhere. `clusterId` is null if the cluster has no data yet.
+ * Fills in the defaults of a source that is an archive, and returns any other source unchanged.
+ * - The name of the archived cluster defaults to this cluster's name.
+ * - If the archive is the one that this cluster writes (`spec.archive`), the ID of the archived cluster defaults to `clusterId`.
+ *   The name alone is not enough, because a cluster with the same name elsewhere may write to the same folder.
+ *
+ * `clusterId` is null if the cluster has no data yet.
  */
 export function completeSource(
   source: RestoreSource,
@@ -35,11 +38,13 @@ export function completeSource(
     pvc?.claimName ?? null,
     (path ?? metadata.namespace ?? "").split("/").filter((part) => part !== ""),
   ];
-  const isOwn =
+  const isOwnArchive =
     spec.archive !== undefined &&
     archive.cluster === metadata.name &&
     isSameJson(placeOf(archive), placeOf(spec.archive));
-  return { archive: isOwn && clusterId !== null ? { clusterID: clusterId, ...archive } : archive };
+  return {
+    archive: isOwnArchive && clusterId !== null ? { clusterID: clusterId, ...archive } : archive,
+  };
 }
 
 /** Returns the source of a new cluster's initial data, or null if the cluster begins empty. */
@@ -55,6 +60,7 @@ export function restoreInPlace(
   source: DataSource,
 ): OperationStart {
   const first = podName(observed.cluster.metadata.name, 0);
+  // The first member's claim receives the restored data. The other members get new claims, and join it.
   const claimUids = slots.flatMap(({ name, claim }) =>
     name === first || claim === null ? [] : [claim.metadata.uid ?? ""],
   );
@@ -104,6 +110,10 @@ export function restoreStage({ journal }: ClusterView, operation: Operation<"Res
     : "the members are stopped, and the snapshot is being restored";
 }
 
+/**
+ * Returns the next action of a restore: it checks the snapshot, stops the members, runs the Jobs, and starts the members.
+ * `operation.restored` is set once the restored data is in place.
+ */
 export function planRestoreStep(view: ClusterView, operation: Operation<"Restore">): Action {
   if (operation.restored !== null) return planRestoredStart(view, operation, operation.restored);
   // Only a file is checked first, because only a file can be missing or damaged. A followed cluster is not a file.
@@ -124,8 +134,8 @@ function planRestoredStart(
   for (const { claim, pod } of view.slots) {
     if (claim === null || !operation.claimUids.includes(claim.metadata.uid ?? "")) continue;
     // A deleted pod that does not go away, usually because its machine is off, keeps its claim. The restore does not wait for it.
-    const isHeld = pod !== null && isOverdue(pod, view.observed.now);
-    if (isTerminating(claim) && isHeld) continue;
+    const isHeldByPod = pod !== null && isOverdue(pod, view.observed.now);
+    if (isTerminating(claim) && isHeldByPod) continue;
     if (isTerminating(claim))
       return wait("AwaitDiskGone", `the claim ${claim.metadata.name} is still being deleted`);
     const { name, uid = "" } = claim.metadata;
@@ -152,13 +162,14 @@ function planRestoreEnd(
   operation: Operation<"Restore">,
   result: string,
 ): Action {
-  const deleted = view.observed.orphanedUsers?.deleted;
-  if (deleted?.length === 0) return finish(view, "Done", result);
+  // The deleted users that the restored data has brought back. Undefined if the users could not be read.
+  const revivedUsers = view.observed.orphanedUsers?.deleted;
+  if (revivedUsers?.length === 0) return finish(view, "Done", result);
   if (operation.step !== "RemoveUsers") return proceed(view, operation, { step: "RemoveUsers" });
   const why =
-    deleted === undefined
+    revivedUsers === undefined
       ? "the operator cannot read the users and roles in the restored data"
-      : `the operator cannot remove ${deleted.join(", ")} from the restored data`;
+      : `the operator cannot remove ${revivedUsers.join(", ")} from the restored data`;
   const warning = `deleted users may have access again, because ${why}`;
   return isLate(view, operation)
     ? finish(view, "Done", `${result}, but ${warning}`)

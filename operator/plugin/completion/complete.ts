@@ -15,8 +15,8 @@ import { CANCEL_COMMAND, tasksOf } from "../cancel.ts";
 import { GLOBAL_FLAGS } from "../command.ts";
 import { programOutput } from "../ctl.ts";
 
-/** Maps the placeholder of a flag to the kind of object that the flag names. */
-const NAMED: Readonly<Record<string, Resource>> = {
+/** Maps the placeholder for a flag's value in the help text, such as STORE, to the kind of object that the value names. */
+const RESOURCE_BY_PLACEHOLDER: Readonly<Record<string, Resource>> = {
   NAMESPACE,
   STORE: QUORATE_BACKUP_STORE,
   CLAIM: PERSISTENT_VOLUME_CLAIM,
@@ -33,7 +33,10 @@ export interface Cluster {
   readonly namespace: string;
 }
 
-/** Returns the lines for kubectl. `connect` is called only if names are needed. */
+/**
+ * Returns the lines for kubectl. `words` are the words after `kubectl quorate`, and the last one is still being typed. `connect`
+ * is called only if the names of objects are needed.
+ */
 export async function completePlugin(
   words: readonly string[],
   connect: () => Cluster,
@@ -42,8 +45,8 @@ export async function completePlugin(
   const commands = [{ words: "", help: "", flags: {} }, ...COMMANDS].map((each) =>
     commandWords({ ...each, flags: { ...GLOBAL_FLAGS, ...each.flags } }),
   );
-  // `found.kind` says what belongs in the place of the word that is being typed.
-  const found = completeCommand(commands, words);
+  // `expected.kind` says what belongs in the place of the word that is being typed.
+  const expected = completeCommand(commands, words);
   const typed = words.at(-1) ?? "";
   const offer = (names: readonly string[]): string =>
     names
@@ -52,42 +55,49 @@ export async function completePlugin(
       .join("") + NO_FILES;
   // Commands such as `history` are passed on to `quorate ctl`. Once the cluster is named, `quorate ctl` therefore completes their
   // words, except for the value of one of the plugin's global flags.
-  const split = splitPassed(words.slice(0, -1));
-  const isOwnValue = found.kind === "value" && found.flag in GLOBAL_FLAGS;
-  if (split !== null && split.rest.length > 0 && !isOwnValue) {
-    const ctlLines = await completeCtl([split.command.words, ...split.rest.slice(1), typed]);
-    return (found.kind === "words" ? linesOf(found.candidates) : "") + ctlLines + FILES;
+  const forCtl = splitPassed(words.slice(0, -1));
+  const isGlobalFlagValue = expected.kind === "value" && expected.flag in GLOBAL_FLAGS;
+  // `rest` is the cluster's name, followed by the arguments for `quorate ctl`.
+  if (forCtl !== null && forCtl.rest.length > 0 && !isGlobalFlagValue) {
+    const ctlLines = await completeCtl([forCtl.command.words, ...forCtl.rest.slice(1), typed]);
+    return (expected.kind === "words" ? linesOf(expected.candidates) : "") + ctlLines + FILES;
   }
-  switch (found.kind) {
+  switch (expected.kind) {
     case "words":
-      return linesOf(found.candidates) + NO_FILES;
+      return linesOf(expected.candidates) + NO_FILES;
     // The words after `--`.
     case "passed":
-      return found.command === "ctl" ? (await completeCtl(found.words)) + FILES : NO_FILES;
-    case "operand": {
-      const [cluster] = found.before;
-      if (cluster === undefined) return offer(await objectNames(connect(), QUORATE_CLUSTER));
-      if (found.command === CANCEL_COMMAND.words)
-        return offer((await tasksOf(connect(), cluster)).map(({ metadata }) => metadata.name));
-      // For the other commands, every operand after the cluster is a member.
-      const { max: operandsMax } = operandsOf(
-        COMMANDS.find((each) => each.words === found.command) ?? {},
-      );
-      return offer(operandsMax > 1 ? await memberNames(connect(), cluster) : []);
-    }
+      return expected.command === "ctl" ? (await completeCtl(expected.words)) + FILES : NO_FILES;
+    case "operand":
+      return offer(await operandNames(expected.command, expected.before, connect));
     default: {
-      // The value of a flag. `prefix` is the part of the word before the value, and `before` has the earlier operands.
-      const { flag, prefix, before } = found;
+      // The value of a flag. `prefix` is the part of the word before the value, such as `--to=`.
+      const { flag, prefix, before: earlierOperands } = expected;
       const { placeholder = "" } = ALL_FLAGS[flag] ?? {};
-      const resource = NAMED[placeholder];
+      const resource = RESOURCE_BY_PLACEHOLDER[placeholder];
       if (resource === undefined && placeholder !== "MEMBER") return FILES;
       const names =
         resource === undefined
-          ? await memberNames(connect(), before[0] ?? "")
+          ? await memberNames(connect(), earlierOperands[0] ?? "")
           : await objectNames(connect(), resource);
       return offer(names.map((name) => `${prefix}${name}`));
     }
   }
+}
+
+/** Returns the names that can be the next operand of a command. For the first operand, these are the clusters. */
+async function operandNames(
+  command: string,
+  earlierOperands: readonly string[],
+  connect: () => Cluster,
+): Promise<string[]> {
+  const [cluster] = earlierOperands;
+  if (cluster === undefined) return await objectNames(connect(), QUORATE_CLUSTER);
+  if (command === CANCEL_COMMAND.words)
+    return (await tasksOf(connect(), cluster)).map(({ metadata }) => metadata.name);
+  // For the other commands, every operand after the cluster is a member.
+  const { max: operandsMax } = operandsOf(COMMANDS.find((each) => each.words === command) ?? {});
+  return operandsMax > 1 ? await memberNames(connect(), cluster) : [];
 }
 
 /** Formats the candidates for kubectl. A final equals sign is dropped, because kubectl would add a blank after it. */
@@ -107,6 +117,7 @@ async function memberNames({ api, namespace }: Cluster, name: string): Promise<s
   return (cluster?.status?.members ?? []).map((member) => member.name);
 }
 
+/** Asks `quorate ctl` for its completions. Drops the final equals sign of each flag, as `linesOf` does. */
 async function completeCtl(words: readonly string[]): Promise<string> {
   const lines = await programOutput(["completion", "next", "ctl", ...words]);
   return lines.replaceAll("=\t", "\t");
